@@ -7,6 +7,7 @@
 //! immediate mode, so this module waits itself ([`pace`]).
 
 mod long;
+mod marks;
 mod pace;
 
 use log_format::event::PortRange;
@@ -15,6 +16,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 
 use self::long::LongFrames;
+pub use self::marks::is_marked;
 use self::pace::Pace;
 use crate::frame::{Frame, LinkType};
 use crate::pcap_file::frame;
@@ -54,6 +56,14 @@ pub enum OpenCapture {
         device: String,
         /// The cause.
         source: pcap::Error,
+    },
+    /// The kernel rejects the filter that shows marks.
+    #[error("capture the marks of forged packets on {device}")]
+    Marks {
+        /// The device.
+        device: String,
+        /// The cause.
+        source: std::io::Error,
     },
     /// The system cannot wait for packets.
     #[error("wait for packets on {device}")]
@@ -117,6 +127,18 @@ impl LiveCapture {
             .map_err(|source| OpenCapture::Filter { device: self.device.clone(), source })
     }
 
+    /// Makes [`is_marked`] recognise the frames that port filters have marked, until the ports are
+    /// set again. Only Ethernet devices can do that: for others, libpcap rewrites its program.
+    pub fn show_marks(&mut self, ports: &[PortRange]) -> Result<(), OpenCapture> {
+        if self.link != LinkType::Ethernet {
+            return Ok(());
+        }
+        let device = || self.device.clone();
+        let program = self.short.compile(&filter(self.link, ports), true);
+        let program = program.map_err(|source| OpenCapture::Filter { device: device(), source })?;
+        marks::attach(&self.short, &program).map_err(|source| OpenCapture::Marks { device: device(), source })
+    }
+
     /// The next frame; `None` if none arrived for a moment, so that the caller can do other work.
     #[expect(
         clippy::should_implement_trait,
@@ -132,7 +154,7 @@ impl LiveCapture {
                 self.count += 1;
                 let mut start = frame(&packet, self.link, self.count);
                 self.pace.note(start.at);
-                if LONG_FROM <= start.original_length {
+                if LONG_FROM <= start.original_length && !is_marked(&start) {
                     let read = || {
                         let packet = self.long.next_packet().ok()?;
                         Some(frame(&packet, self.link, 0).into())

@@ -14,8 +14,10 @@ pub(crate) mod coverage;
 mod credentials;
 mod delayed_checks;
 mod guest_reports;
+mod neighbours;
 mod reports;
 mod request;
+mod servers;
 mod setting;
 mod standing;
 mod strike;
@@ -40,12 +42,13 @@ use crate::detect::fraud::Fraud;
 use crate::detect::guests::{self, Outbound};
 use crate::detect::leak::Leaks;
 use crate::detect::one_way::OneWay;
+use crate::detect::outgoing::Outgoing;
 use crate::detect::partners::Partners;
 use crate::detect::prefix_walk::PrefixWalk;
 use crate::detect::probes::COMES_BACK;
 use crate::detect::protected::Protected;
 use crate::detect::reports::Reports;
-use crate::detect::sources::{Count, Sources};
+use crate::detect::sources::{Count, GRACE, Sources};
 use crate::detect::targets::Targets;
 use crate::detect::tftp::TftpRule;
 use crate::detect::user_agents::UserAgents;
@@ -60,6 +63,7 @@ use crate::packet::{self, Datagram, Packet};
 use crate::policy::{DNS, Limit, Policy};
 use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
+use crate::servers::{CardId, Servers};
 use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams, TlsEnded};
 use crate::timeline::Timeline;
@@ -68,6 +72,8 @@ use blocked::{BlockedSources, FirstCheck};
 use charge::Charge;
 use delayed_checks::DelayedCheck;
 use guest_reports::TlsClients;
+use neighbours::Neighbours;
+use servers::Suspicion;
 use setting::{Origin, Setting};
 use waiting::Waiting;
 
@@ -103,6 +109,16 @@ pub struct Engine {
     prefix_walk: PrefixWalk,
     walks: Walks,
     outbound: Outbound,
+    servers: Servers,
+    /// The packets that servers have lately sent with foreign addresses.
+    forged: Outbound,
+    outgoing: Outgoing,
+    /// Offences of servers against the outside that wait for their check, soonest first.
+    suspicions: VecDeque<Suspicion>,
+    /// The engine for messages between servers; `None` without servers.
+    neighbours: Option<Box<Neighbours>>,
+    /// Whether this is that engine. Any of its sources may be a partner, and none is a system.
+    is_between_servers: bool,
     tftp: TftpRule,
     dns: DnsFlood,
     one_way: OneWay,
@@ -146,6 +162,8 @@ struct Seen {
     is_cut: bool,
     /// A guest of the watched bridge sends it to another machine.
     leaves_guest: bool,
+    /// The virtual server's card whose MAC address the frame has as its source.
+    card: Option<CardId>,
 }
 
 impl Sighting<'_, '_> {
@@ -164,7 +182,12 @@ impl Engine {
 
     /// Creates an engine whose proof filter has this size.
     pub fn with_filter(policy: Policy, secret: [u8; 16], size: FilterSize) -> Self {
-        let key = Key::new(secret);
+        let mut engine = Self::with_key(policy, Key::new(secret), size);
+        engine.follow_servers();
+        engine
+    }
+
+    fn with_key(policy: Policy, key: Key, size: FilterSize) -> Self {
         Self {
             key,
             timeline: Timeline::default(),
@@ -187,6 +210,12 @@ impl Engine {
             prefix_walk: PrefixWalk::new(key),
             walks: Walks::new(key),
             outbound: Outbound::new(key),
+            servers: Servers::new(&policy.servers, key),
+            forged: Outbound::new(key),
+            outgoing: Outgoing::new(key),
+            suspicions: VecDeque::new(),
+            neighbours: None,
+            is_between_servers: false,
             tftp: TftpRule::new(key),
             dns: DnsFlood::new(key),
             one_way: OneWay::new(key),
@@ -209,19 +238,17 @@ impl Engine {
         self.bad_registrations.set_policy(&policy);
         self.user_agents.set_blocked(policy.blocked_user_agents.clone());
         self.streams.set_websocket_ports(policy.websocket_ports.clone());
+        self.servers = Servers::new(&policy.servers, self.key);
         self.setting = Setting::new(policy);
+        self.follow_servers();
     }
 
     /// Analyses a frame and appends its findings.
     pub fn frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
-        let now = self.timeline.advance(frame.at);
-        self.statistics.packets += 1;
-        self.run_due_checks(now, findings);
-        let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let leaves_guest = !self.setting.guests.is_empty() && guests::leaves(frame, &self.setting.guests);
-        let seen =
-            Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest };
-        if let Some(datagram) = &packet::usual(frame) {
+        let seen = self.begin(frame, findings);
+        if let Some(datagram) = &packet::usual(frame)
+            && !self.is_forged((datagram.source, datagram.destination), seen)
+        {
             if !self.is_blocked(datagram.source, seen, findings) {
                 self.datagram(datagram, seen, findings);
             }
@@ -229,6 +256,24 @@ impl Engine {
         }
         let (packet, tunnel) = packet::decode(frame);
         self.packet(packet, Seen { is_tunnelled: tunnel.is_some(), ..seen }, findings);
+    }
+
+    /// Counts a frame, and runs the checks that are due at its time.
+    #[inline(always)]
+    fn begin(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) -> Seen {
+        let now = self.timeline.advance(frame.at);
+        self.statistics.packets += 1;
+        self.run_due_checks(now, findings);
+        let is_cut = frame.bytes.len() < frame.original_length as usize;
+        let leaves_guest = !self.setting.guests.is_empty() && guests::leaves(frame, &self.setting.guests);
+        let card = self.servers.card_of(frame);
+        Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, card }
+    }
+
+    /// Whether a server's card has sent a packet with these addresses, and may not use the first.
+    #[inline(always)]
+    fn is_forged(&self, ends: (IpAddr, IpAddr), seen: Seen) -> bool {
+        seen.card.is_some_and(|card| self.servers.is_forged(card, ends))
     }
 
     /// Sets whether the kernel carries out blocks. If it does, packets of blocked sources are only
@@ -255,6 +300,7 @@ impl Engine {
         self.prefix_walk.forget(source, now);
         self.walks.forget(source);
         self.waiting.forget(source);
+        self.forget_neighbour(source);
         self.checks.retain(|check| !check.is_about(source));
     }
 
@@ -279,6 +325,8 @@ impl Engine {
     pub fn idle(&mut self, at: Timestamp, findings: &mut Vec<Finding>) {
         let now = self.timeline.at(at);
         self.run_due_checks(now, findings);
+        self.check_suspicions(now, findings);
+        self.run_neighbours(now, findings, |engine, findings| engine.run_due_checks(now, findings));
     }
 
     /// Appends the findings that are still open when a recording ends. A challenge without time for
@@ -290,6 +338,8 @@ impl Engine {
             self.run_last_check(check, now, findings);
         }
         self.run_waiting(now.after(Duration::from_secs(COMES_BACK.into())), now, findings);
+        self.check_suspicions(now.after(GRACE), findings);
+        self.run_neighbours(now, findings, Self::end);
     }
 
     /// Whether the kernel drops the packets of this source, so that they are only counted.
@@ -312,6 +362,9 @@ impl Engine {
 
     /// Handles a packet of a frame, or one reassembled from fragments.
     fn packet(&mut self, packet: Packet<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+        if packet.ends().is_some_and(|ends| self.is_forged(ends, seen)) {
+            return self.forged_packet(&packet, seen);
+        }
         if !seen.is_tunnelled && packet.source().is_some_and(|source| self.is_blocked(source, seen, findings))
         {
             return;
@@ -417,6 +470,7 @@ impl Engine {
             is_tunnelled: false,
             is_cut: true,
             leaves_guest: false,
+            card: None,
         };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }

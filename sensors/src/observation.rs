@@ -20,6 +20,8 @@ pub struct Verdict {
     pub observed: AttackObserved,
     /// Duration of the sanction in seconds; 0 without a sanction.
     pub seconds: u64,
+    /// Source and victim are virtual servers, so the sanction applies to this pair only.
+    pub is_between_servers: bool,
     /// Number of the triggering frame in its capture.
     pub packet: u64,
     /// Time of that frame.

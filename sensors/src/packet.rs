@@ -46,6 +46,16 @@ impl Packet<'_> {
             Self::Unreachable(_) | Self::OtherIp | Self::NotIp | Self::Unreadable => None,
         }
     }
+
+    /// The sender and the receiver of such a packet.
+    pub(crate) const fn ends(&self) -> Option<(IpAddr, IpAddr)> {
+        match self {
+            Self::Udp(datagram) => Some((datagram.source, datagram.destination)),
+            Self::Tcp(segment) => Some((segment.source, segment.destination)),
+            Self::Fragment(fragment) => Some((fragment.source, fragment.destination)),
+            Self::Unreachable(_) | Self::OtherIp | Self::NotIp | Self::Unreadable => None,
+        }
+    }
 }
 
 /// A UDP datagram.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::detect::meter::Rate;
 use crate::engine::coverage::Vicinity;
+use crate::servers::VirtualServer;
 
 /// Port of TFTP requests (RFC 1350, 4).
 pub(crate) const TFTP: u16 = 69;
@@ -111,6 +112,10 @@ pub struct Policy {
     pub no_partners: Vec<IpAddr>,
     /// MAC addresses of the guests behind the watched bridges.
     pub guests: Vec<[u8; 6]>,
+    /// The virtual servers of all hosts. Their addresses belong in `never`, too.
+    pub servers: Vec<VirtualServer>,
+    /// Whether all hosts can block a server at other servers only. An older host would cut it off.
+    pub may_block_servers: bool,
     /// The protected systems with rules of their own.
     pub systems: BTreeMap<IpAddr, SystemRules>,
     /// Where this machine is. No rule uses it, only the search for unprotected traffic.
@@ -244,6 +249,8 @@ impl Default for Policy {
             partners: Vec::new(),
             no_partners: Vec::new(),
             guests: Vec::new(),
+            servers: Vec::new(),
+            may_block_servers: false,
             systems: BTreeMap::new(),
             vicinity: Vicinity::default(),
         }

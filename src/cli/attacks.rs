@@ -108,8 +108,12 @@ fn row(attack: &Value) -> [String; 8] {
     if let Some((cut, _)) = agent.char_indices().nth(AGENT_COLUMNS) {
         agent.replace_range(cut.., "…");
     }
-    let [source, country, kind, rule, customer] =
-        ["source", "country", "type", "rule", "victim_customer"].map(cell);
+    let source = match ["source_name", "source_customer"].map(|key| attack[key].as_str()) {
+        [Some(name), Some(customer)] => format!("{} ({name} of {customer})", cell("source")),
+        [Some(name), None] => format!("{} ({name})", cell("source")),
+        [None, _] => cell("source"),
+    };
+    let [country, kind, rule, customer] = ["country", "type", "rule", "victim_customer"].map(cell);
     [time(&attack["at"]), source, country, kind, rule, target, customer, agent]
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod exemptions;
 pub(crate) mod kernel_changes;
 pub(crate) mod layout;
 pub(crate) mod local_switch;
+mod pairs;
 pub(crate) mod process;
 pub(crate) mod provisional;
 pub(crate) mod rate_limit;

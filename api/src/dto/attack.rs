@@ -39,6 +39,12 @@ pub(crate) struct Attack {
     pub(crate) victim_name: Option<String>,
     /// The customer of that system.
     pub(crate) victim_customer: Option<String>,
+    /// The name of the attacker, if it is a named system such as a virtual server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) source_name: Option<String>,
+    /// The customer of that system.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) source_customer: Option<String>,
 }
 
 /// A host's id and name.
@@ -78,6 +84,7 @@ impl Attack {
             country,
         } = row;
         let Named { name: victim_name, customer: victim_customer } = Named::new(endpoints.of(*victim));
+        let Named { name: source_name, customer: source_customer } = Named::new(endpoints.of(*source));
         Self {
             id: format!("{}-{}", id.index, id.ordinal),
             at: observed_at.to_string(),
@@ -101,6 +108,8 @@ impl Attack {
             log_index: id.index.get(),
             victim_name,
             victim_customer,
+            source_name,
+            source_customer,
         }
     }
 }
@@ -135,6 +144,8 @@ impl Attack {
             log_index,
             victim_name,
             victim_customer,
+            source_name: _, // Programs rely on the columns.
+            source_customer: _,
         } = self;
         let country = country.as_deref().unwrap_or_default();
         out.push_str(&format!("{at},{accepted_at},{source},{source_port},{country},{victim},{victim_port},"));

@@ -155,7 +155,12 @@ impl Model {
 
     fn evolve_denylist(&mut self, event: &DenylistEvent, host: HostId, at: Timestamp) {
         match event {
-            DenylistEvent::AddressBlocked(event) => self.addresses.block(event, host, at),
+            DenylistEvent::AddressBlocked(event) => {
+                self.addresses.block(event, host, at);
+                if self.compute.sender_of(event.source).is_some() {
+                    self.addresses.block_pair(event, at);
+                }
+            }
             DenylistEvent::AddressReleased(event) => {
                 self.addresses.release(event, at);
                 self.strikes.forget(event.source); // Else the next strike would block it again.

@@ -1,20 +1,24 @@
-//! Mails about abuse that blocking cannot stop: a stolen account, and password guessing from an
-//! address that legitimate phones also use.
+//! Mails about abuse that blocking cannot stop: a stolen account, password guessing from an
+//! address that legitimate phones also use, and a virtual server that attacks the outside.
 
 use std::net::IpAddr;
 
 use log_format::envelope::Envelope;
 use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteObserved};
 
-use super::{RenderedMail, Writer};
+use super::{RenderedMail, Writer, visible};
 use crate::decide::Mail;
 use crate::read::describe_attack;
 
 impl Writer<'_> {
-    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
+    /// The mail about the abuse of the telephone system with the address `system`.
+    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event, system: IpAddr) -> Option<RenderedMail> {
         let Event::Attack(cause) = cause else { return None };
         let (mail, kind, source) = match cause {
             AttackEvent::Noted(noted) => (self.fraud_mail(entry, noted), Abuse::AccountFraud, noted.source),
+            AttackEvent::Observed(attack) if attack.source == system => {
+                (self.break_in_mail(entry, attack), Abuse::Guessing, attack.source)
+            }
             AttackEvent::Observed(attack) => {
                 (self.password_guessing_mail(entry, attack), Abuse::Guessing, attack.source)
             }
@@ -80,6 +84,27 @@ impl Writer<'_> {
             .fact("Action", "Nothing was blocked")
             .fact("Action Note", why)
             .note(advice)
+    }
+
+    fn break_in_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
+        let AttackObserved { source, victim, rule, count, user_agent, .. } = attack;
+        let server = self.views.compute.sender_of(*source).map(|vps| &vps.profile);
+        let name = server.map_or_else(|| "NAME".to_owned(), |spec| visible(&spec.name));
+        let lead = format!(
+            "The virtual server {} attacks other telephone systems. It has probably been broken into.",
+            self.system_label(*source)
+        );
+        self.new_mail("Server Probably Broken Into", entry.accepted_at, lead)
+            .with_subject_detail(&format!("{source} to {victim}"))
+            .fact("Customer", server.map(|spec| visible(&spec.partition)).unwrap_or_default())
+            .fact("Target", victim.to_string())
+            .fact("Reason", format!("It {}", describe_attack(*rule, *count)))
+            .fact("User Agent", user_agent.visible())
+            .fact("Action", "Nothing was blocked: its phones and trunks go on working")
+            .note(format!(
+                "Inform the customer, look for programs that do not belong in the server, and change its \
+                 passwords. To stop the server: palisade vps stop {name}"
+            ))
     }
 
     /// A system's address, with its name if it has one.

@@ -8,10 +8,11 @@ use log_format::event::{
     EnforcementMode, Event, Rule, Sanction, Scope,
 };
 
-use super::{RenderedMail, Writer};
+use super::{RenderedMail, Writer, visible};
 use crate::address::shown;
 use crate::block_table::network_of;
 use crate::countries::country_name;
+use crate::decide::Vps;
 use crate::read::describe_attack;
 
 pub(super) const RATE_LIMIT_NOTE: &str = "Many attacks arrive at once, so the next ones get no mail of their own for a \
@@ -72,6 +73,7 @@ impl Writer<'_> {
         let mail = self
             .new_mail(title, entry.accepted_at, lead)
             .with_subject_detail(&format!("{source} to {target}"))
+            .fact("Attacker", self.views.compute.sender_of(source).map(server_in_words).unwrap_or_default())
             .fact("Method", method(attack))
             .fact("Action", action)
             .fact("Action Note", note)
@@ -101,7 +103,11 @@ impl Writer<'_> {
             Scope::Prefix(_) => format!("Network {}", network_of(source, scope)),
         };
         let seconds = until.since(entry.accepted_at).as_secs();
+        let is_server = self.views.compute.sender_of(source).is_some();
         let note = match self.views.settings.current().block_threshold {
+            _ if is_server => {
+                "It is blocked at other virtual servers only, not at its phones and trunks".to_owned()
+            }
             _ if sanction == Sanction::SoftBlock => {
                 "The source address may be forged, so only SIP ports are closed".to_owned()
             }
@@ -133,6 +139,14 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
         }
     };
     [action, "The source address may be forged, so it is not blocked".to_owned()]
+}
+
+fn server_in_words(vps: &Vps) -> String {
+    format!(
+        "Virtual server {} of the partition {}",
+        visible(&vps.profile.name),
+        visible(&vps.profile.partition)
+    )
 }
 
 /// The method of an attack, such as `SIP INVITE`.

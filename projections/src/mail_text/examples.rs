@@ -55,8 +55,8 @@ impl Writer<'_> {
                 block(now),
             ])?,
             "tftp-attack" => of_attack(&[attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
-            "account-fraud" => self.abuse(&self.entry(&[], now), &fraud().into())?,
-            "unblocked-guessing" => self.abuse(&self.entry(&[], now), &guessing().into())?,
+            "account-fraud" => self.abuse(&self.entry(&[], now), &fraud().into(), VICTIM)?,
+            "unblocked-guessing" => self.abuse(&self.entry(&[], now), &guessing().into(), VICTIM)?,
             "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
             "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {

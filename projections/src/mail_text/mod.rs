@@ -90,8 +90,8 @@ impl<'a> Writer<'a> {
             Topic::Incident { ordinal } => {
                 cause(ordinal).and_then(|(entry, event)| self.link_or_snapshot_mail(entry, event, at))
             }
-            Topic::Abuse { ordinal, .. } => {
-                cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event))
+            Topic::Abuse { ordinal, system, .. } => {
+                cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
             }
             Topic::FirewallFailing { .. } => None,
         }

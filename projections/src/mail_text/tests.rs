@@ -40,7 +40,7 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
         (examples::guessing().into(), ["- Accounts: 1001, 1002, 1003\n", "a proxy or an office"]),
         (forged.into(), ["- Accounts: 1001, 1002, 1003\n", "may be forged"]),
     ] {
-        let mail = writer.abuse(&writer.entry(&[], NOW), &event).unwrap();
+        let mail = writer.abuse(&writer.entry(&[], NOW), &event, [192, 0, 2, 10].into()).unwrap();
         let text = mail.text();
         let common = ["- Telephone system: 192.0.2.10\n- Source: 203.0.113.66\n", "Nothing was blocked"];
         for line in lines.into_iter().chain(common) {

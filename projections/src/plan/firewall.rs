@@ -9,21 +9,24 @@
 //! blocks. Denials by the threshold and temporary blocks of networks yield to every allowance, so
 //! the plan leaves them out where one applies.
 
+mod pairs;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased, BlockScope,
-    DenylistEvent, EnforcementMode, Event, HostEvent, PortRange, Rule, RuleMode, Sanction, Scope,
-    SettingsEvent,
+    AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
+    BlockReason, BlockScope, DenylistEvent, EnforcementMode, Event, HostEvent, PortRange, Rule, RuleMode,
+    Sanction, Scope, SettingsEvent,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
+pub use self::pairs::MAX_PAIRS;
 use crate::block_table::{network_of, networks_from};
-use crate::decide::{DeniedBy, Exclusion, Model, Verdict};
+use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
 
 /// The wanted state of the kernel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +37,8 @@ pub struct FirewallPlan {
     pub soft_blocked: BTreeMap<IpAddr, Timestamp>,
     /// Single ports of an address, blocked on SIP ports until then.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
+    /// Virtual servers that are blocked at other servers until then.
+    pub pairs: BTreeMap<Pair, Timestamp>,
     /// IPv6 networks that are blocked for a time, until the plan removes them.
     pub blocked_nets: BTreeSet<IpNet>,
     /// Blocked until the plan removes them.
@@ -120,6 +125,8 @@ pub struct FirewallChange {
     pub addresses: BTreeMap<IpAddr, AddressPlan>,
     /// Addresses with their blocked ports; all other ports are not blocked.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
+    /// All blocked pairs of virtual servers, if they may have changed.
+    pub pairs: Option<BTreeMap<Pair, Timestamp>>,
     /// Networks to block or unblock.
     pub blocked_nets: BTreeMap<IpNet, Membership>,
     /// Networks to add to the denied ones or remove from them.
@@ -140,9 +147,10 @@ impl FirewallChange {
 
     /// Adds later changes; of two targets for the same entry the later one wins.
     pub fn merge(&mut self, later: Self) {
-        let Self { addresses, port_blocks, blocked_nets, denied, allowed, never_block, terms } = later;
+        let Self { addresses, port_blocks, pairs, blocked_nets, denied, allowed, never_block, terms } = later;
         self.addresses.extend(addresses);
         self.port_blocks.extend(port_blocks);
+        self.pairs = pairs.or_else(|| self.pairs.take());
         self.blocked_nets.extend(blocked_nets);
         self.denied.extend(denied);
         self.allowed.extend(allowed);
@@ -154,8 +162,16 @@ impl FirewallChange {
 impl FirewallPlan {
     /// Applies a change.
     pub fn apply(&mut self, change: &FirewallChange) {
-        let FirewallChange { addresses, port_blocks, blocked_nets, denied, allowed, never_block, terms } =
-            change;
+        let FirewallChange {
+            addresses,
+            port_blocks,
+            pairs,
+            blocked_nets,
+            denied,
+            allowed,
+            never_block,
+            terms,
+        } = change;
         for (address, plan) in addresses {
             self.blocked.remove(address);
             self.soft_blocked.remove(address);
@@ -171,6 +187,9 @@ impl FirewallPlan {
             if !ports.is_empty() {
                 self.port_blocks.insert(*address, ports.clone());
             }
+        }
+        if let Some(pairs) = pairs {
+            self.pairs.clone_from(pairs);
         }
         apply_list(&mut self.blocked_nets, blocked_nets);
         apply_list(&mut self.denied, denied);
@@ -199,6 +218,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         blocked: BTreeMap::new(),
         soft_blocked: BTreeMap::new(),
         port_blocks: BTreeMap::new(),
+        pairs: pairs::blocked(model, host, now),
         blocked_nets: model
             .addresses
             .blocks
@@ -252,6 +272,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
             .map(|address| (*address, to.port_blocks.get(address).cloned().unwrap_or_default()))
             .collect(),
         addresses,
+        pairs: (from.pairs != to.pairs).then(|| to.pairs.clone()),
         blocked_nets: list_difference(&from.blocked_nets, &to.blocked_nets),
         denied,
         allowed: list_difference(&from.allowed, &to.allowed),
@@ -297,12 +318,21 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Erased(_) => {}
         }
     }
+    if envelope.events.iter().any(|recorded| pairs::are_changed_by(&recorded.event, model)) {
+        change.pairs = Some(pairs::blocked(model, host, now));
+    }
     change
 }
 
 impl FirewallChange {
     fn note_denylist(&mut self, event: &DenylistEvent, model: &Model, now: Timestamp) {
         match event {
+            // The block of a server changes only pairs.
+            DenylistEvent::AddressBlocked(AddressBlocked {
+                source,
+                reason: BlockReason::Attack { .. },
+                ..
+            }) if model.addresses.pairs.has(*source) => {}
             DenylistEvent::AddressBlocked(AddressBlocked { source, scope, .. }) => match scope {
                 Scope::Address => self.note_address(*source, model, now),
                 Scope::AddressPort(_) => self.note_ports(*source, model, now),
@@ -388,6 +418,8 @@ impl FirewallChange {
 /// The wanted state of an address, apart from the networks around it.
 fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
     let own = model.addresses.blocks.strongest(address, now);
+    // Only an administrator can cut a server off.
+    let own = own.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
     match (model.verdict(address, now), own) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } | Verdict::Free, _)
         | (_, None) => AddressPlan::Free,
@@ -409,8 +441,8 @@ fn port_plan(model: &Model, address: IpAddr, now: Timestamp) -> BTreeMap<u16, Ti
         let until: &mut Timestamp = ports.entry(port).or_default();
         *until = block.until.max(*until);
     }
-    if ports.is_empty() {
-        return ports;
+    if ports.is_empty() || model.addresses.pairs.has(address) {
+        return BTreeMap::new();
     }
     match model.verdict(address, now) {
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } => BTreeMap::new(),

@@ -1,6 +1,7 @@
 //! The rules for virtual servers. The simulator runs the same rules against engines and faults.
 
 mod addresses;
+mod attackers;
 mod bridges;
 mod capacity;
 mod commands;

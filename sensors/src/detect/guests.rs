@@ -11,6 +11,7 @@ use log_format::time::Timestamp;
 
 use crate::frame::{Frame, LinkType};
 use crate::keyed::Key;
+use crate::servers::number;
 use crate::table::{Fill, Table};
 
 /// How long after a request its responses may come: a phone may ring for three minutes.
@@ -18,6 +19,7 @@ const LASTS: Duration = Duration::from_secs(200);
 /// Maximum number of pairs. A guest asks its carriers and each of its phones.
 const CAPACITY: usize = 16_384;
 
+/// Pairs of source and destination for which a guest has lately sent a packet.
 pub(crate) struct Outbound {
     pairs: Table<(IpAddr, IpAddr), Timestamp>,
 }
@@ -50,9 +52,9 @@ impl Outbound {
 /// that is a router passes on the packets of others: they have lost some of their usual hops.
 #[inline(never)]
 pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
-    let is_guest = |address: &[u8]| guests.binary_search_by(|guest| guest.as_slice().cmp(address)).is_ok();
-    let Some((addresses, rest)) = frame.bytes.split_at_checked(12) else { return false };
-    let (to, from) = addresses.split_at(6);
+    let is_guest = |mac: &[u8; 6]| guests.binary_search_by_key(&number(*mac), |guest| number(*guest)).is_ok();
+    let Some((to, rest)) = frame.bytes.split_first_chunk() else { return false };
+    let Some((from, rest)) = rest.split_first_chunk() else { return false };
     let rest = if let [0x81, 0, _, _, tagged @ ..] = rest { tagged } else { rest };
     let hops = match rest {
         [0x08, 0, packet @ ..] => packet.get(8),

@@ -17,6 +17,7 @@ pub(crate) mod leak;
 pub(crate) mod line;
 pub(crate) mod meter;
 pub(crate) mod one_way;
+pub(crate) mod outgoing;
 pub(crate) mod partners;
 pub(crate) mod prefix_walk;
 pub(crate) mod probes;

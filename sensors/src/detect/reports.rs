@@ -110,6 +110,13 @@ impl Reports {
         self.released.insert(subject, now);
     }
 
+    /// Takes back the verdict that was just noted, so that it suppresses no other.
+    pub(crate) fn take_back(&mut self, subject: Subject, now: Timestamp) {
+        self.release(subject, now);
+        self.unproven.give_back(UNPROVEN);
+        self.all.give_back(ALL);
+    }
+
     /// Whether a verdict about a source would be new.
     pub(crate) fn is_news(
         &self,

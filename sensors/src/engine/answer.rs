@@ -95,10 +95,13 @@ impl Engine {
                     self.answer_to_question(sighting, kind, answer, findings);
                 }
             }
-            Answered::Unknown if !self.is_exempt(path) => {
-                self.answer_to_question(sighting, kind, answer, findings);
+            Answered::Unknown
+                if self.is_exempt(path) || self.forged.has(path.source, path.victim, seen.now) =>
+            {
+                self.answer_to_server(sighting, answer, findings);
             }
-            Answered::Again | Answered::Unknown => {}
+            Answered::Unknown => self.answer_to_question(sighting, kind, answer, findings),
+            Answered::Again => {}
         }
         // Only after the judgement: the source did not have this nonce yet when it sent the
         // request.
@@ -212,7 +215,10 @@ impl Engine {
         let Sighting { path, seen, .. } = *sighting;
         if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
             // Anybody can send one of our systems a response that it never asked for.
-            if !self.setting.is_protected(path.source) && !self.visibility.has_responded(path.source) {
+            let is_ours =
+                self.setting.is_protected(path.source) || self.visibility.has_responded(path.source);
+            // A server's host sees its requests, and its root can make it send responses anywhere.
+            if !is_ours && !self.is_between_servers && !self.servers.has(path.victim) {
                 self.response_only(sighting, answer, findings);
             }
             return;

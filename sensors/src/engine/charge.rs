@@ -177,7 +177,7 @@ impl Engine {
         findings.push(Finding::Attack(verdict));
     }
 
-    fn verdict(
+    pub(super) fn verdict(
         &self,
         (path, source_port): (Path, u16),
         charge: Charge,
@@ -205,6 +205,7 @@ impl Engine {
                 country: None,
             },
             seconds: if sanction == Sanction::Observe { 0 } else { seconds },
+            is_between_servers: false,
             packet: seen.packet,
             at: seen.at,
         }

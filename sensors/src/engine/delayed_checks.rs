@@ -102,7 +102,8 @@ impl Engine {
     ) {
         let DelayedCheck { due: _, path, source_port, attack, is_proven, agent, account, line, at, packet } =
             check;
-        let seen = Seen { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false };
+        let seen =
+            Seen { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, card: None };
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
         }

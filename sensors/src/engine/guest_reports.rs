@@ -91,7 +91,8 @@ impl Engine {
         }
         let packet = self.statistics.packets;
         // Reporters split long messages and drop what does not fit.
-        let seen = Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false };
+        let seen =
+            Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
         self.message(&datagram, Origin::Report { is_proven: true }, seen, findings);
     }
 

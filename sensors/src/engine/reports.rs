@@ -58,18 +58,22 @@ impl Engine {
 
     /// Standings that have grown since the last call, and others twice a day.
     pub fn drain_standing(&mut self, at: Timestamp) -> Vec<Standing> {
-        self.protected.drain_standing(self.timeline.at(at))
+        let mut standings = self.protected.drain_standing(self.timeline.at(at));
+        standings.extend(self.drain_neighbours_standing(at));
+        standings
     }
 
     /// Takes over a standing that another sensor has seen, or this one before a restart. It lasts
     /// until `until`, by a clock that shows `at` now.
     pub fn restore_standing(&mut self, standing: &Standing, at: Timestamp, until: Timestamp) {
         self.protected.restore(standing, until.since(at), self.timeline.at(at));
+        self.restore_neighbours_standing(standing, at, until);
     }
 
     /// Forgets the working accounts and answered calls of a source.
     pub fn withdraw_standing(&mut self, source: IpAddr) {
         self.protected.withdraw(source.to_canonical());
+        self.withdraw_neighbours_standing(source.to_canonical());
     }
 
     /// Whether a source came near the limit of wrong passwords since the last call.

@@ -40,7 +40,10 @@ impl Engine {
         }
         if self.is_exempt(path) {
             self.statistics.exempt += 1;
-            self.note_forged(sighting, kind, findings);
+            if seen.card.is_none() {
+                self.note_forged(sighting, kind, findings);
+            }
+            self.server_request(sighting, kind, findings);
             if opens(message) && !self.visibility.has_clients(path.victim) {
                 self.note_partner(sighting, kind, true);
             }
@@ -381,7 +384,7 @@ impl Engine {
 }
 
 /// Whether a request starts something new outside a dialog.
-fn opens(message: &Message<'_>) -> bool {
+pub(super) fn opens(message: &Message<'_>) -> bool {
     let is_in_call = message.to().is_some_and(|to| to.tag().is_some());
     !is_in_call && !matches!(message.method(), Some(b"ACK" | b"CANCEL" | b"BYE"))
 }

@@ -84,7 +84,8 @@ impl Engine {
 
     /// Whether a protected system asks an address that is not. That makes no system of the address.
     pub(super) fn goes_outside(&self, path: Path) -> bool {
-        self.setting.is_protected(path.source) && !self.setting.is_protected(path.victim)
+        self.is_between_servers
+            || (self.setting.is_protected(path.source) && !self.setting.is_protected(path.victim))
     }
 
     /// Whether the victim has business with the source: it registers there, calls it, or sends it
@@ -116,8 +117,10 @@ impl Engine {
     /// system.
     pub(super) fn note_partner(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, is_new: bool) {
         let Sighting { message, path, seen, .. } = *sighting;
-        let may_be_system =
-            is_new || self.visibility.has_responded(path.source) || self.setting.is_protected(path.source);
+        let may_be_system = is_new
+            || self.is_between_servers
+            || self.visibility.has_responded(path.source)
+            || self.setting.is_protected(path.source);
         if may_be_system
             && kind != AttackKind::Other
             && !seen.is_tunnelled
@@ -181,13 +184,17 @@ impl Engine {
     #[cold]
     fn report_partner(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
         let Sighting { message, path, seen, .. } = *sighting;
-        if self.is_own_system(path.victim) || self.setting.policy.no_partners.contains(&path.victim) {
+        // What answers the scan of a server is no carrier.
+        if self.is_own_system(path.victim)
+            || self.setting.policy.no_partners.contains(&path.victim)
+            || self.outgoing.is_scanning(path.source, seen.now)
+        {
             return;
         }
         self.protected.report_address(path.victim);
         // A system also sends OPTIONS to its phones. They are known by their registrations.
         let is_phone = self.protected.has(path.victim, path.source, seen.now);
-        let is_guest = self.outbound.has(path.source, path.victim, seen.now);
+        let is_guest = self.is_between_servers || self.outbound.has(path.source, path.victim, seen.now);
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }

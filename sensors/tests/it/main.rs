@@ -44,6 +44,8 @@ mod playback;
 #[cfg(test)]
 mod rules;
 #[cfg(test)]
+mod servers;
+#[cfg(test)]
 mod situations;
 #[cfg(test)]
 mod systems;

@@ -22,6 +22,10 @@ pub(crate) struct Wire {
     pub(crate) notes: Vec<Note>,
     /// Captured bytes of each frame.
     pub(crate) snap_length: usize,
+    /// Source addresses with their MAC addresses. If there are any, frames have Ethernet headers.
+    pub(crate) cards: Vec<([u8; 4], [u8; 6])>,
+    /// The source address of the frames that a port filter marks as forged.
+    pub(crate) marked: Option<[u8; 4]>,
     frames: u64,
     identifiers: u64,
 }
@@ -55,6 +59,8 @@ impl Wire {
             verdicts: Vec::new(),
             notes: Vec::new(),
             snap_length: usize::MAX,
+            cards: Vec::new(),
+            marked: None,
             frames: 0,
             identifiers: 0,
         }
@@ -73,15 +79,24 @@ impl Wire {
     /// Puts a packet on the wire.
     pub(crate) fn frame(&mut self, bytes: &[u8]) {
         self.frames += 1;
+        let is_from = |source: &[u8; 4]| bytes.get(12..16) == Some(&source[..]);
+        let is_marked = self.marked.as_ref().is_some_and(is_from);
+        let mac = self.cards.iter().find(|(source, _)| is_from(source)).map_or([4; 6], |(_, mac)| *mac);
+        let ethernet = (!self.cards.is_empty()).then(|| [&[4; 6][..], &mac, &[8, 0], bytes].concat());
+        let bytes = ethernet.as_deref().unwrap_or(bytes);
         let frame = Frame {
             at: self.now,
-            link: LinkType::RawIp,
+            link: if ethernet.is_some() { LinkType::Ethernet } else { LinkType::RawIp },
             bytes: &bytes[..bytes.len().min(self.snap_length)],
             original_length: u32::try_from(bytes.len()).unwrap(),
             number: self.frames,
         };
         let mut findings = Vec::new();
-        self.engine.frame(&frame, &mut findings);
+        if is_marked {
+            self.engine.marked_frame(&frame, &mut findings);
+        } else {
+            self.engine.frame(&frame, &mut findings);
+        }
         self.take(findings);
     }
 

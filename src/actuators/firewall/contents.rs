@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::time::Timestamp;
+use projections::decide::Pair;
 use projections::feeds::Dropped;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +27,8 @@ pub struct Desired {
     pub soft_blocked: BTreeMap<IpAddr, Timestamp>,
     /// Single ports of addresses, dropped on SIP ports until then.
     pub narrow: BTreeMap<(IpAddr, u16), Timestamp>,
+    /// Sources that are dropped at one destination until then.
+    pub pairs: BTreeMap<Pair, Timestamp>,
     /// Dropped until then, as decided by this host alone. Blocks installed by
     /// [`Change::Provisional`] need not be repeated.
     pub provisional: BTreeMap<IpAddr, Timestamp>,
@@ -79,6 +82,15 @@ pub enum Change {
         /// How long.
         lasts: Duration,
     },
+    /// Drop what a source sends to one destination, from now on, for so long.
+    BlockPair {
+        /// The two addresses, and which packets.
+        pair: Pair,
+        /// How long.
+        lasts: Duration,
+    },
+    /// Take back a [`Change::BlockPair`].
+    UnblockPair(Pair),
     /// Do not drop an address for its country, from now on, for so long.
     ExemptRegistered {
         /// The address.

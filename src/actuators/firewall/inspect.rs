@@ -97,11 +97,11 @@ pub(super) fn singles(
 ) -> Result<BTreeMap<Single, Option<Duration>>, NetlinkError> {
     for _ in 0..MAX_LISTINGS {
         let elements = netlink
-            .elements(place, set.name(), |list| parse::elements(list).collect::<Vec<_>>().into_iter())?;
+            .elements(place, set.name(), |list| parse::elements(list, set).collect::<Vec<_>>().into_iter())?;
         let listed = elements.len();
         let elements = elements
             .into_iter()
-            .map(|element| (Single { at: element.end.at, port: element.port }, element.left));
+            .map(|element| (Single { at: element.end.at, port: element.port, to: element.to }, element.left));
         let distinct: BTreeMap<Single, Option<Duration>> = elements.collect();
         if distinct.len() == listed {
             return Ok(distinct);
@@ -117,7 +117,7 @@ pub(super) fn ranges(
     set: SetId,
 ) -> Result<BTreeSet<Range>, NetlinkError> {
     let ends: Vec<RangeEnd> = netlink.elements(place, set.name(), |list| {
-        parse::elements(list).map(|element| element.end).collect::<Vec<_>>().into_iter()
+        parse::elements(list, set).map(|element| element.end).collect::<Vec<_>>().into_iter()
     })?;
     Ok(enclosed(ends, set.family))
 }

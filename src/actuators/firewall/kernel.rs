@@ -4,6 +4,7 @@ mod countries;
 mod fast_path;
 mod feeds;
 mod momentary;
+mod pairs;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -299,6 +300,7 @@ impl Kernel {
                     continue;
                 }
                 Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => continue,
+                Change::BlockPair { .. } | Change::UnblockPair(_) => continue,
                 Change::Unblock { address } => self.lists.undeny(IpNet::from(address)),
                 Change::BlockNet(net) => {
                     families.insert(family(&self.lists.block(net)));
@@ -346,6 +348,8 @@ impl Kernel {
                 let single = Single::new(address.to_canonical(), port);
                 self.plan_timed(List::PortBlocks, (address.to_canonical(), single), lasts, batch);
             }
+            Change::BlockPair { pair, lasts } => self.plan_pair(pair, lasts, batch),
+            Change::UnblockPair(pair) => batch.unblock_pair(pair),
             Change::UnblockPorts { address } => self.plan_open_ports(address.to_canonical(), batch),
             Change::ExemptRegistered { address, lasts } => {
                 self.plan_registered(address.to_canonical(), lasts, now, batch)
@@ -475,6 +479,9 @@ impl Kernel {
             List::AllowedNets | List::DeniedNets | List::Countries | List::PortBlocks | List::Probe => {
                 (&none, &none)
             }
+            List::Pairs | List::SoftPairs | List::PairPorts => {
+                return self.wanted_pairs(set, &desired.pairs, now);
+            }
             List::Flooded => return momentary::flooded(set.family, &desired.flooded, now),
             List::BlockedNets | List::Feeds | List::FeedNets => (&none, &none),
             List::Denied => {
@@ -577,7 +584,7 @@ const fn longest(list: List) -> Duration {
         | List::Blocked
         | List::Soft => LONGEST,
         List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => LONGEST,
-        List::Flooded => LONGEST,
+        List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => LONGEST,
         List::Probe => PROBE_LONGEST,
     }
 }

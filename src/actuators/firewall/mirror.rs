@@ -145,7 +145,7 @@ mod tests {
 
     const NOW: Timestamp = Timestamp::from_seconds(1_000);
     const BLOCKED: SetId = SetId::new(List::Blocked, Family::V4);
-    const SEVEN: Single = Single { at: 7, port: 0 };
+    const SEVEN: Single = Single { at: 7, port: 0, to: 0 };
     const MINUTE: Option<Duration> = Some(Duration::from_secs(60));
 
     fn edit(want: Want) -> Edit {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::flows::Tracked;
 use super::ranges::{RangeEnd, Side};
+use super::sets::{Family, SetId};
 use super::wire::{ALIGNMENT, GENERIC_BYTES, HEADER_BYTES, INTERVAL_END, attribute};
 
 /// Upper bits of an attribute's type: nested, byte order.
@@ -257,25 +258,28 @@ pub(super) struct HeldElement {
     pub(super) end: RangeEnd,
     /// The port, in sets of ports; elsewhere 0.
     pub(super) port: u16,
+    /// The destination, in sets of pairs; elsewhere 0.
+    pub(super) to: u128,
     /// How long the kernel keeps it yet; `None`: it has no end.
     pub(super) left: Option<Duration>,
 }
 
-/// The elements of one message.
-pub(super) fn elements(attributes: Attributes<'_>) -> impl Iterator<Item = HeldElement> {
+/// The elements of one message about a set.
+pub(super) fn elements(attributes: Attributes<'_>, set: SetId) -> impl Iterator<Item = HeldElement> {
     attributes
         .inside(attribute::LIST_ELEMENTS)
         .filter(|(kind, _)| *kind == attribute::LIST_ELEMENT)
-        .filter_map(|(_, value)| element(Attributes(value)))
+        .filter_map(move |(_, value)| element(Attributes(value), set))
 }
 
-fn element(attributes: Attributes<'_>) -> Option<HeldElement> {
+fn element(attributes: Attributes<'_>, set: SetId) -> Option<HeldElement> {
     let value = attributes.inside(attribute::ELEMENT_KEY).value(attribute::DATA_VALUE)?;
-    let (at, port) = match value.len() {
-        4 | 8 => (u128::from(u32::from_be_bytes(*value.first_chunk()?)), value.get(4..)?),
-        16 | 20 => (u128::from_be_bytes(*value.first_chunk()?), value.get(16..)?),
-        _ => return None,
-    };
+    // An older table may have a set of the same name with other keys.
+    if value.len() != set.key_bytes() as usize {
+        return None;
+    }
+    let (at, rest) = split_address(value, set.family)?;
+    let (to, port) = if set.holds().has_destination() { split_address(rest, set.family)? } else { (0, rest) };
     let port = port.first_chunk().map_or(0, |port| u16::from_be_bytes(*port));
     let flags = attributes.number(attribute::ELEMENT_FLAGS).unwrap_or(0);
     let side = if flags & INTERVAL_END == 0 { Side::Opening } else { Side::Closing };
@@ -283,7 +287,15 @@ fn element(attributes: Attributes<'_>) -> Option<HeldElement> {
         .long(attribute::ELEMENT_EXPIRATION)
         .or_else(|| attributes.long(attribute::ELEMENT_TIMEOUT))
         .map(Duration::from_millis);
-    Some(HeldElement { end: RangeEnd { at, side }, port, left })
+    Some(HeldElement { end: RangeEnd { at, side }, port, to, left })
+}
+
+/// The address with which a key begins, as a number, and the rest of the key.
+fn split_address(key: &[u8], family: Family) -> Option<(u128, &[u8])> {
+    match family {
+        Family::V4 => key.split_first_chunk().map(|(bytes, rest)| (u32::from_be_bytes(*bytes).into(), rest)),
+        Family::V6 => key.split_first_chunk().map(|(bytes, rest)| (u128::from_be_bytes(*bytes), rest)),
+    }
 }
 
 fn text(value: &[u8]) -> Option<String> {

@@ -20,6 +20,8 @@ pub(super) struct Range {
     pub(super) last: u128,
     /// The port, in sets of ports; elsewhere 0.
     pub(super) port: u16,
+    /// The destination as a number, in sets of pairs; elsewhere 0.
+    pub(super) to: u128,
 }
 
 /// An element of a set of single ones.
@@ -29,18 +31,25 @@ pub(super) struct Single {
     pub(super) at: u128,
     /// The port, in sets of ports; elsewhere 0.
     pub(super) port: u16,
+    /// The destination as a number, in sets of pairs; elsewhere 0.
+    pub(super) to: u128,
 }
 
 impl Single {
     /// One port of an address.
     pub(super) fn new(address: IpAddr, port: u16) -> Self {
-        Self { at: number(address), port }
+        Self { at: number(address), port, to: 0 }
+    }
+
+    /// The same at one destination.
+    pub(super) fn to(self, destination: IpAddr) -> Self {
+        Self { to: number(destination), ..self }
     }
 }
 
 impl From<Single> for Range {
-    fn from(Single { at, port }: Single) -> Self {
-        Self { first: at, last: at, port }
+    fn from(Single { at, port, to }: Single) -> Self {
+        Self { first: at, last: at, port, to }
     }
 }
 
@@ -75,7 +84,7 @@ impl Range {
 
     /// The same of addresses as numbers.
     pub(super) const fn between(first: u128, last: u128) -> Self {
-        Self { first, last, port: 0 }
+        Self { first, last, port: 0, to: 0 }
     }
 
     /// The range of one address.
@@ -85,7 +94,7 @@ impl Range {
 
     /// The range as an element of a set of single ones.
     pub(super) const fn only(self) -> Single {
-        Single { at: self.first, port: self.port }
+        Single { at: self.first, port: self.port, to: self.to }
     }
 
     /// The ends, opening first. A range up to the family's last address has no closing end.

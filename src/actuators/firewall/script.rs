@@ -10,6 +10,7 @@
 //!     3. drop    denied, denied_nets; then blocked_nets, to the ports that blocks close
 //!     4. drop    narrow, to SIP ports over UDP and TCP
 //!     5. drop    soft, to SIP ports over UDP and TCP
+//!        drop    pairs, soft_pairs, narrow_pairs: as 2, 5 and 4, at one destination
 //!     6. drop    feeds, feed_nets, to the ports that blocks close
 //!     7. drop    countries, unless home holds the source
 //!        accept  on bridges and VLAN devices: their ports have counted it
@@ -44,6 +45,8 @@ pub(super) const MARK: &str = "palisade: blocked addresses";
 pub(super) const CHAIN: &str = "ingress";
 /// Ports that a rule's comment names; the kernel takes 128 bytes with its end.
 const NAMED_PORTS: usize = 96;
+/// The port of name servers.
+const DNS: u16 = 53;
 /// Elements on one line of a script.
 const ELEMENTS_PER_LINE: usize = 1_000;
 
@@ -86,7 +89,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         Shape::Dns => layout.traffic().shaped.dns,
         Shape::Strangers => is_awake(List::Flooded),
     };
-    let sets = SetId::ALL.iter().filter(|set| set.list != List::Probe || is_awake(List::Probe));
+    let sets = SetId::ALL.iter().filter(|set| set.list.woken_with().is_none_or(is_awake));
     let mut rules: Vec<Rule> = sets.filter_map(|set| rule(*set, (&sip, &block))).collect();
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
     rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
@@ -97,6 +100,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
 fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
     let name = set.name();
     let protocol = protocol(set.family);
+    let pair = format!("{protocol} saddr . {protocol} daddr");
     Some(match set.list {
         // Without a counter: what it drops is no attack.
         List::Probe => Rule {
@@ -116,6 +120,15 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
             drop_rule(name, &source, sip)
         }
         List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip),
+        // A server's trunks need its name server, which may be a server of another partition.
+        List::Pairs => {
+            let source = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
+            drop_rule(name, &source, block)
+        }
+        List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip),
+        List::PairPorts => {
+            drop_rule(name, &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"), sip)
+        }
         List::Home | List::Flooded => return None,
         List::Countries => {
             let home = SetId::new(List::Home, set.family).name();
@@ -155,7 +168,7 @@ fn limit(meter: Meter, sip: &str) -> Rule {
     let protocol = protocol(meter.family);
     let (port, rate) = match meter.shape {
         Shape::Tftp => (69, "10/minute burst 60 packets"),
-        Shape::Dns => (53, "20/second burst 100 packets"),
+        Shape::Dns => (DNS, "20/second burst 100 packets"),
         Shape::Strangers => return limit_unknown_sources(meter, sip),
     };
     let network = match (meter.shape, meter.family) {
@@ -229,7 +242,7 @@ fn ports(ranges: &[PortRange]) -> String {
 /// The flags of a set, in the kernel's numbers.
 pub(super) const fn set_flags(set: SetId) -> u32 {
     match set.holds() {
-        Holds::TimedAddresses | Holds::TimedPorts => TIMEOUT,
+        Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts => TIMEOUT,
         Holds::Addresses => 0,
         Holds::Ranges => INTERVAL,
     }
@@ -241,6 +254,7 @@ pub(super) const fn counts(set: SetId) -> bool {
         List::Probe | List::AllowedNets | List::Home | List::Flooded => false,
         List::Denied | List::DeniedNets | List::PortBlocks | List::Feeds | List::FeedNets => true,
         List::Blocked | List::BlockedNets | List::Provisional | List::Soft | List::Countries => true,
+        List::Pairs | List::SoftPairs | List::PairPorts => true,
     }
 }
 
@@ -332,13 +346,14 @@ impl Script {
         let name = set.name();
         let size = if set.size() == 0 { String::new() } else { format!(" size {};", set.size()) };
         let kind = kind(set.family);
+        let to = if set.holds().has_destination() { format!(" . {kind}") } else { String::new() };
         let flags = match set.holds() {
-            Holds::TimedAddresses => "; flags timeout;",
-            Holds::TimedPorts => " . inet_service; flags timeout;",
+            Holds::TimedAddresses | Holds::TimedPairs => "; flags timeout;",
+            Holds::TimedPorts | Holds::TimedPairPorts => " . inet_service; flags timeout;",
             Holds::Addresses => ";",
             Holds::Ranges => "; flags interval;",
         };
-        self.line(format_args!("add set {family} {table} {name} {{ type {kind}{flags}{size} }}"));
+        self.line(format_args!("add set {family} {table} {name} {{ type {kind}{to}{flags}{size} }}"));
         if counts(set) {
             self.line(format_args!("add counter {family} {table} {name}"));
         }
@@ -369,12 +384,15 @@ pub(super) struct Element {
 
 impl Element {
     fn text(&self, set: SetId) -> String {
-        let Range { first, last, port } = self.range;
+        let Range { first, last, port, to } = self.range;
         let mut text = address(set.family, first).to_string();
         if last != first {
             text = format!("{text}-{}", address(set.family, last));
         }
-        if set.holds() == Holds::TimedPorts {
+        if set.holds().has_destination() {
+            text = format!("{text} . {}", address(set.family, to));
+        }
+        if set.holds().has_port() {
             text = format!("{text} . {port}");
         }
         match self.timeout {

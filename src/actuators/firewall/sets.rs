@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use projections::plan::firewall::MAX_PAIRS;
+
 /// Elements of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
 /// buckets when empty.
 const BLOCKED_SIZE: u32 = 262_144;
@@ -12,6 +14,8 @@ const SOFT_SIZE: u32 = 65_536;
 pub const PROVISIONAL_SIZE: u32 = 16_384;
 /// Elements of a set of single ports: each is one phone behind an address, for minutes.
 const NARROW_SIZE: u32 = 65_536;
+/// Elements of a set of pairs of virtual servers.
+const PAIRS_SIZE: u32 = MAX_PAIRS as u32;
 /// Single addresses that are denied for good.
 const DENIED_SIZE: u32 = 262_144;
 /// Interval ends of networks: two for each of the 262,144 that people may deny; fewer may be
@@ -54,6 +58,12 @@ pub(super) enum List {
     Provisional,
     /// Dropped on SIP ports only, for a time.
     Soft,
+    /// Sources that are dropped at one destination, for a time.
+    Pairs,
+    /// The same on SIP ports only.
+    SoftPairs,
+    /// The same for one port of the source.
+    PairPorts,
     /// Single addresses that others name, perhaps a million.
     Feeds,
     /// Networks that others name.
@@ -64,6 +74,21 @@ pub(super) enum List {
     Countries,
     /// Protected addresses at which unknown sources are rationed for a time.
     Flooded,
+}
+
+impl List {
+    /// The list whose being awake gives this one its rules; `None`: it always has them.
+    pub(super) const fn woken_with(self) -> Option<Self> {
+        match self {
+            Self::Probe | Self::Flooded => Some(self),
+            Self::Pairs | Self::SoftPairs | Self::PairPorts => Some(Self::Pairs),
+            Self::AllowedNets | Self::Denied | Self::DeniedNets | Self::BlockedNets | Self::PortBlocks => {
+                None
+            }
+            Self::Blocked | Self::Provisional | Self::Soft | Self::Feeds | Self::FeedNets => None,
+            Self::Home | Self::Countries => None,
+        }
+    }
 }
 
 /// The two address families.
@@ -111,10 +136,26 @@ pub(super) enum Holds {
     TimedAddresses,
     /// Single ports of addresses that the kernel forgets by itself.
     TimedPorts,
+    /// Pairs of source and destination that the kernel forgets by itself.
+    TimedPairs,
+    /// The same with a port of the source.
+    TimedPairPorts,
     /// Single addresses that stay.
     Addresses,
     /// Ranges of addresses that stay.
     Ranges,
+}
+
+impl Holds {
+    /// Whether a key has a destination behind its address.
+    pub(super) const fn has_destination(self) -> bool {
+        matches!(self, Self::TimedPairs | Self::TimedPairPorts)
+    }
+
+    /// Whether a key ends with a port.
+    pub(super) const fn has_port(self) -> bool {
+        matches!(self, Self::TimedPorts | Self::TimedPairPorts)
+    }
 }
 
 /// One set in the kernel.
@@ -130,7 +171,7 @@ impl SetId {
     /// Every set, in the order of decision. Probes precede the allowlist, which holds this host's
     /// own addresses. Of the sets that drop, those with the cluster's blocks come first: floods
     /// come from there, and one more rule before them made each packet dearer.
-    pub(super) const ALL: [Self; 27] = [
+    pub(super) const ALL: [Self; 33] = [
         Self::new(List::Probe, Family::V4),
         Self::new(List::Probe, Family::V6),
         Self::new(List::AllowedNets, Family::V4),
@@ -148,6 +189,12 @@ impl SetId {
         Self::new(List::PortBlocks, Family::V6),
         Self::new(List::Soft, Family::V4),
         Self::new(List::Soft, Family::V6),
+        Self::new(List::Pairs, Family::V4),
+        Self::new(List::Pairs, Family::V6),
+        Self::new(List::SoftPairs, Family::V4),
+        Self::new(List::SoftPairs, Family::V6),
+        Self::new(List::PairPorts, Family::V4),
+        Self::new(List::PairPorts, Family::V6),
         Self::new(List::Feeds, Family::V4),
         Self::new(List::Feeds, Family::V6),
         Self::new(List::FeedNets, Family::V4),
@@ -186,6 +233,12 @@ impl SetId {
             (List::Provisional, Family::V6) => "provisional6",
             (List::Soft, Family::V4) => "soft4",
             (List::Soft, Family::V6) => "soft6",
+            (List::Pairs, Family::V4) => "pairs4",
+            (List::Pairs, Family::V6) => "pairs6",
+            (List::SoftPairs, Family::V4) => "soft_pairs4",
+            (List::SoftPairs, Family::V6) => "soft_pairs6",
+            (List::PairPorts, Family::V4) => "narrow_pairs4",
+            (List::PairPorts, Family::V6) => "narrow_pairs6",
             (List::Feeds, Family::V4) => "feeds4",
             (List::Feeds, Family::V6) => "feeds6",
             (List::FeedNets, Family::V4) => "feed_nets4",
@@ -207,6 +260,8 @@ impl SetId {
             }
             List::Denied | List::Feeds => Holds::Addresses,
             List::Probe | List::PortBlocks => Holds::TimedPorts,
+            List::Pairs | List::SoftPairs => Holds::TimedPairs,
+            List::PairPorts => Holds::TimedPairPorts,
             List::Blocked | List::Provisional | List::Soft | List::Home | List::Flooded => {
                 Holds::TimedAddresses
             }
@@ -224,6 +279,8 @@ impl SetId {
         let address = self.family.address_bytes();
         match self.holds() {
             Holds::TimedPorts => address + 4,
+            Holds::TimedPairs => 2 * address,
+            Holds::TimedPairPorts => 2 * address + 4,
             Holds::TimedAddresses | Holds::Addresses | Holds::Ranges => address,
         }
     }
@@ -239,6 +296,7 @@ impl SetId {
             List::Blocked => BLOCKED_SIZE,
             List::Provisional => PROVISIONAL_SIZE,
             List::Soft => SOFT_SIZE,
+            List::Pairs | List::SoftPairs | List::PairPorts => PAIRS_SIZE,
             List::Home => HOME_SIZE,
             List::Countries => COUNTRIES_SIZE,
             List::Probe => PROBE_SIZE,

@@ -177,7 +177,11 @@ const fn outcome(form: Form) -> Outcome {
 fn next_form(set: SetId, form: Form, number: i32) -> Result<Form, TransactionError> {
     match (form, number) {
         (Form::Add { timeout }, errno::EXISTS) => match set.holds() {
-            Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses => Ok(Form::Put { timeout }),
+            Holds::TimedAddresses
+            | Holds::TimedPorts
+            | Holds::TimedPairs
+            | Holds::TimedPairPorts
+            | Holds::Addresses => Ok(Form::Put { timeout }),
             Holds::Ranges => Err(refused(set, number)),
         },
         (Form::Add { .. } | Form::Put { .. }, errno::NOT_FOUND) => Err(TransactionError::NoSet(set.name())),
@@ -209,16 +213,22 @@ fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
 /// The steps of one edit. A set of ranges is always known exactly, so nothing in it is touched.
 const fn form_steps(set: SetId, form: Form) -> [Option<Step>; 3] {
     match (form, set.holds()) {
-        (Form::Put { timeout }, Holds::TimedAddresses | Holds::TimedPorts) => {
-            [Some(Step::Touch), Some(Step::Remove), Some(Step::Add { timeout })]
-        }
+        (
+            Form::Put { timeout },
+            Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts,
+        ) => [Some(Step::Touch), Some(Step::Remove), Some(Step::Add { timeout })],
         (Form::Put { .. }, Holds::Addresses) => [Some(Step::Touch), None, None],
         (Form::Add { timeout }, _) | (Form::Put { timeout }, Holds::Ranges) => {
             [Some(Step::Add { timeout }), None, None]
         }
-        (Form::Gone, Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses) => {
-            [Some(Step::Touch), Some(Step::Remove), None]
-        }
+        (
+            Form::Gone,
+            Holds::TimedAddresses
+            | Holds::TimedPorts
+            | Holds::TimedPairs
+            | Holds::TimedPairPorts
+            | Holds::Addresses,
+        ) => [Some(Step::Touch), Some(Step::Remove), None],
         (Form::Gone, Holds::Ranges) | (Form::Remove, _) => [Some(Step::Remove), None, None],
         (Form::Done | Form::Left, _) => [None, None, None],
     }

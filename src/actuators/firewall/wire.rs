@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use super::flows::Tracked;
 use super::layout::TableFamily;
-use super::ranges::{Range, Side};
+use super::ranges::{Range, Side, Single};
 use super::sets::{Family, Holds, SetId};
 
 /// Bytes of an nlmsghdr.
@@ -274,7 +274,9 @@ impl Encoder {
         self.text(attribute::TABLE, place.table);
         self.text(attribute::LIST_SET, set.name());
         let list = self.begin_nest(attribute::LIST_ELEMENTS);
-        addresses.iter().for_each(|at| self.set_element(set, (*at, 0), Side::Opening, timeout));
+        addresses
+            .iter()
+            .for_each(|at| self.set_element(set, Single { at: *at, port: 0, to: 0 }, Side::Opening, timeout));
         self.end_attribute(list);
         self.end_message(begun);
     }
@@ -292,10 +294,11 @@ impl Encoder {
         let list = self.begin_nest(attribute::LIST_ELEMENTS);
         let ends = match change.set.holds() {
             Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses => 1,
+            Holds::TimedPairs | Holds::TimedPairPorts => 1,
             Holds::Ranges => 2,
         };
         for end in change.range.ends(change.set.family).take(ends) {
-            self.set_element(change.set, (end.at, change.range.port), end.side, timeout);
+            self.set_element(change.set, Single { at: end.at, ..change.range.only() }, end.side, timeout);
         }
         self.end_attribute(list);
         self.end_message(begun);
@@ -352,7 +355,7 @@ impl Encoder {
         self.text(attribute::TABLE, place.table);
         self.text(attribute::LIST_SET, set.name());
         let list = self.begin_nest(attribute::LIST_ELEMENTS);
-        self.set_element(set, (at, 0), Side::Opening, None);
+        self.set_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);
         self.end_attribute(list);
         self.end_message(begun);
     }
@@ -376,17 +379,25 @@ impl Encoder {
     }
 
     /// One element of a set.
-    fn set_element(&mut self, set: SetId, (at, port): (u128, u16), side: Side, timeout: Option<Duration>) {
+    fn set_element(
+        &mut self,
+        set: SetId,
+        Single { at, port, to }: Single,
+        side: Side,
+        timeout: Option<Duration>,
+    ) {
         let element = self.begin_nest(attribute::LIST_ELEMENT);
         let key = self.begin_nest(attribute::ELEMENT_KEY);
         let value = self.begin_attribute(attribute::DATA_VALUE);
-        match set.family {
-            Family::V4 => {
-                self.bytes.extend_from_slice(&u32::try_from(at).unwrap_or(u32::MAX).to_be_bytes());
+        for address in std::iter::once(at).chain(set.holds().has_destination().then_some(to)) {
+            match set.family {
+                Family::V4 => {
+                    self.bytes.extend_from_slice(&u32::try_from(address).unwrap_or(u32::MAX).to_be_bytes());
+                }
+                Family::V6 => self.bytes.extend_from_slice(&address.to_be_bytes()),
             }
-            Family::V6 => self.bytes.extend_from_slice(&at.to_be_bytes()),
         }
-        if set.holds() == Holds::TimedPorts {
+        if set.holds().has_port() {
             self.bytes.extend_from_slice(&port.to_be_bytes());
             self.bytes.extend_from_slice(&[0; 2]);
         }

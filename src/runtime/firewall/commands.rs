@@ -10,6 +10,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::ids::LogIndex;
 use node::wire::Warning;
+use projections::decide::Pair;
 use projections::feeds::Dropped;
 use projections::plan::firewall::{FirewallChange, FirewallPlan};
 use sensors::Networks;
@@ -27,6 +28,10 @@ pub(crate) enum FirewallCommand {
     Provisional {
         warning: Warning,
         triggered_at: Option<Duration>,
+    },
+    ProvisionalPair {
+        pair: Pair,
+        lasts: Duration,
     },
     Lift {
         source: IpAddr,
@@ -137,6 +142,11 @@ impl FirewallHandle {
     /// now.
     pub(crate) fn provisional(&self, warning: Warning, triggered_at: Option<Duration>) {
         self.offer(FirewallCommand::Provisional { warning, triggered_at });
+    }
+
+    /// Blocks a virtual server at the one that it attacks, until the log has decided.
+    pub(crate) fn provisional_pair(&self, pair: Pair, lasts: Duration) {
+        self.offer(FirewallCommand::ProvisionalPair { pair, lasts });
     }
 
     /// Ends a provisional block: the log decided against it.

@@ -88,6 +88,7 @@ impl BlockFeed {
                     None
                 }
                 Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => None,
+                Change::BlockPair { .. } | Change::UnblockPair(_) => None,
                 Change::BlockNet(_) | Change::UnblockNet(_) => None,
                 Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => None,
             }

@@ -72,6 +72,7 @@ pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Ch
         Change::Unblock { .. } | Change::SoftBlock { .. } | Change::ExemptRegistered { .. } => true,
         Change::BlockPort { .. } | Change::UnblockPorts { .. } => true,
         Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => true,
+        Change::BlockPair { .. } | Change::UnblockPair(_) => true,
         Change::BlockNet(_) | Change::UnblockNet(_) => true,
         Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => true,
     };

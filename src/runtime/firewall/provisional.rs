@@ -15,7 +15,7 @@ use projections::plan::firewall::{AddressPlan, FirewallPlan};
 
 /// How long the kernel keeps a provisional block that is not renewed. With a quorum the log decides
 /// long before.
-const RENEWED_FOR: Duration = Duration::from_secs(60);
+pub(super) const RENEWED_FOR: Duration = Duration::from_secs(60);
 /// Longest provisional block: the first block of the default policy lasts an hour, too.
 pub(crate) const LONGEST_VERDICT: Duration = Duration::from_secs(3_600);
 /// Provisional blocks at once, as many as the kernel's set holds. A flood of spoofed sources must

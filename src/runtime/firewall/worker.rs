@@ -27,6 +27,7 @@ use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
 use super::kernel_changes::{kernel_changes, traffic, without_refused};
 use super::layout::suited_to_bridges;
 use super::local_switch::LocalSwitch;
+use super::pairs::PairBlocks;
 use super::process::FirewallProcess;
 use super::provisional::ProvisionalBlocks;
 use super::rate_limit::Rations;
@@ -83,6 +84,7 @@ struct FirewallWorker {
     /// Ports that a block closes besides those of SIP.
     block_ports: Vec<PortRange>,
     provisional: ProvisionalBlocks,
+    pairs: PairBlocks,
     rations: Rations,
     /// Networks that country blocks drop.
     countries: Box<Networks>,
@@ -142,6 +144,7 @@ pub(crate) fn start(
         watching: None,
         block_ports,
         provisional: ProvisionalBlocks::default(),
+        pairs: PairBlocks::default(),
         rations: Rations::default(),
         countries: Box::default(),
         loads_countries_since: None,
@@ -232,6 +235,7 @@ impl FirewallWorker {
             self.fail(&error);
         }
         self.provisional.clear();
+        self.pairs.clear();
         self.rations.clear();
         self.block_feed.send(&BlockUpdate::Nothing);
         self.ask_for_plan();
@@ -264,6 +268,7 @@ impl FirewallWorker {
                 FirewallCommand::Change { change, upto } => {
                     self.note_change(&change);
                     changes.extend(kernel_changes(&change, now));
+                    changes.extend(self.pair_changes(&change, now));
                     self.upto = upto;
                 }
                 FirewallCommand::Provisional { warning, triggered_at } => {
@@ -271,14 +276,10 @@ impl FirewallWorker {
                     triggered.extend(triggered_at.filter(|_| change.is_some()));
                     changes.extend(change);
                 }
-                FirewallCommand::Lift { source } => {
-                    if self.provisional.lift_ports(source) {
-                        self.ask_for_plan(); // The plan has the other blocked ports of this address.
-                    }
-                    if self.provisional.lift(source) {
-                        changes.push(Change::Unblock { address: source });
-                    }
+                FirewallCommand::ProvisionalPair { pair, lasts } => {
+                    changes.extend(self.is_blocking().then(|| self.pairs.block(pair, lasts, now)).flatten());
                 }
+                FirewallCommand::Lift { source } => changes.extend(self.lift(source)),
                 FirewallCommand::ExemptRegistered { sources } => {
                     let lasts = recent_registrations::LASTS;
                     let exempt = |address| Change::ExemptRegistered { address, lasts };
@@ -325,6 +326,29 @@ impl FirewallWorker {
             triggered.into_iter().for_each(|at| self.host.state.measures.note_delay(now.saturating_sub(at)));
         }
         is_over
+    }
+
+    /// Ends the provisional blocks of a source, and returns the kernel's changes for that.
+    fn lift(&mut self, source: IpAddr) -> Vec<Change> {
+        if self.provisional.lift_ports(source) {
+            self.ask_for_plan(); // The plan has the other blocked ports of this address.
+        }
+        let mut changes = self.pairs.lift(source);
+        changes.extend(self.provisional.lift(source).then_some(Change::Unblock { address: source }));
+        changes
+    }
+
+    /// The kernel's changes for what a change of the plan says about virtual servers.
+    fn pair_changes(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
+        let mut changes: Vec<Change> =
+            change.addresses.keys().flat_map(|source| self.pairs.lift(*source)).collect();
+        if let Some(pairs) = &change.pairs {
+            // A sensor that did not know a new address yet has blocked it as a stranger's.
+            let mistaken = pairs.keys().filter(|pair| self.provisional.lift(pair.source));
+            changes.extend(mistaken.map(|pair| Change::Unblock { address: pair.source }));
+            changes.extend(self.pairs.decide(pairs, now));
+        }
+        changes
     }
 
     /// Starts or ends a probe; an error says why the kernel drops nothing.
@@ -402,6 +426,7 @@ impl FirewallWorker {
         self.watching = watching;
         self.upto = upto;
         self.provisional.decide_all(plan);
+        self.pairs.decide(&plan.pairs, now);
         let was_closed = self.firewall.is_none();
         if was_closed {
             self.open();
@@ -500,6 +525,7 @@ impl FirewallWorker {
     fn desired(&mut self, plan: &FirewallPlan, now: Timestamp) -> Desired {
         if plan.terms.mode == EnforcementMode::Watch {
             self.provisional.clear();
+            self.pairs.clear();
             self.rations.clear();
             return Desired { feeds: Some(Arc::default()), ..Desired::default() };
         }
@@ -511,6 +537,7 @@ impl FirewallWorker {
             blocked: plan.blocked.clone(),
             soft_blocked: plan.soft_blocked.clone(),
             narrow: narrow.collect(),
+            pairs: self.pairs.desired(now),
             provisional: BTreeMap::new(),
             blocked_nets: plan.blocked_nets.clone(),
             denied: plan.denied.clone(),

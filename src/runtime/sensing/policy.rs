@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{OwnRules, PortRange, Rule, RuleMode, Text};
-use projections::decide::{Compute, Preset, Settings};
-use sensors::{Mode, Policy, SystemRules};
+use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, VpsOption};
+use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
+use sensors::{Card, Mode, Policy, SystemRules, VirtualServer};
 
 use crate::config::Surroundings;
 
@@ -61,7 +61,9 @@ pub(crate) fn policy_of(
 pub(crate) struct Servers {
     /// Of the state from which this was made.
     pub(crate) revision: u64,
-    addresses: Vec<IpAddr>,
+    all: Vec<VirtualServer>,
+    /// Whether all hosts can block a server at other servers only.
+    may_be_blocked: bool,
     decoys: Vec<IpNet>,
     rules: BTreeMap<IpAddr, SystemRules>,
 }
@@ -75,15 +77,43 @@ impl Servers {
             let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
             (address, SystemRules { modes, bad_registrations_per_minute })
         });
-        let (addresses, decoys) = (compute.addresses().collect(), compute.decoys(hosts));
-        Self { revision: compute.revision(), addresses, decoys, rules: own.collect() }
+        Self {
+            revision: compute.revision(),
+            all: compute.servers().map(|vps| virtual_server(compute, vps)).collect(),
+            may_be_blocked: compute.has_level_9(),
+            decoys: compute.decoys(hosts),
+            rules: own.collect(),
+        }
     }
 
-    /// They are never blamed, the gaps between them may be decoys, and each may have its own rules.
+    /// They are not blamed as strangers are, the gaps between them may be decoys, and each may have
+    /// its own rules.
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
-        policy.never.extend(&self.addresses);
+        policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
-        Policy { systems: self.rules.clone(), ..policy }
+        let (servers, may_block_servers) = (self.all.clone(), self.may_be_blocked);
+        Policy { systems: self.rules.clone(), servers, may_block_servers, ..policy }
+    }
+}
+
+fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {
+    let partition = &vps.profile.partition;
+    let card = |nic: &Nic| {
+        let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
+        let is_chosen = partition != SYSTEM && networks().any(|network| network.partition == *partition);
+        let own = networks().filter(|network| network.partition == *partition).map(|network| network.range);
+        Card { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
+    };
+    let allowed = VpsOption::allowed_addresses(&vps.profile.options).into_iter().flat_map(|all| &all.0);
+    let ranges = allowed.filter_map(|allowed| match allowed {
+        AllowedAddress::Range(range) => Some(*range),
+        AllowedAddress::Mac(_) => None,
+    });
+    VirtualServer {
+        partition: partition.clone(),
+        addresses: compute.sending_addresses(vps).collect(),
+        allowed: ranges.collect(),
+        cards: vps.profile.nics.iter().map(card).collect(),
     }
 }
 

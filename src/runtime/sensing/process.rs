@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::Context;
 use log_format::event::PortRange;
 use log_format::time::Timestamp;
-use sensors::{Engine, Finding, LiveCapture, PcapFile};
+use sensors::{Engine, Finding, LiveCapture, PcapFile, Policy};
 
 use super::guest_reports::HeldReports;
 use super::hep::{Complaints, Listener};
@@ -43,6 +43,28 @@ enum Due {
     No,
 }
 
+/// What a capture must show.
+#[derive(Clone, PartialEq, Eq)]
+struct Watched {
+    ports: Vec<PortRange>,
+    /// Whether marks count. Without virtual servers, only other programs set them.
+    has_marks: bool,
+}
+
+impl Watched {
+    fn of(policy: &Policy) -> Self {
+        Self { ports: policy.watched_ports(), has_marks: !policy.servers.is_empty() }
+    }
+
+    fn apply(&self, capture: &mut LiveCapture) -> anyhow::Result<()> {
+        capture.set_ports(&self.ports).context("capture the new ports")?;
+        if self.has_marks {
+            capture.show_marks(&self.ports)?;
+        }
+        Ok(())
+    }
+}
+
 struct Sensor {
     engine: Engine,
     host: Sender,
@@ -50,7 +72,7 @@ struct Sensor {
     /// Cheap enough to read for each packet.
     has_orders: Arc<AtomicBool>,
     clocks: Clocks,
-    ports: Vec<PortRange>,
+    watched: Watched,
     findings: Vec<Finding>,
     guest_reports: HeldReports,
     next_report: Duration,
@@ -68,11 +90,11 @@ impl Sensor {
         std::thread::Builder::new()
             .name("orders".to_owned())
             .spawn(move || take(from_host, &queue, &flag))?;
-        let ports = settings.policy.watched_ports();
+        let watched = Watched::of(&settings.policy);
         let mut engine = Engine::new(settings.policy, settings.secret);
         settings.standing.apply(&mut engine, settings.now);
         Ok(Self {
-            ports,
+            watched,
             engine,
             host,
             orders,
@@ -132,7 +154,7 @@ impl Sensor {
                 Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
                 Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
                 Order::Policy(policy) => {
-                    self.ports = policy.watched_ports();
+                    self.watched = Watched::of(&policy);
                     self.engine.set_policy(*policy);
                 }
             }
@@ -218,14 +240,19 @@ pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
 }
 
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
-    let (mut frames, mut is_alarmed, mut ports) = (0, false, sensor.ports.clone());
+    let (mut frames, mut is_alarmed) = (0, false);
+    let mut watched = Watched { has_marks: false, ..sensor.watched.clone() };
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
     loop {
         let mut is_capture_empty = true;
         if let Some(frame) = capture.next()? {
             is_capture_empty = false;
             sensor.read(|engine, findings| {
-                engine.frame(&frame, findings);
+                if watched.has_marks && sensors::is_marked(&frame) {
+                    engine.marked_frame(&frame, findings);
+                } else {
+                    engine.frame(&frame, findings);
+                }
                 is_alarmed |= engine.take_suspicion() || findings.iter().any(is_attack);
             })?;
             frames += 1;
@@ -241,9 +268,9 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         if sensor.housekeeping()? == Due::Yes {
             sensor.lost = capture.lost().unwrap_or(sensor.lost);
         }
-        if ports != sensor.ports {
-            ports.clone_from(&sensor.ports);
-            if let Err(error) = capture.set_ports(&ports).context("capture the new ports") {
+        if watched != sensor.watched {
+            watched.clone_from(&sensor.watched);
+            if let Err(error) = watched.apply(capture) {
                 sensor.host.send(&Report::Problem(format!("{error:#}")))?;
             }
         }

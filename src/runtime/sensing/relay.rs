@@ -17,6 +17,7 @@ use anyhow::{Context, anyhow};
 use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StandingSeen, StrikesCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
+use projections::decide::{Closed, Pair};
 use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::guest_reports::GuestReport;
@@ -280,21 +281,25 @@ impl Relay {
     fn act_on(&self, verdict: Verdict) {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
         state.measures.note_verdict(verdict.observed.rule, clocks.now());
-        if Sanction::SoftBlock <= verdict.observed.sanction {
+        let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
+            // A warning would block the whole address. The victim's host sees the attack itself.
+            let pair = Pair { source, victim, closed: Closed::of(scope, sanction) };
+            self.tools.actuator.provisional_pair(pair, Duration::from_secs(verdict.seconds));
+        } else if Sanction::SoftBlock <= sanction {
             // Other phones behind the same address must not be blocked.
-            let port = match verdict.observed.scope {
+            let port = match scope {
                 Scope::AddressPort(port) => Some(port),
                 Scope::Address | Scope::Prefix(_) => None,
             };
             let lasts = Duration::from_secs(verdict.seconds);
-            let source = (verdict.observed.source, port);
             // The time until a block counts only for live packets.
             let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
-            let warning = Warning { source, sanction: verdict.observed.sanction, lasts };
+            let warning = Warning { source: (source, port), sanction, lasts };
             self.tools.actuator.provisional(warning, triggered_at);
             self.tools.warnings.send(warning);
         }
-        let country = self.tools.geo.country_of(verdict.observed.source);
+        let country = self.tools.geo.country_of(source);
         let fact = AttackEvent::Observed(AttackObserved { country, ..verdict.observed });
         self.observe(Observation { observed_at: verdict.at, fact });
     }

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use actuators::firewall::{Change, Desired, Firewall, Layout, Shaped, TableState, Traffic};
 use log_format::event::PortRange;
+use projections::decide::{Closed, Pair};
 
-use super::world::{WIRE, World, drops, elements, isolated, nft, on_devices};
+use super::world::{HERE, WIRE, World, drops, elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};
 
 /// A port of the voice stream.
@@ -41,6 +42,41 @@ fn a_port_block_spares_other_phones_behind_the_same_address() {
             assert!(firewall.converge(&desired, NOW).unwrap().is_none());
             firewall.apply(&[Change::UnblockPorts { address }], NOW).unwrap();
             world.passes(stale, 5060);
+        }
+    });
+}
+
+#[test]
+fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
+    const TEST: &str =
+        "firewall::scopes::the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process";
+    isolated(TEST, |world| {
+        world.connect_peer(TEST);
+        let mut firewall = open();
+        for (from, victim, other, family) in
+            [("10.77.0.2:6001", HERE[0], "10.77.0.9", 4), ("[fd77::2]:6001", HERE[1], "fd77::9", 6)]
+        {
+            let source = from.parse::<std::net::SocketAddr>().unwrap().ip();
+            for (closed, set) in [
+                (Closed::BlockPorts, "pairs"),
+                (Closed::SipPorts, "soft_pairs"),
+                (Closed::SourcePort(6001), "narrow_pairs"),
+            ] {
+                let [pair, elsewhere] =
+                    [victim, other].map(|victim| Pair { source, victim: ip(victim), closed });
+                firewall.apply(&[Change::BlockPair { pair: elsewhere, lasts: HOUR }], NOW).unwrap();
+                world.passes(from, 5060);
+                firewall.apply(&[Change::BlockPair { pair, lasts: HOUR }], NOW).unwrap();
+                drop(firewall);
+                firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
+                world.is_dropped(&mut firewall, from, 5060, &format!("{set}{family}"));
+                world.passes(from, 53);
+                let desired = Desired { pairs: [(pair, NOW.after(HOUR))].into(), ..Desired::default() };
+                let drift = firewall.converge(&desired, NOW).unwrap();
+                assert_eq!((drift.added, drift.removed), (0, 1));
+                firewall.apply(&[Change::UnblockPair(pair)], NOW).unwrap();
+                world.passes(from, 5060);
+            }
         }
     });
 }

@@ -1,5 +1,7 @@
 //! What goes wrong around a copy or a move costs no data and no service, and is said.
 
+mod neighbours;
+
 use std::fs;
 
 use serde_json::Value;

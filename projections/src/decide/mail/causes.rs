@@ -68,6 +68,11 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
         |source| matches!(model.verdict(source, at), Verdict::Allowed { .. } | Verdict::NeverBlocked(_));
     match event {
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
+        // This mail is about the attacking server, and is limited for that server.
+        AttackEvent::Observed(attack) if model.compute.is_outgoing(attack.source, attack.victim) => {
+            let is_due = model.compute.has_level_9() && model.compute.is_break_in(attack);
+            is_due.then_some((Abuse::Guessing, attack.source))
+        }
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
             // The leader does not know a host's local exemptions. It recognises an attack by such
             // an exempt source by the account, which then has the form `user@host`.

@@ -14,6 +14,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::aged::{Aged, Bound};
+use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
 use crate::block_table::{Block, BlockTable};
@@ -153,6 +154,7 @@ pub(crate) struct Addresses {
     pub(crate) blocks: BlockTable<Terms>,
     pub(crate) denied: NetworkList<Denial>,
     pub(crate) allowed: NetworkList<Allowance>,
+    pub(crate) pairs: AttackedPairs,
     histories: Histories,
     /// When an administrator released an address.
     released: Aged<IpAddr, ()>,
@@ -166,6 +168,7 @@ impl Default for Addresses {
             blocks: BlockTable::default(),
             denied: NetworkList::new(),
             allowed: NetworkList::new(),
+            pairs: AttackedPairs::default(),
             histories: Histories::default(),
             released: Aged::default(),
             port_blocks: Aged::default(),
@@ -250,9 +253,18 @@ impl Addresses {
         }
     }
 
+    /// Notes the victim of a block whose source is a virtual server.
+    pub(crate) fn block_pair(&mut self, event: &AddressBlocked, at: Timestamp) {
+        if let BlockReason::Attack { victim, .. } = event.reason {
+            let closed = Closed::of(event.scope, event.sanction);
+            self.pairs.block(Pair { source: event.source, victim, closed }, event.until, at);
+        }
+    }
+
     pub(crate) fn release(&mut self, event: &AddressReleased, at: Timestamp) {
         let AddressReleased { source, cause } = event;
         self.blocks.release(*source);
+        self.pairs.release(*source);
         #[cfg(bug = "release_keeps_denial")]
         if log_format::planted::is_on("release_keeps_denial") {
             return;
@@ -374,10 +386,11 @@ impl Canonical for Histories {
 
 impl Canonical for Addresses {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, denied, allowed, histories, released, port_blocks } = self;
+        let Self { blocks, denied, allowed, pairs, histories, released, port_blocks } = self;
         blocks.put(out);
         denied.put(out);
         allowed.put(out);
+        pairs.put(out);
         histories.put(out);
         released.put(out);
         port_blocks.put(out);

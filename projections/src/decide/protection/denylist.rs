@@ -1,5 +1,7 @@
 //! Rules for blocks: which events follow from attacks, strikes, and requests of administrators.
 
+mod servers;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -292,11 +294,14 @@ fn sanction(model: &Model, (offence, address): (Offence, IpAddr), at: Timestamp)
         return None;
     }
     let offence = corroborate(model, offence, at);
+    if model.compute.sender_of(address).is_some() {
+        return servers::sanction(model, Offence { source: address, ..offence }, at);
+    }
     match (model.verdict(address, at), offence.scope, offence.due) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }, _, _) => None,
         (Verdict::Blocked { .. }, Scope::AddressPort(_), _) => None,
-        (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), due) => {
-            block_port(model, (offence, port, due), at)
+        (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), _) => {
+            block_port(model, offence, port, at)
         }
         (_, Scope::Prefix(_), _) => block_network(model, offence, at),
         (Verdict::Blocked { .. } | Verdict::SoftBlocked { .. }, Scope::Address, Due::SoftBlock) => None,
@@ -335,22 +340,23 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
 }
 
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
-fn block_port(
-    model: &Model,
-    (offence, port, due): (Offence, u16, Due),
-    at: Timestamp,
-) -> Option<DenylistEvent> {
+fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Option<DenylistEvent> {
+    let (sanction, until) = port_terms(model, &offence, port, at);
+    let held = model.addresses.blocks.held_ports(offence.source, Some(port), at).asked;
+    let pays = held.is_some_and(|held| sanction <= held.sanction);
+    if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
+}
+
+/// The sanction and the end of a port's next block.
+fn port_terms(model: &Model, offence: &Offence, port: u16, at: Timestamp) -> (Sanction, Timestamp) {
     let source = offence.source;
-    let (sanction, until) = match due {
+    match offence.due {
         Due::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
         Due::Block => {
             let repetition = model.addresses.port_blocks_counted(source, port, at).saturating_add(1);
             (Sanction::Block, escalation::port_block_until(repetition, at))
         }
-    };
-    let held = model.addresses.blocks.held_ports(source, Some(port), at).asked;
-    let pays = held.is_some_and(|held| sanction <= held.sanction);
-    if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
+    }
 }
 
 /// Blocks an IPv6 network because many of its addresses attacked. Its blocks get longer like
@@ -390,7 +396,13 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
             until: None,
         }));
     }
-    let strikes = blocks.saturating_add(1);
+    next_block(model, offence, at)
+}
+
+/// A block of the whole address that is longer than its last one.
+fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+    let source = offence.source;
+    let strikes = model.addresses.blocks_counted(source, at).saturating_add(1);
     let until = escalation::firm_until(&model.settings, strikes, (offence.block, source), at);
     // The kernel holds one end for each address: a block must not end before the soft block that it
     // replaces.

@@ -7,6 +7,7 @@ pub(super) mod endpoints;
 pub(super) mod escalation;
 pub(super) mod feeds;
 pub(super) mod lists;
+pub(super) mod pairs;
 pub mod precedence;
 pub(super) mod presets;
 pub(super) mod release;
@@ -24,6 +25,7 @@ pub use self::feeds::{
     Feed, FeedFile, Feeds, MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, MIN_FEED_SECONDS, USUAL_FEED_SECONDS,
 };
 pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, too_wide};
+pub use self::pairs::{Closed, Pair};
 pub use self::presets::Preset;
 pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,

@@ -138,7 +138,7 @@ impl ReadModels {
             attacks,
             notes_total: notes.len(),
             notes: notes.into_iter().take(MAX_SHOWN).collect(),
-            server: self.compute.servers_with_address().find(|(own, _)| *own == address).map(|(_, vps)| vps),
+            server: self.compute.sender_of(address),
             system: self.endpoints.of(address),
             standing: self.standing_of(address, now).collect(),
             views: self,

@@ -9,7 +9,7 @@ use crate::read::ReadModels;
 
 impl ReadModels {
     /// Addresses that others may safely block, too. It leaves out unproven attacks, administrators'
-    /// own denials, and networks with any allowed address.
+    /// own denials, the cluster's virtual servers, and networks with any allowed address.
     pub fn proven(&self, now: Timestamp) -> Named {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
             Reason::Attack(reason) => Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction,
@@ -21,7 +21,9 @@ impl ReadModels {
             let allowed = &self.denylist.allowed;
             let is_allowed = allowed.covering(network.addr(), now).next().is_some()
                 || allowed.within(network, now).next().is_some();
-            !is_allowed && self.never_within(network).is_none()
+            !is_allowed
+                && self.never_within(network).is_none()
+                && self.compute.sender_of(network.addr()).is_none()
         }))
     }
 }

@@ -11,7 +11,7 @@ use super::explain::{Explanation, PanicOpened};
 use super::standing::StandingRow;
 use crate::address::NeverBlocked;
 use crate::decide::precedence::{Border, Step};
-use crate::decide::{Exclusion, Verdict};
+use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
 
 impl Explanation<'_> {
@@ -48,9 +48,16 @@ impl Explanation<'_> {
 
     /// The virtual server or the named telephone system that has the address.
     fn owner(&self) -> Option<String> {
-        let server = self.server.map(|vps| quoted(&Text::new(vps.profile.name.as_bytes())));
-        let server =
-            server.map(|name| format!(" It is the address of this cluster's virtual server {name}."));
+        let server = self.server.map(|vps| {
+            let [name, partition] =
+                [&vps.profile.name, &vps.profile.partition].map(|text| quoted(&Text::new(text.as_bytes())));
+            let customer = if vps.profile.partition == SYSTEM {
+                String::new()
+            } else {
+                format!(" of the partition {partition}")
+            };
+            format!(" It is the address of this cluster's virtual server {name}{customer}.")
+        });
         server
             .or_else(|| Some(format!(" It belongs to the telephone system {}.", quoted(&self.system?.name))))
     }
@@ -183,7 +190,16 @@ impl Explanation<'_> {
             Scope::Prefix(_) => format!(" with its network {}", row.network()),
             Scope::Address | Scope::AddressPort(_) => String::new(),
         };
-        format!("blocked{on_ports}{whole} {until} because {}", self.because(row))
+        let is_of_server = self.server.is_some() && matches!(row.reason, Reason::Attack(_));
+        let reach = match row.scope {
+            _ if !is_of_server || row.sanction == Sanction::Permanent => "",
+            Scope::AddressPort(_) => ". This applies only at the virtual server that it attacked",
+            Scope::Address | Scope::Prefix(_) => {
+                ". This applies only at the virtual servers that it attacked, and at those of other \
+                 partitions with which it has no business; its phones and trunks go on working"
+            }
+        };
+        format!("blocked{on_ports}{whole} {until} because {}{reach}", self.because(row))
     }
 
     fn because(&self, row: &DenylistRow<'_>) -> String {
@@ -239,6 +255,13 @@ impl Explanation<'_> {
                 let ports = ports.join(", ");
                 format!("{subject} is not blocked, but its {noun} {ports} {verb} {}.", self.block(row))
             }
+            (None, Some(last)) if self.views.compute.is_outgoing(self.address, last.victim) => format!(
+                "{subject} is not blocked; its last attack was at {}: it {}, the last time on {}. {}",
+                moment(last.at),
+                describe_attack(last.rule, last.count),
+                last.victim,
+                what_an_outgoing_attack_shows(last.evidence)
+            ),
             (None, Some(last)) if is_unblocked_guessing(last.rule, last.sanction) => format!(
                 "{subject} is not blocked; its last attack was at {}: it {}. {}",
                 moment(last.at),
@@ -270,7 +293,7 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::SlowGuessing => format!("tried {count} wrong passwords within an hour"),
         Rule::VerySlowGuessing => format!("tried {count} wrong passwords within a day"),
         Rule::Enumeration => format!("requested {count} different users within a minute"),
-        Rule::Sweep => format!("sent the same requests to {count} protected addresses"),
+        Rule::Sweep => format!("sent the same requests to {count} addresses"),
         Rule::Decoy => "sent a packet to an unused address or user".to_owned(),
         Rule::ToolFingerprint => "sent messages in the format of an attack tool".to_owned(),
         Rule::PrefixWalk => format!("dialled one number with {count} different prefixes"),
@@ -295,6 +318,13 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::AccountFraud => {
             format!("made {count} calls to countries that its account never called before")
         }
+    }
+}
+
+const fn what_an_outgoing_attack_shows(evidence: Evidence) -> &'static str {
+    match evidence {
+        Evidence::Unproven => "The packets may be forged, or the server may only have passed them on.",
+        Evidence::Proven | Evidence::Corroborated => "The server has probably been broken into.",
     }
 }
 

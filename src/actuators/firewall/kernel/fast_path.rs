@@ -66,7 +66,7 @@ impl Kernel {
         let holds = SetId::ALL.into_iter().filter_map(|set| Some((set, reason(set.list)?))).flat_map(
             |(set, reason)| {
                 let scope = scope(traffic, reason);
-                mirror.singles(set).filter_map(move |(Single { at, port: _ }, until)| {
+                mirror.singles(set).filter_map(move |(Single { at, .. }, until)| {
                     let lasts = left(until, now)?;
                     Some(Hold { address: address(set.family, at), reason, scope, lasts })
                 })
@@ -128,12 +128,13 @@ const fn scope(traffic: &Traffic, reason: Reason) -> Scope {
     if is_everything { Scope::Everything } else { Scope::ClosedPorts }
 }
 
-/// Why the fast path drops the addresses of a set; single ports, blocked networks and feeds are
-/// left to nftables.
+/// Why the fast path drops the addresses of a set; single ports, pairs, blocked networks and feeds
+/// are left to nftables.
 const fn reason(list: List) -> Option<Reason> {
     match list {
         List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => None,
         List::BlockedNets | List::Feeds | List::FeedNets | List::Probe | List::Flooded => None,
+        List::Pairs | List::SoftPairs | List::PairPorts => None,
         List::Denied => Some(Reason::Denied),
         List::Blocked => Some(Reason::Blocked),
         List::Provisional => Some(Reason::Provisional),
@@ -152,7 +153,7 @@ fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
 /// Ranges as the fewest networks.
 fn networks(ranges: &Ranges, family: Family) -> Vec<IpNet> {
     let v4 = |number| Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX));
-    let subnets = |Range { first, last, port: _ }| match family {
+    let subnets = |Range { first, last, .. }| match family {
         Family::V4 => IpSubnets::V4(Ipv4Subnets::new(v4(first), v4(last), 0)),
         Family::V6 => {
             IpSubnets::V6(Ipv6Subnets::new(Ipv6Addr::from_bits(first), Ipv6Addr::from_bits(last), 0))

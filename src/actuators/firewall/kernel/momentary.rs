@@ -19,12 +19,10 @@ impl Kernel {
     pub(super) fn recall(&mut self) -> Result<(), FirewallError> {
         let reading = FirewallError::netlink("read the firewall's addresses");
         let mut awake = BTreeSet::new();
-        for list in [List::Probe, List::Flooded] {
-            for family in Family::ALL {
-                let place = inspect::place(&self.layout);
-                let held = inspect::singles(&mut self.netlink, place, SetId::new(list, family));
-                awake.extend((!held.map_err(reading)?.is_empty()).then_some(list));
-            }
+        for set in SetId::ALL {
+            let Some(list) = set.list.woken_with() else { continue };
+            let held = inspect::singles(&mut self.netlink, inspect::place(&self.layout), set);
+            awake.extend((!held.map_err(reading)?.is_empty()).then_some(list));
         }
         self.layout = self.layout.clone().with_awake(awake);
         Ok(())
@@ -39,6 +37,9 @@ impl Kernel {
         if changes.iter().any(|change| matches!(change, Change::Ration { .. })) {
             awake.insert(List::Flooded);
         }
+        if changes.iter().any(|change| matches!(change, Change::BlockPair { .. })) {
+            awake.insert(List::Pairs);
+        }
         self.keep_awake(awake)
     }
 
@@ -49,7 +50,8 @@ impl Kernel {
             probes.into_iter().flat_map(|set| self.mirror.singles(set)).any(|(_, until)| now < until);
         let probe = is_probed.then_some(List::Probe);
         let flooded = (!desired.flooded.is_empty()).then_some(List::Flooded);
-        self.keep_awake(probe.into_iter().chain(flooded).collect())
+        let pairs = (!desired.pairs.is_empty()).then_some(List::Pairs);
+        self.keep_awake(probe.into_iter().chain(flooded).chain(pairs).collect())
     }
 
     fn keep_awake(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {

@@ -1,0 +1,45 @@
+//! The rules for a virtual server that attacks another one. Its blocks grow as a stranger's do, but
+//! never become permanent or reach a network. Each new victim has an event, which names it.
+
+use log_format::event::{BlockReason, DenylistEvent, Sanction, Scope};
+use log_format::time::Timestamp;
+
+use super::{Due, Offence, dynamic_block, next_block, port_terms, soft_block};
+use crate::decide::protection::escalation;
+use crate::decide::{Closed, Model, Pair, Verdict};
+
+/// The event for the attack of a server; `None` if nothing more is to be dropped.
+pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+    let BlockReason::Attack { victim, .. } = offence.reason else { return None };
+    let source = offence.source;
+    // An older host would drop all that the server sends.
+    if !model.compute.has_level_9() || model.compute.is_outgoing(source, victim) {
+        return None;
+    }
+    let held = model.addresses.blocks.strongest(source, at).filter(|held| held.is_firm());
+    let is_listed = matches!(
+        model.verdict(source, at),
+        Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }
+    );
+    if is_listed || held.is_some_and(|held| !held.detail.is_dynamic) {
+        return None;
+    }
+    let due = if offence.due == Due::Block { Sanction::Block } else { Sanction::SoftBlock };
+    let pair = Pair { source, victim, closed: Closed::of(offence.scope, due) };
+    let is_new = !model.addresses.pairs.covers(pair, at);
+    match (pair.closed, held) {
+        (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
+        (Closed::SourcePort(port), _) => {
+            let (sanction, until) = port_terms(model, &offence, port, at);
+            dynamic_block(model, offence, (sanction, until, 0))
+        }
+        (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
+        (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),
+        (Closed::BlockPorts, Some(held)) => {
+            let slid = escalation::slid_until(held.detail.length, held.until, at);
+            let until = slid.filter(|_| !model.settings.is_flat()).or(is_new.then_some(held.until))?;
+            let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
+            dynamic_block(model, offence, (Sanction::Block, until, held.detail.strikes))
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Blocks of virtual servers. A server that attacks another one is dropped at other servers only,
+//! so that its phones and trunks go on working. Such a block is a set of pairs of addresses.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use log_format::event::{AllowedAddress, AttackObserved, Evidence, Sanction, Scope, VpsOption};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::{Compute, Vps};
+use crate::digest::{Canonical, CanonicalHasher};
+
+/// The most pairs that are remembered for one attacking address. The one that ends first makes
+/// room.
+const MAX_VICTIMS: usize = 64;
+
+/// What one virtual server may not send to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Pair {
+    /// The address of the server that has attacked.
+    pub source: IpAddr,
+    /// The address at which its packets are dropped.
+    pub victim: IpAddr,
+    /// Which of its packets.
+    pub closed: Closed,
+}
+
+/// The packets that the block of a pair drops, the fewest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Closed {
+    /// Those from this port to SIP ports.
+    SourcePort(u16),
+    /// Those to SIP ports.
+    SipPorts,
+    /// Those to the ports that a block closes.
+    BlockPorts,
+}
+
+impl Closed {
+    /// What a sanction with this scope closes.
+    pub fn of(scope: Scope, sanction: Sanction) -> Self {
+        match scope {
+            Scope::AddressPort(port) => Self::SourcePort(port),
+            Scope::Address | Scope::Prefix(_) if sanction <= Sanction::SoftBlock => Self::SipPorts,
+            Scope::Address | Scope::Prefix(_) => Self::BlockPorts,
+        }
+    }
+
+    /// Whether one port of the source is meant, and not its whole address.
+    pub(crate) const fn is_port(self) -> bool {
+        matches!(self, Self::SourcePort(_))
+    }
+}
+
+/// For each blocked server's address, the pairs with the servers that it has attacked, and their
+/// ends.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct AttackedPairs(BTreeMap<IpAddr, Vec<(Pair, Timestamp)>>);
+
+impl AttackedPairs {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether the blocks of this address for attacks are those of a server.
+    pub(crate) fn has(&self, source: IpAddr) -> bool {
+        self.0.contains_key(&source)
+    }
+
+    /// The pairs that are blocked at `now`, with their ends.
+    pub(crate) fn live(&self, now: Timestamp) -> impl Iterator<Item = (Pair, Timestamp)> {
+        self.0.values().flatten().copied().filter(move |(_, until)| now < *until)
+    }
+
+    /// Whether a live block drops all that the block of this pair would.
+    pub(crate) fn covers(&self, pair: Pair, now: Timestamp) -> bool {
+        let is_wider = |held: Closed| held == pair.closed || (pair.closed < held && !held.is_port());
+        let mut held = self.0.get(&pair.source).into_iter().flatten();
+        held.any(|(held, until)| held.victim == pair.victim && is_wider(held.closed) && now < *until)
+    }
+
+    pub(crate) fn block(&mut self, pair: Pair, until: Timestamp, at: Timestamp) {
+        self.0.retain(|_, pairs| pairs.iter().any(|(_, until)| at < *until));
+        let pairs = self.0.entry(pair.source).or_default();
+        pairs.retain(|(held, _)| *held != pair);
+        if MAX_VICTIMS <= pairs.len() {
+            pairs.sort_by_key(|(held, until)| std::cmp::Reverse((*until, *held)));
+            pairs.pop();
+        }
+        pairs.push((pair, until));
+    }
+
+    pub(crate) fn release(&mut self, source: IpAddr) {
+        self.0.remove(&source);
+    }
+}
+
+impl Canonical for AttackedPairs {
+    fn put(&self, out: &mut CanonicalHasher) {
+        log_format::codec::encode_state(self).ok().put(out);
+    }
+}
+
+impl Compute {
+    /// The server that sends with this address: as its own, or else as a floating one.
+    pub fn sender_of(&self, address: IpAddr) -> Option<&Vps> {
+        // Nearly all addresses that are asked for are those of strangers.
+        if !self.networks().any(|network| network.range.contains(&address)) {
+            return None;
+        }
+        let owner = self.servers().find(|vps| vps.profile.has_address(address));
+        owner.or_else(|| self.servers().find(|vps| floating_addresses(vps).any(|own| own == address)))
+    }
+
+    /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
+    pub fn sending_addresses<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = IpAddr> {
+        let is_its =
+            move |address: &IpAddr| self.sender_of(*address).is_some_and(|sender| sender.id == vps.id);
+        vps.profile.addresses().map(|own| own.address).chain(floating_addresses(vps).filter(is_its))
+    }
+
+    /// Whether a server has attacked an address that is no server's.
+    pub(crate) fn is_outgoing(&self, source: IpAddr, victim: IpAddr) -> bool {
+        self.sender_of(source).is_some() && self.sender_of(victim).is_none()
+    }
+
+    /// Whether an attack shows that a server has probably been broken into.
+    pub(crate) fn is_break_in(&self, attack: &AttackObserved) -> bool {
+        Evidence::Proven <= attack.evidence && self.is_outgoing(attack.source, attack.victim)
+    }
+}
+
+/// The single addresses among those that a server is allowed to use.
+fn floating_addresses(vps: &Vps) -> impl Iterator<Item = IpAddr> {
+    let allowed = VpsOption::allowed_addresses(&vps.profile.options).into_iter().flat_map(|all| &all.0);
+    allowed.filter_map(|allowed| match allowed {
+        AllowedAddress::Range(range) => (range.prefix_len() == range.max_prefix_len()).then(|| range.addr()),
+        AllowedAddress::Mac(_) => None,
+    })
+}

@@ -1,0 +1,68 @@
+//! Where the blocks of virtual servers apply.
+//!
+//! Every host drops a blocked server at the servers that it has attacked. Each host also drops it
+//! at its own servers of other partitions, unless the two have business with each other.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use log_format::event::{DenylistEvent, Event};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use crate::decide::{Model, Pair, Verdict};
+
+/// The most blocked pairs of one host. Those with an attacked server come first.
+pub const MAX_PAIRS: usize = 16_384;
+
+/// The pairs that a host blocks, with their ends.
+pub(super) fn blocked(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
+    let is_allowed = |source| matches!(model.verdict(source, now), Verdict::Allowed { .. });
+    let attacked = model.addresses.pairs.live(now).filter(|(pair, _)| !is_allowed(pair.source));
+    let mut pairs: BTreeMap<Pair, Timestamp> = attacked.take(MAX_PAIRS).collect();
+    // One port is closed for one account's wrong password, which endangers no other server.
+    let mut ends = BTreeMap::new();
+    for (pair, until) in pairs.iter().filter(|(pair, _)| !pair.closed.is_port()) {
+        let end: &mut Timestamp = ends.entry((pair.source, pair.closed)).or_default();
+        *end = (*end).max(*until);
+    }
+    for ((source, closed), until) in ends {
+        for victim in strangers(model, source, host, now) {
+            let pair = Pair { source, victim, closed };
+            if pairs.len() < MAX_PAIRS || pairs.contains_key(&pair) {
+                pairs.insert(pair, until);
+            }
+        }
+    }
+    pairs
+}
+
+/// Whether an event, which the model has folded, may change the blocked pairs.
+pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
+    let pairs = &model.addresses.pairs;
+    let Event::Denylist(event) = event else {
+        return matches!(event, Event::Compute(_)) && !pairs.is_empty();
+    };
+    match event {
+        DenylistEvent::AddressBlocked(blocked) => pairs.has(blocked.source),
+        DenylistEvent::AddressReleased(released) => model.compute.sender_of(released.source).is_some(),
+        DenylistEvent::AddressAllowed(_) | DenylistEvent::AddressDelisted(_) => !pairs.is_empty(),
+        DenylistEvent::AddressDenied(_) => false,
+    }
+}
+
+/// The addresses of a host's servers to which the server with this address is a stranger.
+fn strangers(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
+    let compute = &model.compute;
+    let Some(attacker) = compute.sender_of(source) else { return Vec::new() };
+    let systems: Vec<IpAddr> = model.standing.of(source, now).map(|pair| pair.system).collect();
+    // That an address is a partner of the attacker does not count: it only has to answer a request.
+    let is_client = |address| {
+        model.standing.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
+    };
+    let others = compute.servers().filter(|vps| vps.place.host == host);
+    let others = others.filter(|vps| vps.profile.partition != attacker.profile.partition);
+    let addresses = others.flat_map(|vps| compute.sending_addresses(vps));
+    let reachable = addresses.filter(|address| address.is_ipv4() == source.is_ipv4());
+    reachable.filter(|address| !systems.contains(address) && !is_client(*address)).collect()
+}

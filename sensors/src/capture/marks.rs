@@ -1,0 +1,77 @@
+//! Shows the sensor which frames the port filter of a virtual server has marked as forged.
+//!
+//! A capture does not carry a packet's mark, and libpcap's language cannot read it. But the
+//! kernel's filter can, and it decides how many bytes are captured. So a few instructions behind
+//! libpcap's program cut a marked frame to a length that no other frame is cut to.
+
+use std::io;
+
+use pcap::{Active, BpfProgram, Capture};
+use socket2::{SockFilter, SockRef};
+
+use super::SHORT;
+use crate::frame::Frame;
+
+/// The bit that the port filter sets in the mark of a forged packet.
+const FORGED: u32 = 0x0010_0000;
+/// The most bytes that are captured of a marked frame. A shorter one loses its last byte.
+const CUT: u32 = 1_800;
+/// Bytes of a VLAN tag, which libpcap puts back after the cut.
+const TAG: u32 = 4;
+/// `SKF_AD_OFF + SKF_AD_MARK` (linux/filter.h): the offset at which a filter finds the mark.
+const MARK: u32 = 0xffff_f014;
+
+// Operations of classic BPF (linux/bpf_common.h).
+const LOAD_NUMBER: u16 = 0x00;
+const JUMP: u16 = 0x05;
+const RETURN_NUMBER: u16 = 0x06;
+const SUBTRACT: u16 = 0x14;
+const RETURN_LOADED: u16 = 0x16;
+const LOAD_WORD: u16 = 0x20;
+const IF_GREATER: u16 = 0x25;
+const IF_BITS: u16 = 0x45;
+const LOAD_LENGTH: u16 = 0x80;
+
+/// What follows for a frame that libpcap's program accepts.
+const TAIL: [SockFilter; 8] = [
+    SockFilter::new(LOAD_WORD, 0, 0, MARK),
+    SockFilter::new(IF_BITS, 0, 5, FORGED),
+    SockFilter::new(LOAD_LENGTH, 0, 0, 0),
+    SockFilter::new(SUBTRACT, 0, 0, 1),
+    SockFilter::new(IF_GREATER, 0, 1, CUT),
+    SockFilter::new(LOAD_NUMBER, 0, 0, CUT),
+    SockFilter::new(RETURN_LOADED, 0, 0, 0),
+    SockFilter::new(RETURN_NUMBER, 0, 0, SHORT.unsigned_abs()),
+];
+
+/// Whether a frame of a [`super::LiveCapture`] that shows marks was marked as forged.
+#[inline]
+pub fn is_marked(frame: &Frame<'_>) -> bool {
+    frame.bytes.len() < frame.original_length as usize && frame.bytes.len() <= (CUT + TAG) as usize
+}
+
+/// Gives the kernel this program for Ethernet frames, extended so that it cuts marked ones.
+pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Result<()> {
+    let instructions = program.get_instructions();
+    // The bindings show the fields of an instruction only as text.
+    let redirected = instructions.iter().rev().zip(0..).map(|(instruction, to_tail)| {
+        redirect(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
+    });
+    let mut filter: Vec<SockFilter> = redirected.collect::<Result<_, _>>()?;
+    filter.reverse();
+    filter.extend(TAIL);
+    SockRef::from(capture).attach_filter(&filter)
+}
+
+/// Reads an instruction. One that accepts the frame becomes a jump over the `to_tail` later ones.
+fn redirect(instruction: &str, to_tail: u32) -> Option<SockFilter> {
+    let mut fields = instruction.split(' ');
+    let operation: u16 = fields.next()?.parse().ok()?;
+    let (if_true, if_false) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    let operand: u32 = fields.next()?.parse().ok()?;
+    Some(if operation == RETURN_NUMBER && operand != 0 {
+        SockFilter::new(JUMP, 0, 0, to_tail)
+    } else {
+        SockFilter::new(operation, if_true, if_false, operand)
+    })
+}

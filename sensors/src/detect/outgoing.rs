@@ -1,0 +1,242 @@
+//! Attacks that a virtual server sends to the outside.
+//!
+//! A telephone system does much that would convict a stranger: it checks hundreds of phones, dials
+//! wrong numbers all day, and retries dead trunks. So these rules have limits of their own, and
+//! count only what no such system does.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{AttackKind, Rule};
+use log_format::time::Timestamp;
+
+use super::Answer;
+use super::agents::AgentId;
+use super::meter::Sliding;
+use super::sources::GRACE;
+use crate::keyed::{Hashed, Key, Purpose};
+use crate::policy::Limit;
+use crate::table::Table;
+use crate::transaction::Path;
+
+/// The most senders whose offences are counted: more than one host runs servers.
+const MAX_SENDERS: usize = 4_096;
+/// The most requests that wait for a response.
+const MAX_REQUESTS: usize = 4_096;
+/// The most entries in each table of destinations and of users.
+const MAX_REMEMBERED: usize = 16_384;
+/// A device with a wrong password waits at least this long before it tries again.
+const RETRY: Duration = Duration::from_secs(10);
+/// How long a refused user does not count again.
+const USER_LASTS: Duration = Duration::from_secs(3_600);
+/// How long a system that has accepted a server counts as its carrier.
+const ACCEPTED_LASTS: Duration = Duration::from_secs(7 * 86_400);
+/// How long after reaching its limit an offence has been checked.
+const CHECKED: Duration = GRACE.saturating_mul(2);
+/// The minimum time between two reports of the same offence of a sender.
+const REPORT_EVERY: Duration = Duration::from_secs(3_600);
+
+/// A server, and how certain it is that the packets are its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Sender {
+    pub(crate) address: IpAddr,
+    pub(crate) origin: Origin,
+}
+
+/// What ties a packet to a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Origin {
+    /// The packet has the server's address and comes from its card.
+    Own,
+    /// The packet has the server's address, and has passed a router or is forged.
+    AddressOnly,
+    /// The packet comes from the server's card with a foreign address: it is relayed or forged.
+    CardOnly,
+}
+
+/// What a server does to the outside.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Offence {
+    /// Rejected registrations, each sooner after the last of its account than a device retries.
+    Guessing,
+    /// Different users that are refused or challenged.
+    Enumeration,
+    /// New addresses that do not respond.
+    Scan,
+}
+
+impl Offence {
+    /// The rule under which the offence is reported.
+    pub(crate) const fn rule(self) -> Rule {
+        match self {
+            Self::Guessing => Rule::BadRegistrations,
+            Self::Enumeration => Rule::Enumeration,
+            Self::Scan => Rule::Sweep,
+        }
+    }
+
+    const fn limit(self) -> Limit {
+        let (count, seconds) = match self {
+            Self::Guessing => (30, 60),
+            Self::Enumeration => (100, 60),
+            Self::Scan => (200, 600),
+        };
+        Limit { count, within: Duration::from_secs(seconds) }
+    }
+}
+
+/// A request that starts something new.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Request {
+    pub(crate) sender: Sender,
+    pub(crate) kind: AttackKind,
+    /// Hash of the user of the credentials, or else of the user in To.
+    pub(crate) user: u32,
+    pub(crate) has_credentials: bool,
+    pub(crate) agent: AgentId,
+}
+
+#[derive(Default)]
+struct Count {
+    sum: Sliding,
+    /// Until when reaching the limit leads to nothing, because it is being checked or was reported.
+    quiet_until: Timestamp,
+}
+
+/// The rules and their counters.
+pub(crate) struct Outgoing {
+    key: Key,
+    counts: Table<(Sender, Offence), Count>,
+    requests: Table<u64, Request, Hashed>,
+    /// Pairs of source and destination, each with its sender until the destination has responded.
+    destinations: Table<(IpAddr, IpAddr), Option<Sender>>,
+    /// When a destination last accepted a registration or credentials of a source.
+    accepted: Table<(IpAddr, IpAddr), Timestamp>,
+    /// When each user was last refused, and when its password was last rejected.
+    refused: Table<u64, Timestamp, Hashed>,
+}
+
+impl Outgoing {
+    pub(crate) fn new(key: Key) -> Self {
+        Self {
+            key,
+            counts: Table::new(MAX_SENDERS, key),
+            requests: Table::new(MAX_REQUESTS, Hashed),
+            destinations: Table::new(MAX_REMEMBERED, key),
+            accepted: Table::new(MAX_REMEMBERED, key),
+            refused: Table::new(MAX_REMEMBERED, Hashed),
+        }
+    }
+
+    /// Notes a request with this branch. Returns whether its sender now seems to scan.
+    pub(crate) fn asked(&mut self, (path, branch): (Path, &[u8]), request: Request, now: Timestamp) -> bool {
+        self.requests.insert(self.hash(path, branch), request);
+        let pair = (path.source, path.victim);
+        if self.destinations.get(&pair).is_some() {
+            self.destinations.refresh(&pair);
+            return false;
+        }
+        self.destinations.insert(pair, Some(request.sender));
+        self.add(request.sender, Offence::Scan, now)
+    }
+
+    /// Notes a final response. Returns its request, if the sender has reached the limit of an
+    /// offence.
+    pub(crate) fn answered(
+        &mut self,
+        (path, branch): (Path, &[u8]),
+        answer: Answer,
+        now: Timestamp,
+    ) -> Option<(Request, Offence)> {
+        let request = self.requests.remove(&self.hash(path, branch))?;
+        let Request { sender, kind, user, has_credentials, .. } = request;
+        let pair = (path.source, path.victim);
+        if let Some(asking) = self.destinations.get_mut(&pair).and_then(Option::take)
+            && let Some(count) = self.counts.get_mut(&(asking, Offence::Scan))
+        {
+            count.sum.take_back(1);
+        }
+        let is_registration = kind == AttackKind::Register;
+        if (200..300).contains(&answer.status) && (is_registration || has_credentials) {
+            self.accepted.insert(pair, now);
+        }
+        // A dialler asks for many numbers, and repeats the password of its trunk with each call.
+        let names_account = has_credentials || is_registration || kind == AttackKind::Options;
+        let is_refused = matches!(answer.status, 401 | 403 | 404 | 407) && !answer.is_stale;
+        if !is_refused || !names_account || self.is_accepted(path, now) {
+            return None;
+        }
+        let is_guess = is_registration && has_credentials && self.repeats(path, (user, true), RETRY, now);
+        let is_new_user = !self.repeats(path, (user, false), USER_LASTS, now);
+        [(is_guess, Offence::Guessing), (is_new_user, Offence::Enumeration)].into_iter().find_map(
+            |(counts, offence)| (counts && self.add(sender, offence, now)).then_some((request, offence)),
+        )
+    }
+
+    /// Checks an offence again, [`GRACE`] after it reached its limit on this path: a system that
+    /// starts sends all its requests before the first response. Returns the count to report.
+    pub(crate) fn confirm(
+        &mut self,
+        (sender, offence): (Sender, Offence),
+        path: Path,
+        now: Timestamp,
+    ) -> Option<u32> {
+        let is_accepted = self.is_accepted(path, now);
+        let (count, limit) = (self.counts.get_mut(&(sender, offence))?, offence.limit());
+        let (sum, is_reported) = (count.sum.sum(limit.within, now), now.after(CHECKED) < count.quiet_until);
+        let is_confirmed = !is_reported
+            && match offence {
+                Offence::Guessing => true,
+                Offence::Enumeration => !is_accepted,
+                Offence::Scan => limit.count <= sum,
+            };
+        if is_confirmed {
+            count.quiet_until = now.after(REPORT_EVERY);
+        } else if offence == Offence::Enumeration {
+            count.sum = Sliding::default();
+        }
+        is_confirmed.then_some(sum.max(limit.count))
+    }
+
+    /// Whether the server with this address was lately found to scan, or seems to.
+    pub(crate) fn is_scanning(&self, address: IpAddr, now: Timestamp) -> bool {
+        let count = self.counts.get(&(Sender { address, origin: Origin::Own }, Offence::Scan));
+        count.is_some_and(|count| now < count.quiet_until)
+    }
+
+    /// Counts an offence. Returns whether it has reached its limit and is to be checked.
+    fn add(&mut self, sender: Sender, offence: Offence, now: Timestamp) -> bool {
+        let (Some(count), limit) = (self.counts.entry((sender, offence)), offence.limit()) else {
+            return false;
+        };
+        count.sum.add(1, limit.within, now);
+        let is_due = count.quiet_until <= now && limit.count <= count.sum.sum(limit.within, now);
+        if is_due {
+            count.quiet_until = now.after(CHECKED);
+        }
+        is_due
+    }
+
+    /// Notes the refusal of a user or of its password. Returns whether the last one was so recent.
+    fn repeats(
+        &mut self,
+        path: Path,
+        (user, is_password): (u32, bool),
+        within: Duration,
+        now: Timestamp,
+    ) -> bool {
+        let hash = self.key.hash(Purpose::Account).address(path.source).address(path.victim);
+        let hash = hash.number(user).number(is_password.into()).finish();
+        let is_recent = self.refused.get(&hash).is_some_and(|at| now.since(*at) < within);
+        self.refused.insert(hash, now);
+        is_recent
+    }
+
+    fn is_accepted(&self, path: Path, now: Timestamp) -> bool {
+        self.accepted.get(&(path.source, path.victim)).is_some_and(|at| now.since(*at) < ACCEPTED_LASTS)
+    }
+
+    fn hash(&self, path: Path, branch: &[u8]) -> u64 {
+        self.key.hash(Purpose::Transaction).address(path.source).address(path.victim).bytes(branch).finish()
+    }
+}

@@ -1,0 +1,258 @@
+//! Attacks of one virtual server on another. A second engine judges the messages between servers,
+//! with the rules and budgets for strangers. It takes no server for one of our own systems.
+//!
+//! The rules count all addresses of an IPv6 /64 as one source, and the servers of many customers
+//! share one. So that engine knows each address by an alias in a /64 of its own.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::event::{AttackObserved, Evidence, NoteObserved, Rule, Sanction, Scope, Standing};
+use log_format::time::Timestamp;
+
+use super::{Engine, Sighting};
+use crate::detect::Subject;
+use crate::detect::meter::{Meter, Rate};
+use crate::keyed::{Key, Purpose};
+use crate::observation::{Finding, Note, Verdict};
+use crate::policy::{Mode, Policy};
+use crate::proof::FilterSize;
+use crate::table::Table;
+use crate::transaction::Path;
+
+/// The most verdicts that are remembered, and the most servers whose rate of verdicts is.
+const MAX_REPORTED: usize = 16_384;
+/// Nonces that servers send each other in five minutes.
+const NONCES: usize = 100_000;
+/// The rate of verdicts about one server, for each sanction.
+const VERDICTS: Rate = Rate { every: Duration::from_secs(1), burst: 16 };
+/// The minimum time between two equal verdicts without a sanction.
+const OBSERVED_EVERY: Duration = Duration::from_secs(3_600);
+
+/// The engine for messages between servers, and what it has reported.
+pub(super) struct Neighbours {
+    engine: Engine,
+    /// Until when a verdict about a source and a victim is not repeated.
+    reported: Table<(IpAddr, IpAddr, Scope, Sanction), Timestamp>,
+    rates: Table<(IpAddr, Sanction), Meter>,
+}
+
+impl Neighbours {
+    /// Notes a verdict. Returns whether to report it.
+    fn is_news(&mut self, verdict: &Verdict, now: Timestamp) -> bool {
+        let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        let topic = (source, victim, scope, sanction);
+        let is_news = self.reported.get(&topic).is_none_or(|until| *until <= now)
+            && self.rates.entry((source, sanction)).is_some_and(|rate| rate.take(VERDICTS, now));
+        if is_news {
+            let quiet = match verdict.seconds {
+                0 => OBSERVED_EVERY,
+                seconds => Duration::from_secs(seconds) / 2,
+            };
+            self.reported.insert(topic, now.after(quiet));
+        }
+        is_news
+    }
+}
+
+impl Engine {
+    /// Gives the engine for servers the present policy. It exists while there are servers.
+    pub(super) fn follow_servers(&mut self) {
+        if self.setting.policy.servers.is_empty() {
+            self.neighbours = None;
+            return;
+        }
+        let (policy, key) = (self.policy_between_servers(), self.key);
+        let neighbours = self.neighbours.get_or_insert_with(|| {
+            let mut engine = Self::with_key(Policy::default(), key, FilterSize::for_nonces(NONCES));
+            engine.is_between_servers = true;
+            let (reported, rates) = (Table::new(MAX_REPORTED, key), Table::new(MAX_REPORTED, key));
+            Box::new(Neighbours { engine, reported, rates })
+        });
+        neighbours.engine.set_policy(policy);
+    }
+
+    fn policy_between_servers(&self) -> Policy {
+        let (own, alias) = (&self.setting.policy, |address: &IpAddr| alias(self.key, *address));
+        let addresses = own.servers.iter().flat_map(|server| &server.addresses);
+        let allowed = addresses.filter(|address| self.setting.is_allowed(**address));
+        let partners = own.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
+        let mut policy = Policy {
+            modes: own.modes.clone(),
+            limits: own.limits.clone(),
+            bad_registrations_per_minute: own.bad_registrations_per_minute,
+            sip_ports: own.sip_ports.clone(),
+            blocked_user_agents: own.blocked_user_agents.clone(),
+            block_seconds: own.block_seconds,
+            canary_users: own.canary_users.clone(),
+            allowed: allowed.map(alias).map(IpNet::from).collect(),
+            partners: partners.map(|(system, partner)| (alias(system), alias(partner))).collect(),
+            no_partners: own.no_partners.iter().map(alias).collect(),
+            systems: own.systems.iter().map(|(system, rules)| (alias(system), rules.clone())).collect(),
+            ..Policy::default()
+        };
+        // These rules take many sources from one network for a botnet.
+        policy.modes.set(Rule::DistributedGuessing, Mode::Off);
+        policy.modes.set(Rule::Flood, Mode::Off);
+        policy
+    }
+
+    /// Has the engine for servers read a message, if it goes from one server to another.
+    pub(super) fn between_servers(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        findings: &mut Vec<Finding>,
+        read: impl FnOnce(&mut Self, &Sighting<'_, '_>, &mut Vec<Finding>),
+    ) {
+        let Sighting { path, mut seen, .. } = *sighting;
+        if !self.servers.are_neighbours(path.source, path.victim) {
+            return;
+        }
+        let path =
+            Path { source: alias(self.key, path.source), victim: alias(self.key, path.victim), ..path };
+        seen.leaves_guest = false;
+        self.run_neighbours(seen.now, findings, |engine, findings| {
+            engine.run_due_checks(seen.now, findings);
+            read(engine, &Sighting { path, seen, ..*sighting }, findings);
+        });
+    }
+
+    /// Runs the engine for servers, and appends its findings with the servers' real addresses.
+    pub(super) fn run_neighbours(
+        &mut self,
+        now: Timestamp,
+        findings: &mut Vec<Finding>,
+        run: impl FnOnce(&mut Self, &mut Vec<Finding>),
+    ) {
+        let (key, mut found) = (self.key, Vec::new());
+        let Some(engine) = self.engine_for_servers() else { return };
+        run(engine, &mut found);
+        let is_near = engine.take_suspicion();
+        self.has_suspect |= is_near;
+        for finding in found {
+            match finding {
+                Finding::Attack(verdict) => {
+                    findings.extend(self.neighbour_verdict(verdict, now).map(Finding::Attack))
+                }
+                Finding::Note(Note { observed, packet, at }) => {
+                    let (source, victim) = (alias(key, observed.source), alias(key, observed.victim));
+                    self.statistics.notes += 1;
+                    let observed = NoteObserved { source, victim, ..observed };
+                    findings.push(Finding::Note(Note { observed, packet, at }));
+                }
+            }
+        }
+    }
+
+    /// The verdict to report for one of the engine for servers.
+    fn neighbour_verdict(&mut self, mut verdict: Verdict, now: Timestamp) -> Option<Verdict> {
+        let (neighbours, observed) = (self.neighbours.as_mut()?, &mut verdict.observed);
+        let attacker = observed.source;
+        (observed.source, observed.victim) = (alias(self.key, attacker), alias(self.key, observed.victim));
+        // A block leaves the server its own partition and its trunks, so it can attack them next.
+        if Sanction::SoftBlock <= observed.sanction {
+            neighbours.engine.reports.take_back(Subject::of(attacker), now);
+        }
+        let is_guessing =
+            matches!(observed.rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing);
+        // A customer's proxy hands his telephone system whatever scanners and callers send it.
+        let is_spared = self.servers.partition_of(observed.source)
+            == self.servers.partition_of(observed.victim)
+            && !(is_guessing && Evidence::Proven <= observed.evidence);
+        if is_spared || !self.setting.policy.may_block_servers {
+            (observed.sanction, verdict.seconds) = (Sanction::Observe, 0);
+        }
+        let is_blocked = Sanction::SoftBlock <= observed.sanction;
+        if !neighbours.is_news(&verdict, now) {
+            return None;
+        }
+        // Otherwise one wrong password would cost it the next server, too.
+        if is_guessing && is_blocked {
+            neighbours.engine.bad_registrations.forget(attacker);
+        }
+        self.statistics.attacks += 1;
+        Some(Verdict { is_between_servers: true, ..verdict })
+    }
+
+    /// Notes that a server has forged a packet from the first address to the second.
+    pub(super) fn note_forged_neighbour(&mut self, (source, victim): (IpAddr, IpAddr), now: Timestamp) {
+        if let Some(neighbours) = &mut self.neighbours
+            && self.servers.are_neighbours(source, victim)
+        {
+            neighbours.engine.forged.note(alias(self.key, source), alias(self.key, victim), now);
+        }
+    }
+
+    /// Forgets the offences of an unblocked address, if it is a server's.
+    pub(super) fn forget_neighbour(&mut self, source: IpAddr) {
+        let Some(neighbours) = self.neighbours.as_mut().filter(|_| self.servers.has(source)) else { return };
+        neighbours.engine.mark_unblocked(alias(self.key, source));
+        let topics: Vec<_> = neighbours.reported.keys().filter(|(known, ..)| *known == source).collect();
+        for topic in topics {
+            neighbours.reported.remove(&topic);
+        }
+    }
+
+    /// The standings that servers have gained at other servers since the last call.
+    pub(super) fn drain_neighbours_standing(&mut self, at: Timestamp) -> Vec<Standing> {
+        let key = self.key;
+        let standings = self.engine_for_servers().map(|engine| engine.drain_standing(at));
+        standings.into_iter().flatten().map(|standing| with_aliases(key, &standing)).collect()
+    }
+
+    /// Takes over a standing, if it is that of one server at another.
+    pub(super) fn restore_neighbours_standing(
+        &mut self,
+        standing: &Standing,
+        at: Timestamp,
+        until: Timestamp,
+    ) {
+        let aliased = with_aliases(self.key, standing);
+        if self.servers.are_neighbours(standing.source, standing.system)
+            && let Some(engine) = self.engine_for_servers()
+        {
+            engine.restore_standing(&aliased, at, until);
+        }
+    }
+
+    /// Forgets the standing of a server at other servers.
+    pub(super) fn withdraw_neighbours_standing(&mut self, source: IpAddr) {
+        if let Some(neighbours) = &mut self.neighbours {
+            neighbours.engine.withdraw_standing(alias(self.key, source));
+        }
+    }
+
+    /// The engine for servers, with this engine's clock.
+    fn engine_for_servers(&mut self) -> Option<&mut Self> {
+        let engine = &mut self.neighbours.as_mut()?.engine;
+        engine.timeline = self.timeline;
+        Some(engine)
+    }
+}
+
+/// The alias of an address, and the address of an alias. The first byte stays, so that no alias is
+/// a multicast address.
+fn alias(key: Key, address: IpAddr) -> IpAddr {
+    let (IpAddr::V6(v6), Some(host)) = (address, Subject::host(address)) else { return address };
+    let network = key.hash(Purpose::Source).long(host).finish() >> 8;
+    Ipv6Addr::from_bits(v6.to_bits() ^ (u128::from(network) << 64)).into()
+}
+
+fn with_aliases(key: Key, standing: &Standing) -> Standing {
+    Standing { source: alias(key, standing.source), system: alias(key, standing.system), ..*standing }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_of_one_64_have_aliases_in_different_ones() {
+        let key = Key::new([1; 16]);
+        let [one, other, v4]: [IpAddr; 3] =
+            ["fd77::2", "fd77::3", "192.0.2.1"].map(|text| text.parse().unwrap());
+        assert_ne!(Subject::of(alias(key, one)), Subject::of(alias(key, other)));
+        assert_eq!((alias(key, alias(key, one)), alias(key, v4)), (one, v4));
+    }
+}

@@ -1,0 +1,169 @@
+//! What virtual servers send. They are never blamed as sources of the outside are.
+//!
+//! ```text
+//! frame of a server ─┬─ foreign source address ─> proves nothing; counted for the server
+//!                    ├─ to another server ──────> the rules for strangers, in `neighbours`
+//!                    └─ to the outside ─────────> the rules of `detect::outgoing`
+//! ```
+
+use log_format::event::{AttackKind, NoteKind, Sanction};
+use log_format::time::Timestamp;
+use sip::{HeaderName, Message, StartLine};
+
+use super::charge::Charge;
+use super::request::opens;
+use super::{Engine, Seen, Sighting, kind_of};
+use crate::detect::Answer;
+use crate::detect::outgoing::{Offence, Origin, Request, Sender};
+use crate::detect::sources::GRACE;
+use crate::frame::Frame;
+use crate::observation::Finding;
+use crate::packet::{self, Packet};
+use crate::transaction::Path;
+
+/// The most offences that wait for their check. A further one is found again some seconds later.
+const MAX_SUSPICIONS: usize = 256;
+
+/// An offence of a server against the outside, which waits for its check.
+pub(super) struct Suspicion {
+    sender: Sender,
+    offence: Offence,
+    place: (Path, u16),
+    charge: Charge,
+    seen: Seen,
+}
+
+impl Engine {
+    /// Handles a frame that a port filter has marked as forged, instead of [`Engine::frame`].
+    pub fn marked_frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
+        let seen = self.begin(frame, findings);
+        self.forged_packet(&packet::decode(frame).0, seen);
+    }
+
+    /// Handles a packet that a server has sent with a foreign address. Neither the packet nor the
+    /// responses to it count for or against that address.
+    #[cold]
+    pub(super) fn forged_packet(&mut self, packet: &Packet<'_>, seen: Seen) {
+        let Some(ends @ (source, destination)) = packet.ends() else { return };
+        self.forged.note(source, destination, seen.now);
+        self.note_forged_neighbour(ends, seen.now);
+        let (path, source_port, payload) = match packet {
+            Packet::Udp(datagram) => (datagram.path(), datagram.source_port, datagram.payload),
+            Packet::Tcp(segment) => (segment.path(), segment.source_port, segment.payload),
+            Packet::Fragment(_) | Packet::Unreachable(_) => return,
+            Packet::OtherIp | Packet::NotIp | Packet::Unreadable => return,
+        };
+        // A marked frame may have the card and the address of a neighbour.
+        let card = seen.card.filter(|card| self.servers.is_forged(*card, ends));
+        if let Some(&address) = card.and_then(|card| self.servers.addresses_of(card).first())
+            && self.setting.watched_tcp.has(path.victim_port)
+            && let Ok(message) = &sip::parse(payload)
+            && let StartLine::Request { method, .. } = message.start
+        {
+            let sighting = Sighting { message, path, source_port, is_proven: false, seen };
+            self.outgoing_request(&sighting, kind_of(method), Sender { address, origin: Origin::CardOnly });
+        }
+    }
+
+    /// Handles a request of an exempt source, which may be a server.
+    pub(super) fn server_request(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        kind: AttackKind,
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        if !self.servers.has(path.source) {
+            return;
+        }
+        if self.servers.has(path.victim) {
+            return self.between_servers(sighting, findings, |engine, sighting, findings| {
+                engine.request(sighting, kind, findings);
+            });
+        }
+        // A server checks and calls its phones, and a proxy passes on what others send.
+        if seen.is_tunnelled || self.protected.has(path.victim, path.source, seen.now) || is_relayed(message)
+        {
+            return;
+        }
+        let is_own = seen.card.is_some_and(|card| self.servers.addresses_of(card).contains(&path.source));
+        let origin = if is_own { Origin::Own } else { Origin::AddressOnly };
+        self.outgoing_request(sighting, kind, Sender { address: path.source, origin });
+    }
+
+    /// Handles a final response to an exempt source, or to one whose address a server has forged.
+    pub(super) fn answer_to_server(
+        &mut self,
+        sighting: &Sighting<'_, '_>,
+        answer: Answer,
+        findings: &mut Vec<Finding>,
+    ) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        if self.neighbours.is_none() {
+            return;
+        }
+        self.between_servers(sighting, findings, |engine, sighting, findings| {
+            engine.answer(sighting, answer.status, findings);
+        });
+        let branch = message.branch().unwrap_or_default();
+        if let Some((request, offence)) = self.outgoing.answered((path, branch), answer, seen.now) {
+            self.suspect(sighting, request, offence);
+        }
+    }
+
+    fn outgoing_request(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, sender: Sender) {
+        let Sighting { message, path, seen, .. } = *sighting;
+        if !opens(message) {
+            return;
+        }
+        let credentials = message.credentials();
+        let user = credentials.and_then(|credentials| credentials.username);
+        let user = self.name(user.or_else(|| Some(message.to()?.user())).unwrap_or_default());
+        let agent = self.agents.id(message.user_agents.first());
+        let request = Request { sender, kind, user, has_credentials: credentials.is_some(), agent };
+        if self.outgoing.asked((path, message.branch().unwrap_or_default()), request, seen.now) {
+            self.suspect(sighting, request, Offence::Scan);
+        }
+    }
+
+    #[cold]
+    fn suspect(&mut self, sighting: &Sighting<'_, '_>, request: Request, offence: Offence) {
+        let (Request { sender, kind, agent, .. }, Sighting { path, source_port, seen, .. }) =
+            (request, *sighting);
+        if self.suspicions.len() < MAX_SUSPICIONS
+            && self.setting.policy.is_on_for(offence.rule(), path.victim)
+        {
+            let charge = Charge::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(sighting);
+            let charge = Charge { agent: self.agents.name(agent), ..charge };
+            self.suspicions.push_back(Suspicion {
+                sender,
+                offence,
+                place: (path, source_port),
+                charge,
+                seen,
+            });
+        }
+    }
+
+    /// Reports the offences that still hold after their grace time, under the server's address.
+    pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
+        while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
+            let Suspicion { sender, offence, place: (path, port), charge, seen } = due;
+            let Some(count) = self.outgoing.confirm((sender, offence), path, now) else { continue };
+            let charge = Charge { count, ..charge };
+            if sender.origin == Origin::CardOnly {
+                let about = (NoteKind::SpoofSuspected, charge.rule as u64);
+                self.note((path, port), about, (&charge, seen), findings);
+            }
+            self.statistics.attacks += 1;
+            let place = (Path { source: sender.address, ..path }, port);
+            findings.push(Finding::Attack(self.verdict(place, charge, (Sanction::Observe, 0), seen)));
+        }
+    }
+}
+
+/// Whether a request names more than one hop.
+fn is_relayed(message: &Message<'_>) -> bool {
+    let hops = message.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Via);
+    hops.flat_map(|header| header.value.split(|byte| *byte == b',')).nth(1).is_some()
+}

@@ -1,0 +1,119 @@
+//! The cluster's virtual servers: which server has an address, and which source addresses each
+//! network card may use.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use crate::frame::{Frame, LinkType};
+use crate::keyed::Key;
+
+/// A virtual server of the cluster, on any host.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct VirtualServer {
+    /// The partition that owns the server.
+    pub partition: String,
+    /// The server's addresses, the primary one first. No other server has them.
+    pub addresses: Vec<IpAddr>,
+    /// The further source addresses that the server may use, such as those behind a router.
+    pub allowed: Vec<IpNet>,
+    /// The server's network cards.
+    pub cards: Vec<Card>,
+}
+
+/// A network card of a virtual server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Card {
+    /// The card's MAC address.
+    pub mac: [u8; 6],
+    /// If the customer may choose that address: the card's networks. Only frames to them are then
+    /// checked, or a card with the router's address would hide all attacks from outside.
+    pub only_to: Option<Vec<IpNet>>,
+}
+
+/// The number of a card in [`Servers`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CardId(u16);
+
+/// The virtual servers, prepared for lookups.
+pub(crate) struct Servers {
+    all: Vec<VirtualServer>,
+    /// Each card, with the index of its server.
+    cards: Vec<(Card, usize)>,
+    by_mac: HashMap<u64, CardId, Key>,
+    by_address: HashMap<IpAddr, usize, Key>,
+}
+
+impl Servers {
+    pub(crate) fn new(all: &[VirtualServer], key: Key) -> Self {
+        let (mut by_mac, mut by_address) = (HashMap::with_hasher(key), HashMap::with_hasher(key));
+        let mut cards: Vec<(Card, usize)> = Vec::new();
+        for (index, server) in all.iter().enumerate() {
+            by_address.extend(server.addresses.iter().map(|address| (*address, index)));
+            cards.extend(server.cards.iter().map(|card| (card.clone(), index)));
+        }
+        by_mac.extend(cards.iter().zip(0..=u16::MAX).map(|((card, _), id)| (number(card.mac), CardId(id))));
+        Self { all: all.to_vec(), cards, by_mac, by_address }
+    }
+
+    /// Whether a server has this address.
+    pub(crate) fn has(&self, address: IpAddr) -> bool {
+        self.by_address.contains_key(&address)
+    }
+
+    /// Whether both addresses belong to servers, and not to the same one.
+    pub(crate) fn are_neighbours(&self, one: IpAddr, other: IpAddr) -> bool {
+        let server = |address: IpAddr| self.by_address.get(&address);
+        server(one).is_some_and(|one| server(other).is_some_and(|other| one != other))
+    }
+
+    /// The partition of the server that has this address.
+    pub(crate) fn partition_of(&self, address: IpAddr) -> Option<&str> {
+        Some(&self.all.get(*self.by_address.get(&address)?)?.partition)
+    }
+
+    /// The card whose MAC address is the frame's source.
+    #[inline(always)]
+    pub(crate) fn card_of(&self, frame: &Frame<'_>) -> Option<CardId> {
+        if self.cards.is_empty() {
+            return None;
+        }
+        let start = match frame.link {
+            LinkType::Ethernet | LinkType::LinuxCooked => 6,
+            LinkType::LinuxCooked2 => 12,
+            LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
+        };
+        self.by_mac.get(&number(*frame.bytes.get(start..)?.first_chunk()?)).copied()
+    }
+
+    /// Whether the card has sent a packet with a source address that its server may not use.
+    #[inline]
+    pub(crate) fn is_forged(&self, card: CardId, (source, destination): (IpAddr, IpAddr)) -> bool {
+        let holds =
+            |networks: &[IpNet], address: IpAddr| networks.iter().any(|network| network.contains(&address));
+        self.card(card).is_some_and(|(card, server)| {
+            !server.addresses.contains(&source)
+                && !holds(&server.allowed, source)
+                && card.only_to.as_ref().is_none_or(|networks| holds(networks, destination))
+        })
+    }
+
+    /// The addresses of the card's server, the primary one first.
+    pub(crate) fn addresses_of(&self, card: CardId) -> &[IpAddr] {
+        self.card(card).map_or(&[], |(_, server)| server.addresses.as_slice())
+    }
+
+    #[inline]
+    fn card(&self, CardId(id): CardId) -> Option<(&Card, &VirtualServer)> {
+        let (card, server) = self.cards.get(usize::from(id))?;
+        Some((card, self.all.get(*server)?))
+    }
+}
+
+/// A MAC address as a number, which keeps its order and is faster to compare and to hash.
+#[inline]
+pub(crate) const fn number([a, b, c, d, e, f]: [u8; 6]) -> u64 {
+    u64::from_be_bytes([0, 0, a, b, c, d, e, f])
+}

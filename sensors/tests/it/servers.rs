@@ -1,0 +1,256 @@
+//! Virtual servers that attack their neighbours or the outside, or that forge addresses.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::time::Duration;
+
+use log_format::event::{Evidence, NoteKind, Rule, Sanction, Scope};
+use sensors::{Card, Policy, VirtualServer};
+use sip::builder::Response;
+
+use crate::catalogue::{first, refused_call};
+use crate::situations::talk::{is_blocked, register_at};
+use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
+
+type Address = [u8; 4];
+
+/// A server of the partition alpha. [`PBX`] belongs to bravo.
+const ATTACKER: Address = [198, 51, 100, 20];
+/// Another server of alpha.
+const OWN: SocketAddrV4 = sip_at([198, 51, 100, 21]);
+const CARRIER: SocketAddrV4 = sip_at([192, 0, 2, 5]);
+const STRANGER: Address = [203, 0, 113, 12];
+
+const fn sip_at([a, b, c, d]: Address) -> SocketAddrV4 {
+    SocketAddrV4::new(Ipv4Addr::new(a, b, c, d), 5060)
+}
+
+const fn mac_of([.., last]: Address) -> [u8; 6] {
+    [2, 0, 0, 0, 0, last]
+}
+
+/// A wire with the three servers. `change` gets the policy, whose first server is the attacker.
+fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
+    let all = [(ATTACKER, "alpha"), (OWN.ip().octets(), "alpha"), (PBX.ip().octets(), "bravo")];
+    let server = |(address, partition): (Address, &str)| VirtualServer {
+        partition: partition.to_owned(),
+        addresses: vec![address.into()],
+        allowed: Vec::new(),
+        cards: vec![Card { mac: mac_of(address), only_to: None }],
+    };
+    let (servers, never) = (all.map(server).to_vec(), all.map(|(address, _)| address.into()).to_vec());
+    let mut policy = Policy { servers, never, may_block_servers: true, ..Policy::default() };
+    change(&mut policy);
+    let mut wire = Wire::new(policy);
+    wire.cards = all.map(|(address, _)| (address, mac_of(address))).to_vec();
+    wire
+}
+
+fn wire() -> Wire {
+    wire_with(|_| {})
+}
+
+/// Sends wrong passwords for three accounts.
+fn guess(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
+    for number in 0..count {
+        let (guesser, password) = (phone(from, 5060, &(100 + number % 3).to_string()), wire.fresh());
+        register_at(wire, &guesser, at, &password.to_string());
+    }
+}
+
+/// Sends OPTIONS for a user, which get a response if there is a status.
+fn options(wire: &mut Wire, (from, to): (SocketAddrV4, SocketAddrV4), user: &str, status: Option<u16>) {
+    let request = first("OPTIONS", from, (to, user), wire.fresh());
+    wire.send(from, to, &request);
+    wire.wait(Duration::from_millis(5));
+    if let Some(status) = status {
+        wire.send(to, from, &Response::to(&sip::parse(&request).unwrap(), status, "Said").build());
+    }
+}
+
+/// The verdicts once all checks are done: source, victim, rule, evidence and sanction.
+fn verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> {
+    wire.idle(Duration::from_secs(5));
+    let observed = wire.verdicts.iter().map(|verdict| &verdict.observed);
+    observed.map(|seen| (seen.source, seen.victim, seen.rule, seen.evidence, seen.sanction)).collect()
+}
+
+fn guessing(victim: SocketAddrV4, sanction: Sanction) -> (IpAddr, IpAddr, Rule, Evidence, Sanction) {
+    (ATTACKER.into(), (*victim.ip()).into(), Rule::BadRegistrations, Evidence::Proven, sanction)
+}
+
+#[test]
+fn a_server_has_the_budget_of_a_stranger_and_each_victim_its_own_verdict() {
+    let mut wire = wire();
+    // A server with many phones is one of our systems, and must still be blamed.
+    for last in 1..=8 {
+        register_at(&mut wire, &phone([203, 0, 113, last], 5060, "100"), sip_at(ATTACKER), PASSWORD);
+    }
+    guess(&mut wire, ATTACKER, PBX, 9);
+    assert!(!is_blocked(&wire));
+    guess(&mut wire, ATTACKER, PBX, 1);
+    guess(&mut wire, ATTACKER, OWN, 1);
+    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block)]);
+    guess(&mut wire, ATTACKER, OWN, 30);
+    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block), guessing(OWN, Sanction::Block)]);
+    assert!(wire.verdicts.iter().all(|verdict| verdict.is_between_servers));
+    assert_eq!(wire.strikes(wire.now), [], "the leader's sum has no victim");
+
+    wire.engine.mark_unblocked(ATTACKER.into());
+    guess(&mut wire, ATTACKER, PBX, 10);
+    assert_eq!(verdicts(&mut wire).len(), 3);
+}
+
+#[test]
+fn no_server_is_blocked_while_an_older_host_would_cut_it_off() {
+    let mut wire = wire_with(|policy| policy.may_block_servers = false);
+    guess(&mut wire, ATTACKER, PBX, 40);
+    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Observe)]);
+}
+
+#[test]
+fn within_a_partition_only_proven_guessing_is_blocked() {
+    let scanner = Phone { agent: "friendly-scanner", ..phone(ATTACKER, 5060, "100") };
+    for (victim, expected) in [(OWN, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
+        let mut wire = wire();
+        let request = wire.register(&scanner, None);
+        wire.send(scanner.at, victim, &request);
+        let sanctions: Vec<Sanction> = verdicts(&mut wire).iter().map(|verdict| verdict.4).collect();
+        assert_eq!((sanctions, wire.notes.len()), (vec![expected], 0), "{victim}");
+    }
+}
+
+#[test]
+fn honest_servers_cost_no_more_than_honest_strangers() {
+    let mut proxy = wire();
+    for user in 200..206 {
+        register_at(&mut proxy, &phone(ATTACKER, 5060, &user.to_string()), PBX, PASSWORD);
+    }
+    guess(&mut proxy, ATTACKER, PBX, 100);
+    assert!(!is_blocked(&proxy), "phones work through it");
+    let standings = proxy.engine.drain_standing(proxy.now);
+    assert_eq!(
+        Vec::from_iter(standings.iter().map(|pair| (pair.source, pair.accounts))),
+        [(ATTACKER.into(), 6)]
+    );
+
+    let mut carrier = wire();
+    options(&mut carrier, (PBX, sip_at(ATTACKER)), "ping", Some(200));
+    (0..50).for_each(|number| refused_call(&mut carrier, sip_at(ATTACKER), &format!("5550{number}"), 404));
+    assert_eq!(verdicts(&mut carrier), []);
+    assert!(carrier.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
+
+    let mut stale = wire();
+    for _ in 0..40 {
+        register_at(&mut stale, &phone(ATTACKER, 5060, "trunk-0815"), PBX, "old");
+        stale.idle(Duration::from_secs(60));
+    }
+    let scopes: Vec<Scope> = stale.verdicts.iter().map(|verdict| verdict.observed.scope).collect();
+    assert!(
+        !scopes.is_empty() && scopes.iter().all(|scope| *scope == Scope::AddressPort(5060)),
+        "{scopes:?}"
+    );
+}
+
+#[test]
+fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
+    let mut guesser = wire();
+    guess(&mut guesser, ATTACKER, CARRIER, 200);
+    assert_eq!(verdicts(&mut guesser), [guessing(CARRIER, Sanction::Observe)]);
+    assert_eq!(guesser.engine.systems(guesser.now), []);
+
+    let (mut walker, mut scanner) = (wire(), wire());
+    for number in 0..=u8::MAX {
+        options(&mut walker, (sip_at(ATTACKER), CARRIER), &number.to_string(), Some(404));
+        options(&mut scanner, (sip_at(ATTACKER), sip_at([192, 0, 2, number])), "100", None);
+    }
+    for (mut wire, rule) in [(walker, Rule::Enumeration), (scanner, Rule::Sweep)] {
+        let found: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.2, seen.3, seen.4)).collect();
+        assert_eq!(found, [(ATTACKER.into(), rule, Evidence::Proven, Sanction::Observe)]);
+    }
+}
+
+#[test]
+fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
+    let mut wire = wire();
+    for _ in 0..20 {
+        (0..40).for_each(|trunk| {
+            register_at(&mut wire, &phone(ATTACKER, 5060, &format!("trunk{trunk}")), CARRIER, "old")
+        });
+        wire.idle(Duration::from_secs(20));
+    }
+    for number in 0..500 {
+        let invite = first("INVITE", sip_at(ATTACKER), (CARRIER, &format!("0049{number}")), wire.fresh());
+        wire.send(sip_at(ATTACKER), CARRIER, &invite);
+        wire.send(CARRIER, sip_at(ATTACKER), &Response::to(&sip::parse(&invite).unwrap(), 404, "No").build());
+    }
+    let checks = (0..=u8::MAX).map(|last| sip_at([203, 0, 113, last]));
+    let checks: Vec<_> =
+        checks.map(|to| (to, first("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()))).collect();
+    checks.iter().for_each(|(to, request)| wire.send(sip_at(ATTACKER), *to, request));
+    for (to, request) in &checks {
+        wire.send(*to, sip_at(ATTACKER), &Response::to(&sip::parse(request).unwrap(), 200, "OK").build());
+    }
+    let registrar = sip_at([192, 0, 2, 6]);
+    register_at(&mut wire, &phone(ATTACKER, 5060, "200"), registrar, PASSWORD);
+    guess(&mut wire, ATTACKER, registrar, 100);
+    assert_eq!(verdicts(&mut wire), []);
+}
+
+#[test]
+fn a_forged_address_gives_no_proof_standing_decoy_hit_or_block() {
+    let decoy = sip_at([198, 51, 100, 99]);
+    for is_marked in [false, true] {
+        let mut wire = wire_with(|policy| policy.decoys = vec![IpAddr::from(*decoy.ip()).into()]);
+        if is_marked {
+            wire.marked = Some(STRANGER);
+        } else {
+            wire.cards.push((STRANGER, mac_of(ATTACKER)));
+        }
+        register_at(&mut wire, &phone(STRANGER, 5060, "100"), PBX, PASSWORD);
+        options(&mut wire, (sip_at(STRANGER), decoy), "100", None);
+        guess(&mut wire, STRANGER, OWN, 100);
+        let blamed: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
+        // The card shows which server has relayed or forged the guesses.
+        let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
+        assert_eq!(blamed, Vec::from_iter(server));
+        assert_eq!(wire.strikes(wire.now), []);
+        assert_eq!(wire.engine.drain_standing(wire.now), []);
+        assert!(wire.engine.drain_registered().is_empty());
+
+        // The forgery does not exempt the address either.
+        (wire.marked, wire.cards) = (None, wire.cards[..3].to_vec());
+        guess(&mut wire, STRANGER, OWN, 10);
+        assert!(is_blocked(&wire));
+    }
+}
+
+#[test]
+fn a_server_cannot_have_its_neighbour_blamed() {
+    let mut wire = wire();
+    wire.cards[1].1 = mac_of(ATTACKER);
+    guess(&mut wire, OWN.ip().octets(), PBX, 100);
+    assert!(verdicts(&mut wire).iter().all(|seen| (seen.0, seen.4) == (ATTACKER.into(), Sanction::Observe)));
+    assert_eq!(wire.verdicts.len(), 1);
+}
+
+#[test]
+fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_has_copied_its_mac() {
+    let allowed = wire_with(|policy| policy.servers[0].allowed = vec!["203.0.113.0/24".parse().unwrap()]);
+    let copied =
+        wire_with(|policy| policy.servers[0].cards[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()]));
+    for mut wire in [allowed, copied] {
+        wire.cards.push((STRANGER, mac_of(ATTACKER)));
+        guess(&mut wire, STRANGER, PBX, 10);
+        let blocked: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
+        assert_eq!(blocked, [(STRANGER.into(), Evidence::Proven, Sanction::Block)]);
+    }
+}
+
+#[test]
+fn the_partner_of_one_server_is_a_stranger_at_another() {
+    let mut wire = wire();
+    options(&mut wire, (sip_at(ATTACKER), sip_at(STRANGER)), "100", Some(200));
+    assert!(wire.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
+    guess(&mut wire, STRANGER, PBX, 10);
+    assert!(is_blocked(&wire));
+}

@@ -1,0 +1,97 @@
+//! The blocks of virtual servers at other servers: those of the log, and the provisional ones of
+//! this host's sensors.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use actuators::firewall::Change;
+use log_format::time::Timestamp;
+use projections::decide::Pair;
+use projections::plan::firewall::MAX_PAIRS;
+
+use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
+
+/// The blocked pairs, each with its end.
+#[derive(Default)]
+pub(super) struct PairBlocks {
+    decided: BTreeMap<Pair, Timestamp>,
+    provisional: BTreeMap<Pair, Timestamp>,
+}
+
+impl PairBlocks {
+    /// Blocks a pair until the log has decided. Returns `None` if it is blocked already, or if
+    /// there is no room.
+    pub(super) fn block(&mut self, pair: Pair, lasts: Duration, now: Timestamp) -> Option<Change> {
+        self.provisional.retain(|_, until| now < *until);
+        let is_known =
+            self.provisional.contains_key(&pair) || self.decided.get(&pair).is_some_and(|until| now < *until);
+        if is_known || MAX_PAIRS <= self.provisional.len() {
+            return None;
+        }
+        self.provisional.insert(pair, now.after(lasts.min(LONGEST_VERDICT)));
+        Some(Change::BlockPair { pair, lasts: lasts.min(RENEWED_FOR) })
+    }
+
+    /// Replaces the log's decisions, and returns what that changes in the kernel.
+    pub(super) fn decide(&mut self, decided: &BTreeMap<Pair, Timestamp>, now: Timestamp) -> Vec<Change> {
+        self.provisional.retain(|pair, _| !decided.contains_key(pair));
+        let before = std::mem::replace(&mut self.decided, decided.clone());
+        let is_wanted = |pair: &Pair| decided.contains_key(pair) || self.provisional.contains_key(pair);
+        let ended = before.keys().filter(|pair| !is_wanted(pair)).map(|pair| Change::UnblockPair(*pair));
+        let new = decided.iter().filter(|(pair, until)| before.get(*pair) != Some(*until));
+        ended.chain(new.map(|(&pair, until)| Change::BlockPair { pair, lasts: until.since(now) })).collect()
+    }
+
+    /// Ends the provisional blocks of a source, and returns what that changes in the kernel.
+    pub(super) fn lift(&mut self, source: IpAddr) -> Vec<Change> {
+        let lifted = self.provisional.extract_if(.., |pair, _| pair.source == source);
+        lifted.map(|(pair, _)| Change::UnblockPair(pair)).collect()
+    }
+
+    /// Ends all provisional blocks.
+    pub(super) fn clear(&mut self) {
+        self.provisional.clear();
+    }
+
+    /// What the kernel should hold. This renews the provisional blocks.
+    pub(super) fn desired(&self, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
+        let renewed = now.after(RENEWED_FOR);
+        let provisional = self.provisional.iter().map(|(pair, until)| (*pair, renewed.min(*until)));
+        self.decided.clone().into_iter().chain(provisional).filter(|(_, until)| now < *until).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use projections::decide::Closed;
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_seconds(1_000);
+    const HOUR: Duration = Duration::from_secs(3_600);
+
+    fn pair(victim: u8) -> Pair {
+        Pair { source: [10, 0, 0, 1].into(), victim: [10, 0, 0, victim].into(), closed: Closed::BlockPorts }
+    }
+
+    #[test]
+    fn a_provisional_pair_is_blocked_until_the_log_confirms_or_lifts_it() {
+        let mut blocks = PairBlocks::default();
+        let block = |victim, lasts| Change::BlockPair { pair: pair(victim), lasts };
+        assert_eq!(blocks.block(pair(2), HOUR, NOW), Some(block(2, RENEWED_FOR)));
+        assert_eq!(blocks.block(pair(2), HOUR, NOW), None);
+        assert_eq!(blocks.block(pair(3), HOUR, NOW), Some(block(3, RENEWED_FOR)));
+
+        let decided = BTreeMap::from([(pair(2), NOW.after(HOUR))]);
+        assert_eq!(blocks.decide(&decided, NOW), [block(2, HOUR)]);
+        assert_eq!(blocks.decide(&decided, NOW), []);
+        assert_eq!(
+            Vec::from_iter(blocks.desired(NOW).into_values()),
+            [NOW.after(HOUR), NOW.after(RENEWED_FOR)]
+        );
+        assert_eq!(blocks.lift(pair(3).source), [Change::UnblockPair(pair(3))]);
+        assert_eq!(blocks.decide(&BTreeMap::new(), NOW), [Change::UnblockPair(pair(2))]);
+        assert!(blocks.desired(NOW).is_empty());
+    }
+}
