@@ -1,6 +1,7 @@
 //! API responses about the IP networks of virtual servers.
 
 use log_format::event;
+use projections::decide::Vps;
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, hosts_for_servers};
@@ -56,6 +57,7 @@ impl ComputeView<'_> {
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
         let (services, policy) = (self.compute.services_of(network), self.compute.policy_of(network));
         let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
+        let is_there = |vps: &&Vps| vps.profile.addresses().any(|own| network.range.contains(&own.address));
         VpsNetwork {
             name: network.name.clone(),
             partition: network.partition.clone(),
@@ -71,7 +73,7 @@ impl ComputeView<'_> {
             give: policy.give.map(|give| give.to_string()),
             open_to: policy.open_to,
             reaches_console: policy.reaches_console,
-            servers: self.compute.addresses().filter(|address| network.range.contains(address)).count(),
+            servers: self.compute.servers().filter(is_there).count(),
             next_free_address: next_free.map(|address| address.to_string()),
         }
     }
