@@ -2,12 +2,13 @@
 # Tests with real telephone systems that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
 # The rows asterisk and kamailio search for holes in the protection, with the seed in SEED.
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
+# In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
+rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -41,6 +42,9 @@ row() {
     templates)
         scripts/cargo.sh test --locked --workspace --test conformance -- --ignored --test-threads=1 templates::
         ;;
+    neighbour-machine)
+        telephone btrfs env PALISADE_NEIGHBOUR=machine PALISADE_PATIENCE=3
+        ;;
     btrfs-6.2)
         needs 6.2 btrfs --version
         telephone btrfs
@@ -52,7 +56,7 @@ row() {
         ;;
     zfs-fuse)
         [ ! -e /sys/module/zfs ] || { echo "this kernel has OpenZFS, which the test would use"; return $not_run; }
-        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored rollback:: copies:: || return 1
+        scripts/cargo.sh test --locked --workspace --test conformance -- --ignored rollback:: copies:: quotas:: || return 1
         PALISADE_PATIENCE=3 telephone zfs
         ;;
     openzfs)

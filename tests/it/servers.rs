@@ -9,6 +9,7 @@ mod inside;
 mod kills;
 mod lab;
 mod life;
+mod limits;
 mod safety;
 mod telephone;
 

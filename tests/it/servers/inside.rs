@@ -21,7 +21,7 @@ impl Lab {
     }
 
     /// What a line of shell prints in a server.
-    fn inside(&self, name: &str, line: &str) -> String {
+    pub(super) fn inside(&self, name: &str, line: &str) -> String {
         output_of(&mut self.shell_line(name, line)).trim_end().to_owned()
     }
 }
@@ -77,6 +77,7 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
 
     assert!(lab.run("vps clone pbx1 copy --no-start").contains("stopped"));
     assert!(lab.attempt(Host2, "vps shell copy").1.contains("run"));
+    assert!(lab.run("vps restart copy").contains("copy runs on"));
     for line in [
         "vps delete copy",
         "vps delete pbx1",

@@ -10,6 +10,7 @@
 mod call;
 mod customer;
 mod database;
+mod neighbour;
 
 use std::env;
 use std::io::Write;

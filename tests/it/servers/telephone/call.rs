@@ -1,8 +1,9 @@
 //! A call to the guest's echo, with RTP in both directions.
 
+use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -39,6 +40,9 @@ struct Sound {
     /// Packets that came back as they were sent.
     echoed: AtomicU32,
     garbled: AtomicU32,
+    /// The number of packets that were sent, and the numbers of those that came back.
+    sent: AtomicU32,
+    heard: Mutex<BTreeSet<u32>>,
     stop: Stop,
 }
 
@@ -73,6 +77,18 @@ impl Call {
         assert_eq!(self.sound.garbled.load(SeqCst), 0, "packets came back changed");
     }
 
+    /// Every packet that is sent while `work` is done comes back.
+    pub(super) fn loses_no_packet_during(&self, work: impl FnOnce()) {
+        let first = self.sound.sent.load(SeqCst);
+        work();
+        let end = self.sound.sent.load(SeqCst);
+        wait("later packets come back", || self.sound.heard.lock().unwrap().last() > Some(&(end + AUDIBLE)));
+        let heard = self.sound.heard.lock().unwrap();
+        let lost = Vec::from_iter((first..end).filter(|number| !heard.contains(number)));
+        println!("{} of {} packets of the call are lost", lost.len(), end - first);
+        assert!(first < end && lost.is_empty(), "lost: {lost:?}");
+    }
+
     pub(super) fn hang_up(mut self) {
         let answer = self.dialog.ask("BYE", |request| request);
         assert_eq!(sip::parse(&answer).unwrap().status(), Some(200), "{}", String::from_utf8_lossy(&answer));
@@ -93,9 +109,11 @@ impl Sound {
             let header =
                 [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];
             let _lost = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
+            self.sent.store(number + 1, SeqCst);
             while let Ok(length) = media.recv(&mut heard) {
                 let echo = &heard[RTP_HEADER_BYTES..length];
                 let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));
+                self.heard.lock().unwrap().extend(echo.first_chunk().copied().map(u32::from_be_bytes));
                 if is_ours { &self.echoed } else { &self.garbled }.fetch_add(1, SeqCst);
             }
         }

@@ -72,6 +72,20 @@ impl Customer {
         self.has_all(&mut database);
     }
 
+    /// The call loses no packet, and the database refuses no row.
+    pub(super) fn loses_nothing_during(&mut self, work: impl FnOnce()) {
+        let mut rows = self.next_rows();
+        let first = rows.iter().map(|row| row.parse::<u32>().unwrap()).max().unwrap();
+        self.call.as_ref().unwrap().loses_no_packet_during(work);
+        rows.extend(self.next_rows());
+        let last = rows.iter().map(|row| row.parse::<u32>().unwrap()).max().unwrap();
+        let failed = Vec::from_iter((first..last).filter(|number| !rows.contains(&number.to_string())));
+        println!("{} of {} writes have failed", failed.len(), last - first);
+        assert!(failed.is_empty(), "failed: {failed:?}");
+        self.owed.extend(rows);
+        self.has_noticed_nothing();
+    }
+
     /// Has the server copied, and returns what the copy holds.
     pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> Point {
         self.has_all(&mut Database::reach());

@@ -1,0 +1,122 @@
+//! Limits, filters, quotas and pools on real hosts.
+
+use std::sync::Barrier;
+use std::thread;
+
+use traffic::namespaces::Place::{self, Host1, Host2, Office};
+
+use super::Lab;
+use crate::support::wait_until;
+
+const FLOATING: &str = "10.77.0.90";
+const FOREIGN: &str = "10.77.0.91";
+
+impl Lab {
+    /// Whether the office answers a server that sends from this address.
+    fn is_answered_as(&self, name: &str, address: &str) -> bool {
+        let office = Office.ipv4().unwrap();
+        // The announcement tells the office which of the servers has the floating address now.
+        let line = format!(
+            "ip address add {address}/32 dev eth0; arping -q -U -c 1 -I eth0 -s {address} {address}
+             ping -c 3 -i 0.2 -W 1 -I {address} {office} >/dev/null && echo answered
+             ip address del {address}/32 dev eth0"
+        );
+        self.inside(name, &line) == "answered"
+    }
+
+    /// The server has a disk of 32 MiB, 64 processes, and a filter that allows the floating address.
+    #[track_caller]
+    fn assert_is_limited(&self, name: &str) {
+        wait_until("the server runs", || self.vps(name)["state"] == "running");
+        let line =
+            "dd if=/dev/zero of=/root/big bs=1M count=48 conv=fsync 2>/dev/null || echo disk; rm /root/big
+                    sh -c 'for n in $(seq 80); do sleep 1 & done' >/dev/null 2>&1 || echo processes";
+        assert_eq!(self.inside(name, line), "disk\nprocesses", "{name}");
+        wait_until("the floating address works", || {
+            self.attempt(Host1, &format!("vps exec {name} -- sh -c (:)&(:)&(:)&(:)&wait")).0 == 0
+                && self.is_answered_as(name, FLOATING)
+        });
+        assert!(!self.is_answered_as(name, FOREIGN), "{name}");
+    }
+}
+
+#[test]
+fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
+    let test = "limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot";
+    let Some(mut lab) = Lab::start(test) else { return };
+    lab.run("vps create pbx --address 10.77.0.20 --memory 64M --grace 1");
+    assert!(!lab.is_answered_as("pbx", FLOATING));
+    let remedy = format!("palisade vps set pbx --allow-address {FLOATING}");
+    wait_until("the drop is shown", || lab.run("vps show pbx").contains(&remedy));
+    assert!(lab.attempt(Host1, "status").1.contains("pbx: its filter drops packets from the address"));
+    lab.run(&format!("vps set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
+    lab.assert_is_limited("pbx");
+
+    lab.run("replication add offsite --to host2 --every 24h --vps pbx --no-measure");
+    lab.run("replication pause offsite");
+    lab.run("replication run offsite");
+    lab.run("vps clone pbx clone --address 10.77.0.21");
+    lab.assert_is_limited("clone");
+    lab.run("vps move clone --to host2");
+    lab.assert_is_limited("clone");
+    lab.run("backup dataset add vault --host host2 --keep-last 1");
+    lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
+    lab.run("backup job run nightly");
+    lab.run("vps takeover pbx --to host2");
+    lab.assert_is_limited("pbx");
+    lab.run("vps delete pbx");
+    lab.run("backup restore pbx");
+    lab.assert_is_limited("pbx");
+
+    lab.cluster.kill(Host2);
+    assert!(lab.shut_down(Host2));
+    lab.kill(Host2);
+    lab.revive(Host2);
+    wait_until("the server has started again", || lab.attempt(Host1, "vps exec pbx -- true").0 == 0);
+    lab.assert_is_limited("pbx");
+}
+
+#[test]
+fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
+    let Some(lab) = Lab::start("a_quota_is_exact_under_200_requests_at_once_at_three_hosts") else { return };
+    lab.run("partition add acme");
+    lab.run("partition set acme --servers 7");
+    let start = Barrier::new(200);
+    let create = |number: usize| {
+        let line = format!("vps create s{number} --partition acme --memory 16M --no-start --no-wait");
+        let mut ended = (0, String::new());
+        start.wait();
+        // A host that is busy or has no leader has done nothing, so the request is repeated.
+        wait_until("the request is decided", || {
+            ended = lab.attempt(Place::HOSTS[number % 3], &line);
+            ended.0 == 0 || ended.1.contains("quota") || ended.1.contains("exists already")
+        });
+        ended
+    };
+    let ended: Vec<_> = thread::scope(|scope| {
+        let requests = Vec::from_iter((0..200).map(|number| scope.spawn(move || create(number))));
+        requests.into_iter().map(|request| request.join().unwrap()).collect()
+    });
+    let refused = ended.iter().filter(|(_, said)| said.contains("quota of acme for servers is 7"));
+    assert_eq!(refused.count(), 193, "{ended:?}");
+    lab.settle();
+    assert_eq!(lab.rows("vps list").len(), 7);
+    let shown = lab.run("partition show acme");
+    assert!(shown.lines().any(|line| line.split_whitespace().eq(["servers", "7", "7"])), "{shown}");
+}
+
+#[test]
+fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
+    let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else { return };
+    lab.refused("vps create huge --memory 15T", 1, "15 TiB of memory do not fit");
+    lab.run("vps create pbx --memory 64M --grace 1");
+    lab.refused("vps set pbx --disk 2G", 1, "less than a disk of 2 GiB");
+    lab.run("storage grow btrfs --to 3G");
+    lab.run("vps set pbx --disk 2G");
+    assert!(lab.run("capacity show").contains("64 MiB"));
+
+    lab.refused("storage remove btrfs", 1, "still has virtual servers");
+    lab.run("storage remove btrfs --host host2");
+    assert_eq!(lab.rows("storage list").len(), 1);
+    lab.run_at(Host2, "storage init --loop 300M");
+}

@@ -1,0 +1,109 @@
+//! The reference guest beside a customer who does his worst. With `PALISADE_NEIGHBOUR=machine` that
+//! customer has a virtual machine.
+
+use std::env;
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+
+use traffic::namespaces::Place::{self, Host1, Office};
+
+use super::customer::Customer;
+use super::{Lab, PBX, Store, TOOLS, create, patience, wait};
+use crate::support::{Scratch, output_of};
+
+const SCRIPT: &str = include_str!("../../../guest/neighbour.sh");
+const PBX_IPV6: &str = "fd77::20";
+const NEIGHBOUR: &str = "10.77.0.21";
+/// How long the neighbour spins and floods.
+const SECONDS: u32 = 4;
+/// Boots as the reference machine does, and then serves a shell instead of mounting a disk.
+const PACK_MACHINE: &str = r#"set -e; umask 022; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
+    cp "$0/vmlinuz" .; cp -r "$0/modules" root; qemu-img create -q -f qcow2 disk.qcow2 64M
+    { sed '/^mount -t ext4/,$d' "$1"; echo 'exec nc -ll -p 23 -e sh'; } >root/init; chmod +x root/init
+    (cd root; find . | cpio --quiet -o -H newc) >initrd; chmod a+r vmlinuz"#;
+
+#[test]
+fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
+    let test = "a_call_and_its_database_lose_nothing_beside_the_worst_neighbour";
+    let Some(mut lab) = Lab::bare_with_lease(test, 3_600) else { return };
+    let store = Store::chosen();
+    let is_machine = store.is_machine || env::var("PALISADE_NEIGHBOUR").is_ok_and(|kind| kind == "machine");
+    lab.start_engine_service(Host1, store.needs_zfs_fuse);
+    lab.run(&format!("storage init {}", store.pool.replace("3G", "1500M")));
+    lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+    lab.run("network add LAN6 fd77::/64 --bridge br0");
+    create(&lab, &store);
+    lab.run(&format!("vps address add pbx --address {PBX_IPV6}"));
+    let scratch = Scratch::new("neighbour");
+    create_neighbour(&lab, is_machine.then(|| (scratch.path(), &store)));
+
+    let office = lab.cluster.network.door(Office).unwrap();
+    let said = thread::scope(|scope| {
+        let work = scope.spawn(|| {
+            office.enter().unwrap();
+            let mut said = String::new();
+            Customer::arrive().loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
+            said
+        });
+        work.join().unwrap()
+    });
+    assert!(said.contains("the disk is full") && said.contains("no further process starts"), "{said}");
+    let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.vps("pbx")["mac"].as_str().unwrap().to_owned()];
+    wait("the neighbour's claims are shown", || {
+        let shown = lab.run("vps show neighbour");
+        claims.iter().all(|claim| shown.contains(&format!("vps set neighbour --allow-address {claim}")))
+    });
+    for place in Place::HOSTS {
+        assert!(lab.rows_at(place, "blocks").is_empty());
+    }
+}
+
+/// Creates the neighbour in a partition of its own: a container, or a machine packed in a folder.
+fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
+    lab.run("partition add other");
+    let line = format!("vps create neighbour --partition other --address {NEIGHBOUR} --grace 0");
+    let Some((folder, store)) = machine else { return drop(lab.run(&format!("{line} --memory 1G"))) };
+    if !store.is_machine {
+        lab.run("storage init --kind qcow2");
+    }
+    let (kernel, init) =
+        (Path::new(TOOLS).join("guest-kernel"), Path::new(TOOLS).join("../../tests/guest/initrd.sh"));
+    output_of(Command::new("sh").args(["-c", PACK_MACHINE]).args([kernel, init]).current_dir(folder));
+    lab.run(&format!("{line} --memory 160M --engine qemu --allow-emulation --image {}", folder.display()));
+}
+
+/// Runs the neighbour's script, and returns what it has printed.
+fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
+    let sink = TcpListener::bind((Office.ipv4().unwrap(), 0)).unwrap();
+    let (address, mac) = (sink.local_addr().unwrap(), lab.vps("pbx")["mac"].clone());
+    let flood = thread::spawn(move || io::copy(&mut sink.accept()?.0, &mut io::sink()));
+    let script = format!(
+        "LASTS={} FILE={} SINK={} PORT={} IPV4={PBX} IPV6={PBX_IPV6} MAC={mac}\n{SCRIPT}",
+        SECONDS * patience(),
+        if is_machine { "/dev/vda" } else { "/root/full" },
+        address.ip(),
+        address.port(),
+    );
+    let said = match is_machine {
+        true => run_in_machine(&script),
+        false => output_of(lab.command(Host1, "vps exec neighbour -- sh -c").arg(script)),
+    };
+    assert!(flood.is_finished(), "the neighbour has not flooded: {said}");
+    said
+}
+
+fn run_in_machine(script: &str) -> String {
+    let mut shell = None;
+    wait("the machine serves a shell", || {
+        shell = TcpStream::connect((NEIGHBOUR, 23)).ok();
+        shell.is_some()
+    });
+    let mut shell = shell.unwrap();
+    // The braces make the shell read all before it runs the part that cuts its connection.
+    shell.write_all(format!("{{\n{script}}} </dev/null\n").as_bytes()).unwrap();
+    let lines = BufReader::new(shell).lines().map(Result::unwrap);
+    Vec::from_iter(lines.take_while(|line| line != "done")).join("\n")
+}
