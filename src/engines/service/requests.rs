@@ -85,14 +85,16 @@ impl Service {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
             EngineRequest::Lease { millis, renewed, released } => {
-                // Forget the expired leases of wiped servers here, since no request will name them
-                // again.
-                let mut wiped =
-                    self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
-                wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))?;
+                self.forget_leases_of_wiped_servers()?;
                 self.leases.renew(Duration::from_millis(millis), &renewed, &released).map(done)
             }
         }
+    }
+
+    /// Forgets the expired leases of wiped servers, since no request will name them again.
+    fn forget_leases_of_wiped_servers(&self) -> Result<(), Problem> {
+        let mut wiped = self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
+        wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))
     }
 
     fn survey(&self) -> HostCapabilities {
