@@ -14,7 +14,7 @@ use crate::support::{Scratch, output_of, wait_until};
 const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH ada";
 
 impl Lab {
-    fn shell_line(&self, name: &str, line: &str) -> Command {
+    pub(super) fn shell_line(&self, name: &str, line: &str) -> Command {
         let mut command = self.command(Host3, &format!("vps exec {name} --env WORD=given"));
         command.args(["--", "sh", "-c", line]);
         command

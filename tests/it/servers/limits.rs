@@ -12,6 +12,10 @@ const FLOATING: &str = "10.77.0.90";
 const FOREIGN: &str = "10.77.0.91";
 
 impl Lab {
+    fn succeeds_inside(&self, name: &str, line: &str) -> bool {
+        self.shell_line(name, line).output().unwrap().status.success()
+    }
+
     /// Whether the office answers a server that sends from this address.
     fn is_answered_as(&self, name: &str, address: &str) -> bool {
         let office = Office.ipv4().unwrap();
@@ -33,7 +37,7 @@ impl Lab {
                     sh -c 'for n in $(seq 80); do sleep 1 & done' >/dev/null 2>&1 || echo processes";
         assert_eq!(self.inside(name, line), "disk\nprocesses", "{name}");
         wait_until("the floating address works", || {
-            self.attempt(Host1, &format!("vps exec {name} -- sh -c (:)&(:)&(:)&(:)&wait")).0 == 0
+            self.succeeds_inside(name, "true & true & true & true & wait")
                 && self.is_answered_as(name, FLOATING)
         });
         assert!(!self.is_answered_as(name, FOREIGN), "{name}");
@@ -72,7 +76,7 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     assert!(lab.shut_down(Host2));
     lab.kill(Host2);
     lab.revive(Host2);
-    wait_until("the server has started again", || lab.attempt(Host1, "vps exec pbx -- true").0 == 0);
+    wait_until("the server has started again", || lab.succeeds_inside("pbx", "true"));
     lab.assert_is_limited("pbx");
 }
 
@@ -108,14 +112,14 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
 #[test]
 fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
     let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else { return };
-    lab.refused("vps create huge --memory 15T", 1, "15 TiB of memory do not fit");
+    lab.refused("vps create huge --memory 15T", 3, "15 TiB of memory do not fit");
     lab.run("vps create pbx --memory 64M --grace 1");
-    lab.refused("vps set pbx --disk 2G", 1, "less than a disk of 2 GiB");
+    lab.refused("vps set pbx --disk 2G", 3, "less than a disk of 2 GiB");
     lab.run("storage grow btrfs --to 3G");
     lab.run("vps set pbx --disk 2G");
     assert!(lab.run("capacity show").contains("64 MiB"));
 
-    lab.refused("storage remove btrfs", 1, "still has virtual servers");
+    lab.refused("storage remove btrfs", 3, "still has virtual servers");
     lab.run("storage remove btrfs --host host2");
     assert_eq!(lab.rows("storage list").len(), 1);
     lab.run_at(Host2, "storage init --loop 300M");

@@ -89,7 +89,7 @@ fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
     );
     let said = match is_machine {
         true => run_in_machine(&script),
-        false => output_of(lab.command(Host1, "vps exec neighbour -- sh -c").arg(script)),
+        false => lab.inside("neighbour", &script),
     };
     assert!(flood.is_finished(), "the neighbour has not flooded: {said}");
     said
