@@ -185,7 +185,7 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     cluster.observe("pbx", running(&cluster));
     assert_eq!(cluster.request(), None);
     let lifted = cluster.grant(limit(cluster.pbx, 0));
-    assert_eq!((lifted.len(), &cluster.vps("pbx").profile.options), (1, &Vec::new()));
+    assert_eq!((lifted.len(), VpsOption::cpus(&cluster.vps("pbx").profile.options)), (1, None));
 }
 
 #[test]
