@@ -203,7 +203,8 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     assert_eq!(filtered(&host, 1), []);
 
     let bad = Vec::from_iter(forged().into_iter().map(|(name, frame, _)| (name, frame)));
-    let all = [honest(), bad.clone(), hidden()].concat();
+    let early = vec![("from a guest that has no address yet", ipv6("::1", UDP, &udp(10_000, 5_060, &[])))];
+    let all = [honest(), bad.clone(), hidden(), early].concat();
     let kinds = Vec::from_iter(BTreeSet::from_iter(forged().into_iter().map(|(.., kind)| kind)));
     // A bridge learns from frames for this address without showing them to its first hook.
     send(&host, [(Mac([1, 0x80, 0xc2, 0, 0, 0x0e]), from(mac(2), &arp(mac(1), OWN4)))].into_iter());
