@@ -7,6 +7,7 @@ pub mod audit;
 pub mod checkpoints;
 pub mod cli;
 pub mod config;
+mod console_certificate;
 mod exemptions;
 mod installation;
 mod panics;

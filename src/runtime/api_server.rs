@@ -15,8 +15,8 @@ use super::api_backend::ApiBackend;
 use super::audit_log::AuditReader;
 use super::storage::data_dir::{DataDirectory, LOCAL_TOKEN, METRICS_TOKEN};
 use super::system::machine_name;
-use crate::config::{Config, ConsoleSecurity};
-use crate::text_file;
+use crate::config::Config;
+use crate::{console_certificate, text_file};
 
 /// Starts the server; it ends when `stop` turns true. Must be called within a Tokio runtime.
 pub(crate) fn start(
@@ -66,11 +66,15 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
     let read = |path: &Path| {
         text_file::read_pem(path).map(String::into_bytes).with_context(|| format!("read {}", path.display()))
     };
-    let (certificate, key) = match &config.console.security {
-        ConsoleSecurity::PlainOnLoopback => return Ok(Transport::PlainOnLoopback),
-        ConsoleSecurity::Files { certificate, key } => (certificate, key),
-        ConsoleSecurity::HostCertificate => (&config.cluster.certificate, &config.cluster.key),
+    let Some((certificate, key)) = console_certificate::files(config) else {
+        return Ok(Transport::PlainOnLoopback);
     };
+    if console_certificate::is_outdated(config) {
+        tracing::warn!(
+            "console.certificate is for a key that the host has renewed, so the console shows the \
+             host's certificate; give console.key a key of its own"
+        );
+    }
     Ok(Transport::Tls { certificates_pem: read(certificate)?, key_pem: read(key)? })
 }
 

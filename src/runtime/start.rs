@@ -371,7 +371,8 @@ impl Startup<'_> {
             host: Arc::clone(self.host),
             enrolment: Arc::clone(&services.enrolment),
             peers: transport.sender(),
-            console: CertificateTask::console(&self.config.console.security, server.certificate_setter()),
+            console: crate::console_certificate::has_host_key(self.config)
+                .then(|| server.certificate_setter()),
             ca_key: KeyFile(self.config.cluster.ca_key.clone()),
             trust: self.host.state.trust.subscribe(),
             next: self.host.clocks.now().monotonic + LOOK_AT_ONCE,

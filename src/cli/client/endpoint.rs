@@ -16,7 +16,8 @@ use tokio_rustls::TlsConnector;
 
 use super::{ClientError, Stream, trust};
 use crate::cli::Failure;
-use crate::config::{Config, ConsoleSecurity};
+use crate::config::Config;
+use crate::console_certificate;
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
@@ -42,13 +43,9 @@ pub(in crate::cli) struct Endpoint {
 impl Endpoint {
     /// The host on this machine that has this configuration.
     pub(in crate::cli) fn local(config: &Config) -> Result<Self, ClientError> {
-        let certificate = match &config.console.security {
-            ConsoleSecurity::HostCertificate => Some(&config.cluster.certificate),
-            ConsoleSecurity::Files { certificate, .. } => Some(certificate),
-            ConsoleSecurity::PlainOnLoopback => None,
-        };
+        let certificate = console_certificate::files(config).map(|(certificate, _)| certificate);
         let address = reachable(config.console.listen);
-        let tls = certificate.map(|path| trust::pinned(path)).transpose()?;
+        let tls = certificate.map(trust::pinned).transpose()?;
         let url = config.console_url();
         let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
         Ok(Self {
@@ -57,7 +54,7 @@ impl Endpoint {
             authority: address.to_string(),
             url,
             tls,
-            pinned: certificate.cloned(),
+            pinned: certificate.map(Path::to_owned),
         })
     }
 

@@ -20,7 +20,6 @@ use tokio::sync::watch;
 
 use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
-use crate::config::ConsoleSecurity;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::Certificates;
@@ -43,7 +42,7 @@ pub(crate) struct CertificateTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) peers: PeerSender,
-    /// None if the console has a certificate of its own.
+    /// None if the console has a key of its own.
     pub(crate) console: Option<CertificateSetter>,
     pub(crate) ca_key: KeyFile,
     /// The authorities that the log names.
@@ -82,17 +81,6 @@ impl BackgroundTask for CertificateTask {
 }
 
 impl CertificateTask {
-    /// The console shows the new certificate, too, unless it has one of its own.
-    pub(crate) fn console(
-        security: &ConsoleSecurity,
-        setter: CertificateSetter,
-    ) -> Option<CertificateSetter> {
-        match security {
-            ConsoleSecurity::HostCertificate => Some(setter),
-            ConsoleSecurity::Files { .. } | ConsoleSecurity::PlainOnLoopback => None,
-        }
-    }
-
     /// Trusts the authorities that the log names, and signs with a key that was prepared for the
     /// newest.
     pub(crate) fn follow_the_log(&self) -> anyhow::Result<()> {

@@ -88,6 +88,23 @@ fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fi
 }
 
 #[test]
+fn a_host_starts_although_it_has_renewed_the_key_of_the_consoles_certificate() {
+    let mut cluster = Cluster::make(1);
+    let [own, copy] = ["host.pem", "console.pem"].map(|name| cluster.folder(0).join(name));
+    fs::copy(&own, &copy).unwrap();
+    cluster
+        .configure(0, |text| text.replace("plain = true", "certificate = 'console.pem'\nkey = 'host.key'"));
+    cluster.restart(0);
+    wait_until("the key is renewed", || cluster.log(0).contains("certificate renewed"));
+    assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
+    assert!(cluster.term(0).success());
+    cluster.restart(0);
+    wait_until("the host leads", || cluster.palisade(0, &["cluster", "status"]).status.success());
+    assert!(cluster.log(0).contains("give console.key a key of its own"));
+    assert!(cluster.says(0, &["check"]).contains("the key does not fit the certificate"));
+}
+
+#[test]
 fn a_rotated_log_file_is_continued_under_its_name() {
     let mut cluster = Cluster::make(1);
     let [file, rotated] = ["host.log", "host.log.1"].map(|name| cluster.folder(0).join(name));
