@@ -157,6 +157,12 @@ fn a_data_directory_of_format_10_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_11_opens_completely() {
+    let limits = ["QuotasSet", "CapacityMeasured", "OverbookingSet", "NetworkPolicySet", "PacketsFiltered"];
+    opens_completely("format-11.tar.gz", &[&limits[..], &["work=grow_pool"]].concat());
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
