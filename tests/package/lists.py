@@ -42,6 +42,8 @@ class Difference:
             return "a copy that is over within two seconds has no rate warning"
         if self.path.endswith(".answers_sip") and self.after is None and self.row["kind"] in ("replicate", "backup"):
             return "a new source asks for SIP at each snapshot, which an old host shows as if it were a drill"
+        if self.path == "template list.about" and self.row["name"] == "debian":
+            return "the catalogue says which release of Debian a template has"
         if self.path.endswith((".own", ".size_bytes")) and self.before is None:
             return "an added member is null until the last host is upgraded"
         return None

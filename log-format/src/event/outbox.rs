@@ -108,7 +108,8 @@ named! {
     pub enum Abuse {
         /// An account makes calls that suggest that its password is stolen.
         AccountFraud = "account-fraud",
-        /// Passwords are being guessed from an address that legitimate phones also use.
+        /// Passwords are being guessed from an address that legitimate phones also use, or a
+        /// virtual server attacks the outside.
         Guessing = "guessing",
     }
 }
