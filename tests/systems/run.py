@@ -3,7 +3,7 @@
 
 steps, which run in this order:
   stores, conformance  these tests of src/engines
-  telephone            three hosts replicate, move and restore the reference guest on OpenZFS
+  telephone            the reference guest on three hosts with OpenZFS: copies, moves, a bad neighbour in its VLAN
   guest                the packaged units; the reference guest is backed up and restored on btrfs and OpenZFS
   reboot               after `guest`: pools and servers come back
 """
@@ -68,7 +68,7 @@ def main() -> int:
     steps: dict[str, Callable[[], None]] = {
         "stores": lambda: suites.engines("stores", given.only),
         "conformance": lambda: suites.engines("conformance", given.only),
-        "telephone": lambda: suites.telephone(given.palisade, given.guest, given.hosts),
+        "telephone": lambda: suites.telephone(given.palisade, given.guest, given.hosts, given.only),
         "guest": lambda: host.guest(given.palisade, given.guest),
         "reboot": host.reboot,
     }

@@ -31,11 +31,11 @@ def engines(suite: str, only: list[str]) -> None:
     run_tests(str(programs[suite]), only, "")
 
 
-def telephone(program: Path, guest: Path, tests: Path | None) -> None:
-    """Three hosts replicate, move and restore the reference guest on OpenZFS."""
+def telephone(program: Path, guest: Path, tests: Path | None, only: list[str]) -> None:
+    """The reference guest on three hosts with OpenZFS: copied, moved and restored, and in a VLAN beside a bad neighbour."""
     send({"/opt/palisade": program, "/opt/hosts": tests or build("hosts")["hosts"], "/srv/guest": guest})
     settings = "PALISADE_STORE=zfs PALISADE_BINARY=/opt/palisade PALISADE_GUEST=/srv/guest PALISADE_PATIENCE=10"
-    run_tests("/opt/hosts", ["servers::telephone::"], settings)
+    run_tests("/opt/hosts", only or ["servers::telephone::"], settings + " PALISADE_VLAN=20")
 
 
 def run_tests(program: str, only: list[str], settings: str) -> None:
@@ -52,7 +52,9 @@ def run_tests(program: str, only: list[str], settings: str) -> None:
         code, output = attempt(ALONE + command)
         has_passed = code == 0 and "ok. 1 passed" in output and "NOT RUN" not in output
         print(f"{'ok' if has_passed else 'FAILED':6} {time.monotonic() - start:4.0f} s  {name}", flush=True)
-        if not has_passed:
+        if has_passed:
+            print("".join(line for line in output.splitlines(keepends=True) if " are lost" in line or " have failed" in line), end="", flush=True)
+        else:
             print(output, flush=True)
             failed.append(name)
     print(f"{len(chosen) - len(failed)} passed, {len(failed)} failed, {len(wanted) - len(chosen)} left to `make test`")

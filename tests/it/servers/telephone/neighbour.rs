@@ -1,5 +1,5 @@
 //! The reference guest beside a customer who does his worst. With `PALISADE_NEIGHBOUR=machine` that
-//! customer has a virtual machine.
+//! customer has a virtual machine. With `PALISADE_VLAN=20` both are in that VLAN.
 
 use std::env;
 use std::io::{self, BufRead, BufReader, Write};
@@ -33,8 +33,9 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     let is_machine = store.is_machine || env::var("PALISADE_NEIGHBOUR").is_ok_and(|kind| kind == "machine");
     lab.start_engine_service(Host1, store.needs_zfs_fuse);
     lab.run(&format!("storage init {}", store.pool.replace("3G", "1500M")));
-    lab.run("network add LAN 10.77.0.0/24 --bridge br0");
-    lab.run("network add LAN6 fd77::/64 --bridge br0");
+    let vlan = env::var("PALISADE_VLAN").map(|number| carry_vlan(&lab, &number)).unwrap_or_default();
+    lab.run(&format!("network add LAN 10.77.0.0/24 --bridge br0{vlan}"));
+    lab.run(&format!("network add LAN6 fd77::/64 --bridge br0{vlan}"));
     create(&lab, &store);
     lab.run(&format!("vps address add pbx --address {PBX_IPV6}"));
     let scratch = Scratch::new("neighbour");
@@ -59,6 +60,20 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     for place in Place::HOSTS {
         assert!(lab.rows_at(place, "blocks").is_empty());
     }
+}
+
+/// Puts the first host's bridge and uplink into a VLAN, and returns the option for a network there.
+/// A port outside that VLAN reaches nothing.
+fn carry_vlan(lab: &Lab, number: &str) -> String {
+    let script = format!(
+        "bridge vlan add dev eth0 vid {number} pvid untagged
+        bridge vlan add dev br0 vid {number} pvid untagged self
+        bridge vlan del dev eth0 vid 1
+        bridge vlan del dev br0 vid 1 self
+        ip link set br0 type bridge vlan_filtering 1"
+    );
+    output_of(lab.cluster.network.run_in(Host1, "sh").args(["-ec", &script]));
+    format!(" --vlan {number}")
 }
 
 /// Creates the neighbour in a partition of its own: a container, or a machine packed in a folder.
