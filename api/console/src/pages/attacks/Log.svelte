@@ -65,6 +65,7 @@
             <button type="button" aria-expanded={isOpen} aria-label={words.attackLog.details(attack.source)} onclick={() => toggle(attack.id)}><ChevronRight size={16} strokeWidth={1.75} /></button>
             <Address address={attack.source} />{#if attack.country !== null}<Country code={attack.country} />{/if}
           </span>
+          {#if attack.source_name}<bdi class="dim small customer server">{visible([attack.source_name, attack.source_customer].filter(Boolean).join(' · '))}</bdi>{/if}
         </td>
         <td class="victim"><Victim address={attack.victim} name={attack.victim_name ?? null} customer={attack.victim_customer ?? null} />{#if attack.victim_customer}<bdi class="dim small customer">{visible(attack.victim_customer)}</bdi>{/if}</td>
         <td class="type"><Type type={attack.type} /></td>
@@ -81,7 +82,8 @@
     cursor: pointer;
   }
 
-  thead .attacker {
+  thead .attacker,
+  .server {
     padding-inline-start: 28px;
   }
 
