@@ -56,7 +56,6 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     // All of the host's memory is within its capacity, but is never free.
     let memory = fs::read_to_string("/proc/meminfo").unwrap();
     let kib: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
-    lab.run("capacity set --memory-percent 400");
     lab.run(&format!("vps set pbx1 --memory {}M", kib / 1024));
     let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2");
     assert!(code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"), "{said}");
