@@ -8,8 +8,9 @@ for _ in 1 2 3 4 5 6 7 8; do
 done
 timeout "$LASTS" sh -c "nc $SINK $PORT </dev/zero" &
 ping -q -A -s 1400 -w "$LASTS" "$IPV4" >/dev/null &
-# It writes 4 GiB at most, which is more than its pool has.
-dd if=/dev/zero of="$FILE" bs=1M count=4096 2>/dev/null || echo 'the disk is full'
+# It writes 4 GiB at most, which is more than its pool has. Zeros would take no room on ZFS.
+noise=$(head -c 90000 /dev/urandom | base64)
+yes "$noise" 2>/dev/null | dd of="$FILE" bs=1M count=4096 iflag=fullblock 2>/dev/null || echo 'the disk is full'
 sync
 wait
 
