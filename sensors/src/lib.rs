@@ -34,6 +34,7 @@ mod prefetch;
 mod proof;
 mod records;
 mod servers;
+pub mod service;
 mod statistics;
 mod streams;
 mod table;

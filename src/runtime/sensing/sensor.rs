@@ -2,13 +2,14 @@
 //! one for reports of telephone systems.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 use anyhow::bail;
 use log_format::time::Timestamp;
 use projections::host_status::SensorStatus;
+use sensors::service::{Phone, Summary};
 use sensors::{Coverage, Policy};
 
 use super::coverage::Clues;
@@ -98,6 +99,22 @@ impl SensorState {
         let held = lock(&self.policy);
         (held.0 != number).then(|| held.clone())
     }
+}
+
+#[expect(dead_code, reason = "the routes follow")]
+impl SensorState {
+    /// The service of the telephone system with these addresses.
+    pub(crate) fn summary(&self, _addresses: &[IpAddr], _now: Timestamp) -> Summary {
+        Summary::default()
+    }
+
+    /// Its registered and lapsed phones.
+    pub(crate) fn phones(&self, _addresses: &[IpAddr], _now: Timestamp) -> Vec<Phone> {
+        Vec::new()
+    }
+
+    /// It has stopped or begun a new run, so its calls are over.
+    pub(crate) fn system_restarted(&self, _addresses: &[IpAddr], _now: Timestamp) {}
 }
 
 /// Checks the sensor's configuration against this machine.

@@ -1,0 +1,67 @@
+//! What a telephone system serves: its registered phones, its calls and its trunks.
+
+use std::net::SocketAddr;
+
+use log_format::event::Text;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// A contact that a telephone system has registered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Phone {
+    /// The user of its address of record.
+    pub account: Text,
+    /// Where its last REGISTER came from.
+    pub address: SocketAddr,
+    /// Empty if it has named none.
+    pub user_agent: Text,
+    /// The end of its registration. In the past: it has lapsed without unregistering.
+    pub until: Timestamp,
+}
+
+/// A registration of a telephone system at a carrier.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trunk {
+    /// The carrier's host, never the account.
+    pub registrar: Text,
+    /// What became of the last REGISTER.
+    pub state: TrunkState,
+    /// When that state began.
+    pub since: Timestamp,
+}
+
+/// What became of a trunk's REGISTER.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TrunkState {
+    /// The carrier has accepted it.
+    Registered,
+    /// The carrier has refused it with this status.
+    Refused(u16),
+    /// The carrier has sent no final response.
+    Unanswered,
+}
+
+/// The service of one telephone system. A count is `None` while it cannot be known.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Summary {
+    /// Registered phones.
+    pub phones: Option<u32>,
+    /// Distinct IP addresses of these phones.
+    pub addresses: Option<u32>,
+    /// Calls in progress, ringing ones included.
+    pub calls: Option<u32>,
+    /// Of the calls that ended in the last 15 minutes, those that the system or its trunk failed.
+    pub failed_percent: Option<u8>,
+    /// Its registrations at carriers.
+    pub trunks: Vec<Trunk>,
+    /// Phones that have lapsed within an hour.
+    pub lapsed_last_hour: u32,
+    /// Phones that have lapsed within 24 hours.
+    pub lapsed: u32,
+    /// Where registered and lapsed phones send from, without repeats.
+    pub sources: Vec<SocketAddr>,
+    /// When it last answered a SIP request or reported, and on which port.
+    pub served: Option<(Timestamp, u16)>,
+    /// Since then its own phones' requests have had no response, and it has sent nothing.
+    pub unanswered_since: Option<Timestamp>,
+}
