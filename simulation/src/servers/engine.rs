@@ -146,6 +146,8 @@ impl Engine {
             EngineRequest::Version
             | EngineRequest::Survey
             | EngineRequest::Observe
+            | EngineRequest::Vitals
+            | EngineRequest::Ask(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Points { .. }
@@ -173,6 +175,8 @@ impl Engine {
             EngineRequest::Version
             | EngineRequest::Survey
             | EngineRequest::Observe
+            | EngineRequest::Vitals
+            | EngineRequest::Ask(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Points { .. }

@@ -7,6 +7,7 @@
 mod isolation;
 pub mod session;
 mod setup;
+mod vitals;
 
 use std::net::IpAddr;
 
@@ -19,6 +20,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
+pub use self::vitals::{
+    Ask, Ending, EndingCause, Pause, PoolFault, PoolVitals, Question, Reply, ServerVitals, Vitals,
+};
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
 /// and silently ignores unknown members.
@@ -192,6 +196,11 @@ pub enum EngineRequest {
     Survey,
     /// Lists the running servers. Answered by [`EngineResponse::Running`].
     Observe,
+    /// Asks for the runs, endings and pauses of servers, and the faults of pools. Answered by
+    /// [`EngineResponse::Vitals`], without a wait for a guest or a disk.
+    Vitals,
+    /// Checks these servers side by side. Answered by [`EngineResponse::Replies`] within 4 s.
+    Ask(Vec<Question>),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
     /// Asks for a server's disk and memory use. Answered by [`EngineResponse::Usage`], within a
@@ -407,6 +416,10 @@ pub enum EngineResponse {
     Survey(HostCapabilities),
     /// The virtual servers that run.
     Running(Vec<Running>),
+    /// The state of servers and pools.
+    Vitals(Vitals),
+    /// The reply to each question, in their order.
+    Replies(Vec<(VpsId, Reply)>),
     /// The size of each pool.
     Space(Vec<Space>),
     /// The disk space, memory and CPU that a virtual server uses.

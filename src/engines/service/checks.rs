@@ -7,7 +7,7 @@ mod setup;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, NicConfig, RunConfig};
+use engine_protocol::{Ask, Contents, EngineRequest, NicConfig, Question, RunConfig};
 use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
 use crate::guest::time_zone;
@@ -21,6 +21,7 @@ const MAX_HOST_NAME: usize = 63;
 /// The most characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
 const MAX_NAME_SERVERS: usize = 128;
+const MAX_QUESTIONS: usize = 4_096;
 const MAX_GATEWAYS: usize = 16_384;
 /// The most bytes in the source of an image: the limit of Linux for a path.
 const MAX_SOURCE_BYTES: usize = 4_096;
@@ -32,6 +33,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::TestBoot(_, given) => check_definition(given),
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
+        EngineRequest::Ask(questions) => check_questions(questions),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
@@ -55,6 +57,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Version
         | EngineRequest::Survey
         | EngineRequest::Observe
+        | EngineRequest::Vitals
         | EngineRequest::Space
         | EngineRequest::Inspect(_)
         | EngineRequest::Points { .. }
@@ -87,6 +90,17 @@ fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     check_time_zone(definition)?;
     ports::check_definition(definition)?;
     check_cards(definition)
+}
+
+fn check_questions(questions: &[Question]) -> Result<(), Problem> {
+    if questions.len() > MAX_QUESTIONS {
+        return Err(invalid(format!("a host asks at most {MAX_QUESTIONS} servers at once")));
+    }
+    // A command is checked where it runs, so that a bad one costs no other server its reply.
+    questions.iter().try_for_each(|question| match &question.ask {
+        Ask::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
+        Ask::Command(_) => Ok(()),
+    })
 }
 
 fn check_image_source(source: &str) -> Result<(), Problem> {

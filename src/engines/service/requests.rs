@@ -31,6 +31,7 @@ impl Service {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
+            EngineRequest::Vitals | EngineRequest::Ask(_) => Err(invalid(crate::UNKNOWN_REQUEST)),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
             EngineRequest::ChangePool(name, change) => {

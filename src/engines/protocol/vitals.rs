@@ -1,0 +1,135 @@
+//! Whether servers and pools are alive, and whether a server answers.
+
+use std::fmt;
+
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::NicConfig;
+
+/// The state of a host's servers and pools.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Vitals {
+    /// Every server that runs or has endings.
+    pub servers: Vec<ServerVitals>,
+    /// Every pool.
+    pub pools: Vec<PoolVitals>,
+}
+
+/// The present run of a server, and the ends of its runs that nobody asked for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerVitals {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// The time since this run began, also by a reboot from inside; `None` without a process.
+    pub run_millis: Option<u64>,
+    /// Why the server is paused, if it is. The freeze for a snapshot is no pause.
+    pub pause: Option<Pause>,
+    /// The last ten endings, oldest first. A stop or a wipe clears them.
+    pub endings: Vec<Ending>,
+    /// The number of all endings since the last stop.
+    pub ending_count: u32,
+    /// The last five lines before the last ending. They come from the guest, so they are untrusted.
+    pub last_output: Vec<String>,
+}
+
+/// Why a server that has its processes does not run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Pause {
+    /// A write to a machine's disk has failed.
+    PoolFull,
+    /// A container was frozen, or a machine was paused for another reason.
+    Other,
+}
+
+/// An end of a run that nobody asked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ending {
+    /// The time since the run ended.
+    pub ago_millis: u64,
+    /// How long the run lasted.
+    pub ran_millis: u64,
+    /// Why it ended.
+    pub cause: EndingCause,
+}
+
+/// What ended a container's first process, or QEMU.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EndingCause {
+    /// The kernel killed it for lack of memory.
+    OutOfMemory,
+    /// It exited with this code. A guest that powers itself off has the code 0.
+    Exit(i32),
+    /// This signal killed it.
+    Signal(i32),
+    /// The guest rebooted within seconds of its last reboot.
+    Reboot,
+    /// Nothing recorded the cause.
+    Unknown,
+}
+
+impl fmt::Display for EndingCause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OutOfMemory => out.write_str("killed for lack of memory"),
+            Self::Exit(code) => write!(out, "exit code {code}"),
+            Self::Signal(number) => write!(out, "killed by signal {number}"),
+            Self::Reboot => out.write_str("rebooted from inside"),
+            Self::Unknown => out.write_str("unknown cause"),
+        }
+    }
+}
+
+/// The state of a pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PoolVitals {
+    /// The name of the pool.
+    pub pool: String,
+    /// What the last look at the pool found wrong.
+    pub fault: Option<PoolFault>,
+}
+
+/// Why a pool cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PoolFault {
+    /// The pool takes no writes.
+    ReadOnly,
+    /// The pool is not mounted, or its file or dataset is missing.
+    Gone,
+}
+
+/// A check of one server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Question {
+    /// The virtual server.
+    pub vps: VpsId,
+    /// How it is checked.
+    pub ask: Ask,
+}
+
+/// How a server is checked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum Ask {
+    /// An OPTIONS request, over UDP and then TCP. Any SIP response counts.
+    Sip {
+        /// The address to ask; `None` for a container's loopback address.
+        card: Option<NicConfig>,
+        /// The port to ask.
+        port: u16,
+    },
+    /// A line for `/bin/sh -c` in a container, which must exit with 0.
+    Command(String),
+}
+
+/// The result of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reply {
+    /// The server has answered.
+    Answered,
+    /// The server has not answered in time, or its command has failed.
+    Silent,
+    /// The server could not be asked: it does not run, or cannot be reached from this host.
+    Unknown,
+}
