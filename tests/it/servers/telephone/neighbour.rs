@@ -51,7 +51,9 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         });
         work.join().unwrap()
     });
-    assert!(said.contains("the disk is full") && said.contains("no further process starts"), "{said}");
+    assert!(said.contains("the disk is full"), "{said}");
+    // A machine's processes are its own kernel's, and under emulation they end as fast as they start.
+    assert!(is_machine || said.contains("no further process starts"), "{said}");
     let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.vps("pbx")["mac"].as_str().unwrap().to_owned()];
     wait("the neighbour's claims are shown", || {
         let shown = lab.run("vps show neighbour");
