@@ -9,6 +9,7 @@ mod print;
 
 mod access;
 mod address;
+mod alerts;
 mod attacks;
 mod audit;
 mod backtest;
@@ -124,6 +125,8 @@ enum Command {
     /// Show the state that a host keeps in memory, or rebuild it from the log
     #[command(subcommand)]
     Projections(projections::Command),
+    /// List what needs an administrator, or silence an alert
+    Alerts(alerts::Arguments),
     /// Block addresses on every host
     Block(address::Block),
     /// List the blocked addresses
@@ -358,6 +361,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Allow(arguments) => lists::run(AddressList::Allow, &arguments),
         Command::Deny(arguments) => lists::run(AddressList::Deny, &arguments),
         Command::Feeds(command) => feeds::run(&command),
+        Command::Alerts(arguments) => alerts::run(&arguments),
         Command::Partners(command) => partners::run(&command),
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Vps(command) => compute::vps::run(&command),

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use actuators::fetch::Outside;
 use actuators::firewall::UseFastPath;
@@ -60,6 +61,8 @@ pub struct Config {
     pub engines: PathBuf,
     /// How long replicated virtual servers run on while this host hears no majority.
     pub lease_seconds: u32,
+    /// How long a matter of set-up must last before its alert is recorded and mailed.
+    pub alert_patience: Duration,
     /// From where files of others may come.
     pub outside: Outside,
     /// What messages to the webhook are signed with.

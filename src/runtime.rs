@@ -27,6 +27,7 @@ mod driver;
 mod firewall;
 mod handle;
 mod hangups;
+mod health;
 mod identity;
 mod inbox;
 mod license_server;

@@ -3,24 +3,27 @@
 //! Webhooks get them as JSON, so members and kinds keep their meaning.
 
 use log_format::envelope::Envelope;
-use log_format::event::Topic;
+use log_format::event::{Event, MailEvent, SubjectKind, Topic};
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
+use projections::alerts::AlertKind;
 use projections::decide::Message;
 use projections::incidents::{self, IncidentKind, incident};
 use serde::Serialize;
 
+use crate::dto::alert::Alert;
 use crate::dto::block::address_text;
+use crate::dto::compute::HostName;
 use crate::ports::ClusterView;
 
 /// An incident.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Incident {
     /// The same whenever, and by whichever host, it is reported again.
     pub id: String,
     /// The kind of incident.
     #[serde(rename = "type")]
-    pub kind: &'static str,
+    pub kind: String,
     /// When it was noticed.
     pub at: String,
     /// The cluster.
@@ -31,6 +34,9 @@ pub struct Incident {
     pub address: Option<String>,
     /// A sentence for people.
     pub text: String,
+    /// The alert that has begun or ended, if the incident is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alert: Option<Alert>,
 }
 
 /// The incidents of one entry of the log, in its order.
@@ -43,6 +49,9 @@ pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &Cluster
     if let Topic::Incident { ordinal } = message.topic {
         return of_event((message.index, ordinal.into()), entry?, cluster);
     }
+    if let Topic::Alerts { ordinal, place } = message.topic {
+        return of_alert((message.index, ordinal, place?), entry?, cluster);
+    }
     of_failure(&message.topic, message.queued_at, cluster)
 }
 
@@ -53,7 +62,8 @@ pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option
     Some(Incident {
         // The index stands still until the firewall works again, so a failure has one id.
         id: format!("{}-firewall-{host}-{enforced}", cluster.cluster),
-        kind: IncidentKind::FirewallFailing.name(),
+        kind: IncidentKind::FirewallFailing.name().to_owned(),
+        alert: None,
         at: at.to_string(),
         cluster: cluster.cluster.to_string(),
         address: None,
@@ -67,7 +77,8 @@ pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
     let name = name_of(cluster.this, cluster);
     Incident {
         id: format!("{}-test-{}", cluster.cluster, now.nanos()),
-        kind: "test",
+        kind: "test".to_owned(),
+        alert: None,
         at: now.to_string(),
         cluster: cluster.cluster.to_string(),
         address: None,
@@ -82,12 +93,46 @@ fn of_event(place: (LogIndex, usize), envelope: &Envelope, cluster: &ClusterView
     let incidents::Incident { kind, host, address, text } = found?;
     Some(Incident {
         id: format!("{}-{index}-{ordinal}", cluster.cluster),
-        kind: kind.name(),
+        kind: kind.name().to_owned(),
+        alert: None,
         at: envelope.accepted_at.to_string(),
         cluster: cluster.cluster.to_string(),
         host,
         address: address.map(address_text),
         text,
+    })
+}
+
+/// The beginning of an alert has the alert's kind as its type.
+fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
+    let ((index, ordinal, place), at) = (place, envelope.accepted_at);
+    let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };
+    let (alerts, ended_at) = if let MailEvent::AlertsRaised(raised) = &**event {
+        (&raised.alerts, None)
+    } else if let MailEvent::AlertsEnded(ended) = &**event {
+        (&ended.alerts, Some(at))
+    } else {
+        return None;
+    };
+    let found = alerts.get(usize::from(place))?;
+    let host = found.host.map(|host| HostName { id: host.to_string(), name: name_of(host, cluster) });
+    let alert = Alert::new(found, host, ended_at, |_| true);
+    let (kind, text) = match ended_at {
+        None => (alert.kind.clone(), alert.text.clone()),
+        Some(_) if AlertKind::of(found) == Some(AlertKind::HostInactive) => {
+            (IncidentKind::HostActive.name().to_owned(), format!("{} answers again", alert.subject.name))
+        }
+        Some(_) => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
+    };
+    Some(Incident {
+        id: format!("{}-{index}-{ordinal}-{place}", cluster.cluster),
+        kind,
+        at: at.to_string(),
+        cluster: cluster.cluster.to_string(),
+        host: alert.host.as_ref().map(|host| host.name.clone()),
+        address: (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone()),
+        text,
+        alert: Some(alert),
     })
 }
 

@@ -11,6 +11,7 @@
 //!
 //! Tests: beside the code, and in `src/tests/` over real connections.
 
+pub mod alerts;
 mod app;
 pub mod audit;
 mod auth;
@@ -52,6 +53,7 @@ pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};
 pub use console::has_console;
+pub use dto::alert::Alert;
 pub use dto::compute;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};

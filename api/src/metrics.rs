@@ -1,7 +1,9 @@
 //! `GET /metrics`: this host's counters, in the Prometheus text format 0.0.4.
 //!
-//! Labels are names of rules, tables, sets and hosts, never text from the network, so the number of
+//! Labels are names of rules, tables, sets, hosts and servers, never text from the network, so the number of
 //! series is bounded. Counters start with the process, as Prometheus expects.
+
+mod alerts;
 
 use std::fmt::{Display, Write};
 use std::sync::atomic::Ordering;
@@ -25,6 +27,7 @@ pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
     let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now()))
         + &access(app)
+        + &alerts::exposition(app)
         + &capacity(app);
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, TEXT_FORMAT);

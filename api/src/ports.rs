@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod delivery;
 mod engines;
+mod health;
 mod license;
 mod machine;
 mod metrics;
@@ -41,6 +42,7 @@ pub use self::cluster::{
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD};
+pub use self::health::{Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
@@ -185,6 +187,8 @@ pub struct Ports {
     pub post: Arc<dyn Delivery>,
     /// The figures about virtual servers that are not in the log.
     pub engines: Arc<dyn Engines>,
+    /// Whether servers answer, and their phones.
+    pub health: Arc<dyn Health>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

@@ -3,7 +3,8 @@
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, ImageOffer, JobKind, MailEvent, Privilege, Selection, Subject, Topic,
+    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, JobKind, MailEvent, Privilege,
+    Selection, Subject, Topic,
 };
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
@@ -35,7 +36,9 @@ impl Viewer<'_> {
                 user.map_or(!message.is_for_customer, |user| self.rights.sees(user))
             }
             // These name a server, which may be in any partition.
-            Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } => false,
+            Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
+                false
+            }
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
             | Topic::Summary { .. }
@@ -47,7 +50,7 @@ impl Viewer<'_> {
     /// Removes the events of an entry that the caller may not see.
     pub(crate) fn hide_events(self, entry: &mut Envelope) {
         let at = entry.accepted_at;
-        let is_foreign = |event: &Event| matches!(event, Event::Compute(event) if !self.rights.reaches_all() && !self.sees_compute(event, at));
+        let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
         if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
             entry.events.retain(|own| !is_foreign(&own.event) && !matches!(own.event, Event::Settings(_)));
@@ -56,6 +59,22 @@ impl Viewer<'_> {
         if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {
             entry.events.retain(|recorded| !self.is_about_people(&recorded.event));
         }
+    }
+
+    /// Whether an event names something of a partition that the caller does not reach.
+    fn is_foreign(self, event: &Event, at: Timestamp) -> bool {
+        let has_foreign = |alerts: &[Alert]| {
+            alerts
+                .iter()
+                .flat_map(|alert| &alert.servers)
+                .any(|server| !self.sees_partition(&server.partition, at))
+        };
+        let Event::Mail(event) = event else {
+            return matches!(event, Event::Compute(event) if !self.sees_compute(event, at));
+        };
+        matches!(&**event,
+            MailEvent::AlertsRaised(AlertsRaised { alerts, .. }) | MailEvent::AlertsEnded(AlertsEnded { alerts, .. })
+                if has_foreign(alerts))
     }
 
     /// What is older than a partition belongs to a removed one of the same name.
@@ -75,6 +94,9 @@ impl Viewer<'_> {
             | MailEvent::NotificationsSet(_)
             | MailEvent::Claimed(_)
             | MailEvent::Sent(_)
+            | MailEvent::AlertsRaised(_)
+            | MailEvent::AlertsEnded(_)
+            | MailEvent::AlertSilenced(_)
             | MailEvent::Retried(_) => false,
         }
     }
@@ -101,6 +123,7 @@ impl Viewer<'_> {
             E::VpsRemoved(event) => subject(&event.subject),
             E::VpsEntered(event) => subject(&event.subject),
             E::PacketsFiltered(event) => subject(&event.subject),
+            E::SipAnswered(event) => subject(&event.subject),
             E::PointLost(event) => subject(&event.subject),
             E::SnapshotRemoved(event) => subject(&event.subject),
             E::PointChecked(event) => subject(&event.subject),

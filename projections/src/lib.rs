@@ -22,6 +22,7 @@
 //! - a command takes effect once, however often it is submitted.
 
 mod address;
+pub mod alerts;
 pub mod audit;
 pub mod backtest;
 mod block_table;

@@ -17,6 +17,7 @@ pub(super) mod quotas;
 pub(super) mod replication;
 mod rows;
 mod schedule;
+mod service;
 mod shown;
 mod snapshots;
 pub(super) mod storage;

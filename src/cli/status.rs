@@ -5,15 +5,16 @@
     reason = "indexing a JSON value gives null where nothing is, and never panics"
 )]
 
-mod attention;
+use std::collections::BTreeMap;
 
+use api::Alert;
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::print::{counted, number, plain, text};
 use super::settings::countries_of;
 use super::table::{Table, items, pages};
-use super::{Answer, Failure, Format, Host, ask, block_on, checked, cluster};
+use super::{Answer, Failure, Format, Host, alerts, ask, block_on, checked, cluster};
 
 /// Things that need attention on the screen; `jsonl` has all.
 const MAX_SHOWN: usize = 20;
@@ -34,12 +35,8 @@ struct Facts {
     summary: Value,
     settings: Value,
     feeds: Value,
-    tasks: Value,
-    license: Value,
-    outbox: Value,
-    servers: Value,
-    schedules: Value,
-    storage: Value,
+    servers: Vec<Value>,
+    alerts: Vec<Alert>,
 }
 
 const HOSTS: Table<5> =
@@ -69,12 +66,8 @@ impl Facts {
             summary: get("/summary")?,
             settings: get("/settings/firewall")?,
             feeds: if_allowed("/feeds")?,
-            tasks: if_allowed("/tasks")?,
-            license: if_allowed("/license")?,
-            outbox: if_allowed("/outbox?per=1")?,
-            servers: pages(|page| if_allowed(&format!("/vps?{page}")))?.into(),
-            schedules: if_allowed("/schedules")?,
-            storage: if_allowed("/storage")?,
+            servers: pages(|page| if_allowed(&format!("/vps?{page}")))?,
+            alerts: alerts::parse(&pages(|page| get(&format!("/alerts?{page}")))?)?,
         })
     }
 
@@ -91,7 +84,8 @@ impl Facts {
         json!({
             "now": cluster["now"], "leader": cluster["leader"], "mode": summary["mode"],
             "hosts_dropping": self.dropping(), "attacks": summary["attacks"], "blocked_now": summary["blocked_now"],
-            "geo": settings["geo"], "attention": attention::needs(self), "hosts": cluster["hosts"],
+            "geo": settings["geo"], "attention": alerts::lines(&self.alerts), "alerts": self.alerts,
+            "hosts": cluster["hosts"],
         })
     }
 
@@ -101,19 +95,20 @@ impl Facts {
         let [dynamic, soft, denied] = ["dynamic", "soft", "denied"].map(|key| number(&blocked[key]));
         let mut lines = vec![self.headline(), String::new()];
         lines.extend(HOSTS.lines(self.hosts()));
+        lines.push(String::new());
+        lines.extend(self.service().map(|service| format!("Servers    {service}")));
         lines.extend([
-            String::new(),
             format!("Attacks    {hour} in the last hour, {day} in the last 24 hours"),
             format!("Blocks     {dynamic} blocked, {soft} soft-blocked, {denied} on the denylist"),
             format!("Feeds      {}", self.feeds_in_force()),
             format!("Countries  {}", countries_of(&self.settings["geo"])),
             String::new(),
         ]);
-        let needs = attention::needs(self);
+        let needs = alerts::lines(&self.alerts);
         lines.push(if needs.is_empty() { "Nothing needs attention." } else { "Needs attention:" }.to_owned());
         lines.extend(needs.iter().take(MAX_SHOWN).map(|need| format!("- {}", plain(need))));
         if let more @ 1.. = needs.len().saturating_sub(MAX_SHOWN) {
-            lines.push(format!("- {more} more: --format jsonl has all"));
+            lines.push(format!("- {more} more: `palisade alerts` has all"));
         }
         lines
     }
@@ -130,6 +125,25 @@ impl Facts {
                 format!("Blocked addresses are dropped on {dropping} of {hosts}; of {silent} it is unknown.")
             }
         }
+    }
+
+    /// The servers by state, with their phones and calls; `None` without servers.
+    fn service(&self) -> Option<String> {
+        let mut states: BTreeMap<String, usize> = BTreeMap::new();
+        self.servers
+            .iter()
+            .for_each(|vps| *states.entry(text(&vps["state"]).replace('_', " ")).or_default() += 1);
+        let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
+        let serving = self.servers.iter().filter(|vps| vps["service"]["state"] != "unknown");
+        let sum = |figure: &str, one| {
+            let counts =
+                Vec::from_iter(self.servers.iter().filter_map(|vps| vps["service"][figure].as_u64()));
+            let at_least =
+                if serving.clone().any(|vps| vps["service"][figure].is_null()) { "at least " } else { "" };
+            (!counts.is_empty()).then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, figure)))
+        };
+        let figures = String::from_iter([sum("phones", "phone"), sum("calls", "call")].into_iter().flatten());
+        (!states.is_empty()).then(|| states.join(", ") + &figures)
     }
 
     fn feeds_in_force(&self) -> String {
@@ -164,7 +178,7 @@ mod tests {
     use super::*;
 
     /// Hosts that are well.
-    pub(super) fn facts(hosts: usize) -> Facts {
+    fn facts(hosts: usize) -> Facts {
         let host = |number| {
             json!({
                 "name": format!("host{number}"), "role": "follower", "firewall": { "mode": "enforcing", "reason": "" },

@@ -25,6 +25,8 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) vps: VpsSection,
     #[serde(default)]
+    pub(super) alerts: AlertsSection,
+    #[serde(default)]
     pub(super) outside: OutsideSection,
     #[serde(default)]
     pub(super) log: LogSection,
@@ -136,6 +138,12 @@ impl Default for FirewallSection {
 pub(super) struct GeoSection {
     pub(super) database: Option<PathBuf>,
     pub(super) url: Option<Spanned<String>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct AlertsSection {
+    pub(super) patience_seconds: Option<u32>,
 }
 
 #[derive(Deserialize, Default)]

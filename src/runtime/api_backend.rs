@@ -26,6 +26,7 @@ use tokio::sync::watch;
 
 use super::compute::host::EngineHost;
 use super::handle::HostHandle;
+use super::health::reports::HealthReports;
 use super::license_server::LicenseServer;
 use super::machine::{Machine, Survey};
 use super::notify::notifier::Notifier;
@@ -62,6 +63,7 @@ pub(crate) struct ApiBackend {
     pub(crate) vault: Vault,
     pub(crate) post: Arc<Notifier>,
     pub(crate) engines: Arc<EngineHost>,
+    pub(crate) health: Arc<HealthReports>,
 }
 
 impl Submit for ApiBackend {

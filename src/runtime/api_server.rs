@@ -48,6 +48,7 @@ pub(crate) fn start(
         submit: backend.clone(),
         post: backend.post.clone(),
         engines: backend.engines.clone(),
+        health: backend.health.clone(),
         secrets,
         audit,
         reads: backend,

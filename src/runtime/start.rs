@@ -40,6 +40,9 @@ use super::firewall::status::FirewallStatus;
 use super::firewall::warnings::{WarningReceiver, Warnings};
 use super::firewall::worker;
 use super::handle::HostHandle;
+use super::health::alerts::AlertListTask;
+use super::health::monitor::ServiceMonitor;
+use super::health::reports::HealthReports;
 use super::identity::{Addresses, CertificateFiles};
 use super::inbox::Inbox;
 use super::license_server::LicenseServer;
@@ -167,6 +170,7 @@ impl Host {
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
         startup.start_task(SipReportTask::new(&services.engines, &sensors));
+        startup.start_task(ServiceMonitor::new(config, Arc::clone(&services.health), Arc::clone(&sensors)));
         startup.start_reports(firewall, services, &sensors, &server)?;
         let (handle, firewall) = (host, firewall_thread);
         Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals, spared })
@@ -201,6 +205,7 @@ struct HostServices {
     vault: Vault,
     post: Arc<Notifier>,
     engines: Arc<EngineHost>,
+    health: Arc<HealthReports>,
 }
 
 impl Startup<'_> {
@@ -242,6 +247,7 @@ impl Startup<'_> {
             files,
             geo,
             selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
+            health: Arc::new(HealthReports::new(host())),
             post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
@@ -266,6 +272,7 @@ impl Startup<'_> {
             selftest: Arc::clone(&services.selftest),
             vault: services.vault.clone(),
             engines: Arc::clone(&services.engines),
+            health: Arc::clone(&services.health),
             tokio: self.tokio.handle().clone(),
         };
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
@@ -315,6 +322,7 @@ impl Startup<'_> {
             vault: services.vault.clone(),
             post: Arc::clone(&services.post),
             engines: Arc::clone(&services.engines),
+            health: Arc::clone(&services.health),
         }))
     }
 
@@ -330,6 +338,7 @@ impl Startup<'_> {
         self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
+        self.start_task(AlertListTask::new(host(), self.config.alert_patience));
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
         }

@@ -12,6 +12,7 @@ mod network;
 mod point;
 mod quota;
 mod schedule;
+mod service;
 mod storage;
 mod task;
 mod vps;
@@ -19,15 +20,18 @@ mod vps;
 pub use self::filter::FilteredPackets;
 pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};
-pub use self::point::{Point, PointCheck, VpsExposure};
+pub use self::point::{Point, PointCheck, VpsBackup, VpsExposure};
 pub use self::quota::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
 pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
+pub use self::service::{Phone, PhoneList, Service, Trunk, VpsEndings};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
 pub use self::task::{NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
 pub use self::vps::{
     Vps, VpsAddress, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage,
 };
 pub use super::attack::HostName;
+
+use std::sync::Arc;
 
 use engine_protocol::Progress;
 use log_format::event::{self, HostRole, Text};
@@ -36,6 +40,8 @@ use log_format::time::Timestamp;
 use projections::decide::{Compute, HostState};
 use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
+
+use crate::ports::HostHealth;
 
 /// A time: RFC 3339 in UTC.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -70,11 +76,13 @@ pub(crate) struct ComputeView<'a> {
     pub(crate) now: Timestamp,
     /// The progress that hosts report for the current step of each running task.
     pub(crate) progress: &'a [(JobId, Progress)],
+    /// What hosts have last seen of their servers.
+    pub(crate) health: &'a [(HostId, Arc<HostHealth>)],
 }
 
 impl<'a> ComputeView<'a> {
     pub(crate) const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
-        Self { views, compute: &views.compute, now, progress: &[] }
+        Self { views, compute: &views.compute, now, progress: &[], health: &[] }
     }
 
     pub(crate) fn host_name(self, host: HostId) -> String {
@@ -104,7 +112,7 @@ impl From<Timestamp> for Time {
 }
 
 impl VpsName {
-    fn new(id: VpsId, name: &str) -> Self {
+    pub fn new(id: VpsId, name: &str) -> Self {
         Self { id: id.to_string(), name: name.to_owned() }
     }
 }
@@ -116,6 +124,6 @@ impl From<&event::Problem> for VpsProblem {
 }
 
 /// Makes untrusted text from another host or a virtual server safe to display.
-pub(crate) fn escape_for_display(text: &str) -> String {
+pub fn escape_for_display(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

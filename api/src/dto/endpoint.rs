@@ -8,6 +8,7 @@ use projections::decide;
 use serde::{Deserialize, Serialize};
 
 use super::block::{actor_name, address_text};
+use super::compute::Service;
 use super::shown;
 
 /// A named telephone system.
@@ -19,6 +20,8 @@ pub(crate) struct Endpoint {
     by: String,
     since: String,
     log_index: u64,
+    /// `None` for the past, and for a virtual server, which shows its own.
+    pub(crate) service: Option<Service>,
 }
 
 impl Endpoint {
@@ -31,6 +34,7 @@ impl Endpoint {
             by: actor_name(by),
             since: since.to_string(),
             log_index: log_index.get(),
+            service: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The JSON of the API, converted by hand from and to the domain's types: its names and shapes are
 //! a promise of their own (`golden/openapi.json`).
 
+pub(crate) mod alert;
 pub(crate) mod api_token;
 pub(crate) mod attack;
 pub(crate) mod backtest;

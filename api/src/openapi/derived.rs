@@ -6,9 +6,11 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::{Value, json};
 
 use super::Object;
+use crate::dto::alert::Alert;
 use crate::dto::compute::{
-    ClusterCapacity, Dataset, HostStorage, Image, LinkMeasured, PartitionQuotas, Point, Run, RunStarted,
-    RunWithTasks, Schedule, TemplateList, Vps, VpsCreated, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
+    ClusterCapacity, Dataset, HostStorage, Image, LinkMeasured, PartitionQuotas, PhoneList, Point, Run,
+    RunStarted, RunWithTasks, Schedule, TemplateList, Vps, VpsCreated, VpsNetwork, VpsTask, VpsTaskStarted,
+    VpsWithUsage,
 };
 use crate::dto::page::List;
 use crate::routes::COMPUTE_BODIES;
@@ -36,6 +38,8 @@ const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<List<Dataset>>,
     SchemaGenerator::subschema_for::<PartitionQuotas>,
     SchemaGenerator::subschema_for::<ClusterCapacity>,
+    SchemaGenerator::subschema_for::<List<Alert>>,
+    SchemaGenerator::subschema_for::<PhoneList>,
 ];
 
 /// An answer has all its members, also those that are null. A request may leave members out.

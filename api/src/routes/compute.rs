@@ -9,6 +9,7 @@ pub(super) mod files;
 pub(super) mod images;
 pub(super) mod networks;
 mod options;
+pub(super) mod phones;
 pub(super) mod quotas;
 pub(super) mod schedules;
 mod setup;
@@ -64,6 +65,7 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<schedules::PostMeasure>,
     SchemaGenerator::subschema_for::<backups::PostDataset>,
     SchemaGenerator::subschema_for::<backups::PostRestore>,
+    SchemaGenerator::subschema_for::<super::alerts::PutSilence>,
 ];
 
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.

@@ -1,6 +1,7 @@
 //! The names of telephone systems.
 
 use http::StatusCode;
+use ipnet::IpNet;
 use log_format::event::{EndpointNamed, EndpointUnnamed, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
@@ -9,6 +10,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
+use super::compute::phones::fetch_health;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
@@ -47,12 +49,21 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (page, text) = (page::parse(page, per)?, q.as_deref().and_then(TextFilter::new));
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     context.catch_up(as_of.map(LogIndex::new)).await?;
-    let now = context.now();
+    let (now, is_present) = (context.now(), context.past().is_none());
+    let health = fetch_health(&call.app, |_| is_present).await;
     context.json(&context.view(|views| {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
         let found = views.endpoints.find(&EndpointQuery { text: text.as_ref(), sort, order, as_of, page });
+        let row = |(network, endpoint): (IpNet, _)| {
+            let mut row = Endpoint::new((network, endpoint));
+            let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
+            let best = seen.max_by_key(|service| (service.state == "answering", service.phones));
+            let is_shown = is_present && views.compute.sender_of(network.addr()).is_none();
+            row.service = is_shown.then(|| best.cloned().unwrap_or_default());
+            row
+        };
         List {
-            items: found.items.into_iter().map(Endpoint::new).collect(),
+            items: found.items.into_iter().map(row).collect(),
             total: found.total,
             as_of: as_of.get(),
             now: now.to_string(),

@@ -4,6 +4,7 @@
 //! compete for the answer, gives wrong status codes as routes grow. No handler runs before its
 //! caller is authorized.
 
+mod alerts;
 mod api_tokens;
 mod attack_query;
 mod attacks;
@@ -75,7 +76,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 49] = [
+const RESOURCES: [&[Route]; 51] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -85,6 +86,7 @@ const RESOURCES: [&[Route]; 49] = [
     api_tokens::ROUTES,
     audit::ROUTES,
     summary::ROUTES,
+    alerts::ROUTES,
     block_list::ROUTES,
     blocks::ROUTES,
     lists::ROUTES,
@@ -97,6 +99,7 @@ const RESOURCES: [&[Route]; 49] = [
     feeds::ROUTES,
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
+    compute::phones::ROUTES,
     compute::exec::ROUTES,
     compute::files::ROUTES,
     compute::snapshots::ROUTES,

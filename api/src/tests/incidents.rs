@@ -84,7 +84,7 @@ fn incidents_are_events_that_need_attention() {
     let found = incidents::of_entry(LogIndex::new(7), &envelope(events), &cluster);
     let short: Vec<_> = found
         .iter()
-        .map(|incident| (incident.kind, incident.host.as_deref(), incident.address.as_deref()))
+        .map(|incident| (incident.kind.as_str(), incident.host.as_deref(), incident.address.as_deref()))
         .collect();
     assert_eq!(
         short,
@@ -114,7 +114,7 @@ fn a_failing_firewall_is_one_incident_until_it_recovers() {
     };
     let first = found(7, START);
     assert_eq!(
-        (first.kind, first.text.as_str()),
+        (first.kind.as_str(), first.text.as_str()),
         ("firewall-failing", "the firewall of pbx-b fails: no nft")
     );
     assert_eq!(found(7, START.after(std::time::Duration::from_secs(9))).id, first.id);

@@ -28,6 +28,8 @@ fn expected(route: &Route) -> (&'static str, bool) {
     match route.path.split('/').nth(1).unwrap() {
         "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL, false),
         "one-time-passwords" => ("", false),
+        "alerts" => (by_method(ALL, OPERATE), !is_read),
+        "phones" => (VIEW, false),
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL, "AP"), false),

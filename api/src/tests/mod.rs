@@ -2,6 +2,7 @@
 //! loop.
 
 mod access;
+mod alerts;
 mod api_tokens;
 mod audit;
 mod blocks;

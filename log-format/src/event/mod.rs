@@ -6,6 +6,7 @@
 //! struct stays: see docs/internals/versions.md.
 
 mod access;
+mod alert;
 mod api_token;
 mod attack;
 mod audit;
@@ -33,6 +34,7 @@ mod point;
 mod port_filter;
 mod role;
 mod schedule;
+mod service;
 mod settings;
 mod spec;
 pub(crate) mod spec_v1;
@@ -46,6 +48,7 @@ mod vps;
 
 // Whole modules, so that a new event needs no line here.
 pub use access::*;
+pub use alert::*;
 pub use api_token::*;
 pub use attack::*;
 pub use audit::*;
@@ -72,6 +75,7 @@ pub use point::*;
 pub use port_filter::*;
 pub use role::*;
 pub use schedule::*;
+pub use service::*;
 pub use settings::*;
 pub use spec::*;
 pub use standing::*;

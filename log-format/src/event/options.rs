@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{AddressFilter, AllowedAddresses, Swap, VpsSpec};
+use super::{AddressFilter, AllowedAddresses, ServiceCheck, Swap, VpsSpec};
 use crate::ids::Level;
 
 macro_rules! vps_options {
@@ -74,6 +74,10 @@ vps_options! {
     AddressFilter(AddressFilter) = address_filter, level 9;
     /// The further addresses with which the server may send.
     AllowedAddresses(AllowedAddresses) = allowed_addresses, level 9;
+    /// How the server's host checks that it serves.
+    Check(ServiceCheck) = check, level 10;
+    /// Whether the server is restarted when it stays silent.
+    RestartWhenSilent(bool) = restart_when_silent, level 10;
 }
 
 impl VpsSpec {
@@ -82,6 +86,13 @@ impl VpsSpec {
         self.options.retain(|other| other.name() != option.name());
         self.options.extend((!option.is_default()).then_some(option));
         self.options.sort();
+    }
+
+    /// The options that the engine service applies. The host keeps the others to itself.
+    pub fn engine_options(&self) -> impl Iterator<Item = &VpsOption> {
+        let is_of_host =
+            |option: &VpsOption| matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_));
+        self.options.iter().filter(move |option| !is_of_host(option))
     }
 }
 

@@ -100,6 +100,13 @@ pub enum Topic {
         /// The address of the abused telephone system. Mails are rate-limited per system and kind.
         system: IpAddr,
     },
+    /// Alerts that have begun or ended. This variant needs log format level 10.
+    Alerts {
+        /// The position of the causing event in its log entry.
+        ordinal: u16,
+        /// The position of one alert in that event; `None`: the message is about all of them.
+        place: Option<u16>,
+    },
 }
 
 named! {
@@ -126,6 +133,7 @@ impl Topic {
             Self::Security { .. } => "security-change",
             Self::ReplicationFailed { .. } => "replication-failed",
             Self::ReplicationRecovered { .. } => "replication-recovered",
+            Self::Alerts { .. } => "alert",
             Self::Incident { .. } | Self::FirewallFailing { .. } | Self::Abuse { .. } => "incident",
         }
     }

@@ -311,7 +311,7 @@ events! {
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
     }
-    /// Mail settings, and the outbox of mails and webhook messages.
+    /// Alerts, mail settings, and the outbox of mails and webhook messages.
     Mail(MailEvent) in Box {
         /// The cluster has another mail server, or none.
         0x0a01 ServerSet(MailServerSet), schema 1, Audit, level 3;
@@ -331,6 +331,12 @@ events! {
         0x0a08 Failed(MessageFailed), schema 1, Control, level 3;
         /// An administrator has all waiting and failed messages tried now.
         0x0a09 Retried(MessagesRetried), schema 1, Audit, level 3;
+        /// Alerts have begun.
+        0x0a0a AlertsRaised(AlertsRaised), schema 1, Control, level 10;
+        /// Alerts are over.
+        0x0a0b AlertsEnded(AlertsEnded), schema 1, Control, level 10;
+        /// An administrator has silenced an alert, or ended its silence.
+        0x0a0c AlertSilenced(AlertSilenced), schema 1, Audit, level 10;
     }
     /// The cluster's licence.
     License(LicenseEvent) in Box {
@@ -427,5 +433,7 @@ events! {
         0x0c2a PacketsFiltered(PacketsFiltered), schema 1, Control, level 9;
         /// A user removed a labelled snapshot.
         0x0c2b SnapshotRemoved(SnapshotRemoved), schema 1, Audit, level 9;
+        /// A server has answered its host's OPTIONS on a port for the first time.
+        0x0c2c SipAnswered(SipAnswered), schema 1, Control, level 10;
     }
 }

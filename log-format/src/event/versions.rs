@@ -9,7 +9,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(9);
+pub const LEVEL: Level = Level::new(10);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -68,14 +68,30 @@ impl Event {
                 _ => None,
             },
             Self::Mail(event) => match &**event {
-                MailEvent::Queued(queued) => queued
-                    .topics
-                    .iter()
-                    .any(|topic| matches!(topic, Topic::Abuse { .. }))
-                    .then_some(Level::new(6)),
+                MailEvent::Queued(queued) => queued.topics.iter().filter_map(Topic::level).max(),
                 _ => None,
             },
             _ => None,
+        }
+    }
+}
+
+impl Topic {
+    /// The level of a topic that is younger than `MessagesQueued`.
+    const fn level(&self) -> Option<Level> {
+        match self {
+            Self::Attack { .. }
+            | Self::Summary { .. }
+            | Self::TokenCreated { .. }
+            | Self::TokenEnds { .. }
+            | Self::Login { .. }
+            | Self::Security { .. }
+            | Self::ReplicationFailed { .. }
+            | Self::ReplicationRecovered { .. }
+            | Self::Incident { .. }
+            | Self::FirewallFailing { .. } => None,
+            Self::Abuse { .. } => Some(Level::new(6)),
+            Self::Alerts { .. } => Some(Level::new(10)),
         }
     }
 }

@@ -25,6 +25,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         later_steps(),
         guests(),
         neighbours(),
+        service(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -367,4 +368,16 @@ fn neighbours() -> Vec<Event> {
         SnapshotRemoved { subject: subject(), point: POINT, label: text("monday") }.into(),
     ];
     started.into_iter().chain(changed).chain(others).collect()
+}
+
+/// The kinds and variants of level 10.
+fn service() -> Vec<Event> {
+    let plain = profile(BackupExclusion::Never);
+    let command = ServiceCheck::Command("pidof asterisk".to_owned());
+    let changed = [ServiceCheck::Auto, ServiceCheck::Off, ServiceCheck::Sip(5_080), command].map(|check| {
+        let options = vec![VpsOption::Check(check), VpsOption::RestartWhenSilent(true)];
+        let after = VpsSpec { options, ..plain.clone() };
+        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()
+    });
+    changed.into_iter().chain([SipAnswered { subject: subject(), port: 5_060 }.into()]).collect()
 }

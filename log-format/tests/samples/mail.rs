@@ -1,13 +1,17 @@
 //! One event of every kind about mail and the outbox, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId};
+use log_format::ids::{HostId, LogIndex, MessageNumber, SecretId, UserId, VpsId};
 use log_format::time::Timestamp;
 
 const KEY: SecretId = SecretId::new([0xb2; 16]);
 
 pub(super) fn events() -> Vec<(String, Event)> {
-    [settings(), outbox()].concat().into_iter().map(|(case, event)| (case.to_owned(), event)).collect()
+    [settings(), outbox(), alerts()]
+        .concat()
+        .into_iter()
+        .map(|(case, event)| (case.to_owned(), event))
+        .collect()
 }
 
 fn settings() -> Vec<(&'static str, Event)> {
@@ -75,5 +79,32 @@ fn outbox() -> Vec<(&'static str, Event)> {
         ("-message", failed(FailureScope::Message)),
         ("-final", failed(FailureScope::Final)),
         ("", MessagesRetried { count: 12 }.into()),
+    ]
+}
+
+fn alerts() -> Vec<(&'static str, Event)> {
+    let text = str::to_owned;
+    let server = Subject { id: VpsId::new([0xd4; 16]), name: text("pbx1"), partition: text("city-bank") };
+    let alert = |(kind, severity)| Alert {
+        id: text("0123456789"),
+        kind: text("server-silent"),
+        severity,
+        subject: AlertSubject { kind, id: server.id.to_string(), name: text("pbx1") },
+        host: Some(HostId::new(2)),
+        reporter: None,
+        servers: vec![server.clone()],
+        since: Timestamp::from_seconds(1_767_323_045),
+        text: text("pbx1 does not answer"),
+        error: text("no answer"),
+        remedy: text("restart it"),
+    };
+    let alerts =
+        Vec::from_iter(SubjectKind::ALL.into_iter().zip(Severity::ALL.into_iter().cycle()).map(alert));
+    let topics = [None, Some(1)].map(|place| Topic::Alerts { ordinal: 0, place }).to_vec();
+    vec![
+        ("", AlertsEnded { alerts: alerts.iter().take(1).cloned().collect(), is_silenced: true }.into()),
+        ("", AlertsRaised { alerts, is_silenced: false }.into()),
+        ("", AlertSilenced { alert: text("0123456789"), kind: text("clock"), seconds: 7_200 }.into()),
+        ("-alerts", MessagesQueued { topics, to: Addressees::Webhook }.into()),
     ]
 }

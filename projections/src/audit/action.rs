@@ -97,6 +97,8 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::MailChosen => ("notifications.choose", USER),
         Kind::LoginMailOrdered => ("mail.send-login", USER),
         Kind::MessagesRetried => ("outbox.retry", &[]),
+        Kind::AlertSilenced => ("alert.silence", &[("alert", "alert")]),
+        Kind::AlertsRaised | Kind::AlertsEnded | Kind::SipAnswered => return None,
         Kind::NetworkDefined => ("network.define", &[("name", "network")]),
         Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
         Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),

@@ -61,7 +61,8 @@ pub use command::{
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{
-    Calendar, Channel, Claim, Day, MAX_WAITING, Mail, Message, Outbox, Queue, check_address, is_account_mail,
+    Alerts, Calendar, Channel, Claim, Day, MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert,
+    Outbox, Queue, check_address, is_account_mail,
 };
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;

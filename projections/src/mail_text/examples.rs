@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AddressBlocked, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country, Event,
-    Evidence, Narrowing, NoteKind, NoteObserved, Person, Rule, Sanction, Scope, Text, TotpRemoved,
+    AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
+    Event, Evidence, Narrowing, NoteKind, NoteObserved, Person, Rule, Sanction, Scope, Subject, SubjectKind,
+    Text, TotpRemoved,
 };
-use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId};
+use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
+use crate::alerts::{About, AlertKind};
 
 /// The names of the examples.
-pub const EXAMPLES: [&str; 13] = [
+pub const EXAMPLES: [&str; 15] = [
     "test",
     "sip-attack",
     "tftp-attack",
@@ -28,6 +30,8 @@ pub const EXAMPLES: [&str; 13] = [
     "security-change",
     "replication-failed",
     "replication-recovered",
+    "alert",
+    "alert-ended",
 ];
 
 const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
@@ -68,6 +72,7 @@ impl Writer<'_> {
             "security-change" => of_account(TotpRemoved { user }.into())?,
             "replication-failed" => self.replication([&server, &target], Some(&reason), now),
             "replication-recovered" => self.replication([&server, &target], None, now),
+            "alert" | "alert-ended" => self.alerts(&[dead_host(now)], name == "alert-ended", now)?,
             _ => return None,
         };
         mail.subject.insert_str(0, "[Example] ");
@@ -175,4 +180,20 @@ fn day_of_attacks() -> DayOfAttacks {
         ),
     ];
     DayOfAttacks { attacks: 9, rows, rows_left_out: 0 }
+}
+
+fn dead_host(now: Timestamp) -> Alert {
+    let server = |(name, partition): (&str, &str)| Subject {
+        id: VpsId::default(),
+        name: name.to_owned(),
+        partition: partition.to_owned(),
+    };
+    let remedy =
+        "if it stays down, `palisade vps takeover NAME --to HOST` starts a server from its newest copy";
+    let about = About::named(SubjectKind::Host, "2", "proc2");
+    Alert {
+        servers: [("pbx1", "acme"), ("pbx2", "city-bank")].map(server).to_vec(),
+        since: now,
+        ..about.alert(AlertKind::HostInactive, "proc2 does not answer", remedy)
+    }
 }

@@ -5,6 +5,7 @@
 
 mod abuse;
 mod account;
+mod alerts;
 mod attack;
 mod examples;
 mod layout;
@@ -93,6 +94,7 @@ impl<'a> Writer<'a> {
             Topic::Abuse { ordinal, system, .. } => {
                 cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
             }
+            Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
             Topic::FirewallFailing { .. } => None,
         }
     }

@@ -368,7 +368,8 @@ fn make_volume(job: &Job) -> Option<Action> {
     Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
 }
 
-fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
+/// The settings with which the engine service runs a server.
+pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
     let config = |card: &Nic, NicAddress { network, address }: &NicAddress| {
         let network = compute.network(network)?;
         let address = IpNet::new(*address, network.range.prefix_len()).ok()?;
@@ -394,7 +395,7 @@ fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
         may_emulate: profile.may_emulate,
         card: addresses.next(),
         more_addresses: addresses.collect(),
-        options: profile.options.clone(),
+        options: profile.engine_options().cloned().collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
     }

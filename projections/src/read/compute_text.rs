@@ -66,6 +66,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::SnapshotRemoved(removed) => {
             format!("The snapshot {} of {} was removed.", named(&removed.label), named(&removed.subject.name))
         }
+        ComputeEvent::SipAnswered(answered) => {
+            format!("The server {} answers SIP on port {}.", named(&answered.subject.name), answered.port)
+        }
         ComputeEvent::OverbookingSet(set) => {
             format!("The servers of a host may have {} % of its memory.", set.memory_percent)
         }

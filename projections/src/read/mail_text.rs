@@ -1,6 +1,6 @@
-//! Describes an event about mail or the outbox in one plain sentence.
+//! Describes an event about alerts, mail or the outbox in one plain sentence.
 
-use log_format::event::{Addressees, Attempt, MailEvent, MessagesQueued};
+use log_format::event::{Addressees, Alert, Attempt, MailEvent, MessagesQueued};
 
 use super::account_text::named;
 use super::event_text::counted;
@@ -33,8 +33,26 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
         MailEvent::Failed(failed) => {
             format!("Message {} was not sent: {}.", failed.attempt.message, quoted(&failed.reason))
         }
+        MailEvent::AlertsRaised(raised) => describe_alerts(&raised.alerts, "begun"),
+        MailEvent::AlertsEnded(ended) => describe_alerts(&ended.alerts, "ended"),
+        MailEvent::AlertSilenced(silenced) => match silenced.seconds {
+            0 => format!("The alert {} is no longer silenced.", named(&silenced.alert)),
+            seconds => {
+                let minutes = counted(seconds.div_ceil(60).into(), "minute");
+                format!("The alert {} is silenced for {minutes}.", named(&silenced.alert))
+            }
+        },
         MailEvent::Retried(retried) => {
             format!("The outbox tries {} again.", counted(retried.count, "message"))
         }
+    }
+}
+
+fn describe_alerts(alerts: &[Alert], verb: &str) -> String {
+    match alerts {
+        [alert] => {
+            format!("The alert {} about {} has {verb}.", named(&alert.kind), named(&alert.subject.name))
+        }
+        _ => format!("{} have {verb}.", counted(alerts.len() as u64, "alert")),
     }
 }

@@ -1,5 +1,8 @@
 //! Formats virtual servers as text, and waits for them to reach the requested state.
 
+use std::cell::OnceCell;
+use std::time::{Duration, Instant};
+
 use api::compute::{Lack, Point, Vps, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage};
 use engine_protocol::bytes_in_words;
 use serde_json::Value;
@@ -13,8 +16,23 @@ use super::{
 use crate::cli::print::plain;
 use crate::cli::{Failure, Format, Host};
 
-pub(super) const SERVER_TABLE: TableLayout<Vps, 8> = TableLayout {
-    headings: ["NAME", "STATE", "HOST", "ENGINE", "ADDRESS", "MAC", "MEMORY", "RECOVERY POINT"],
+/// How long a command waits for a started server to answer.
+const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(15);
+
+pub(super) const SERVER_TABLE: TableLayout<Vps, 11> = TableLayout {
+    headings: [
+        "NAME",
+        "STATE",
+        "HOST",
+        "ENGINE",
+        "ADDRESS",
+        "MAC",
+        "MEMORY",
+        "PHONES",
+        "CALLS",
+        "PARTITION",
+        "RECOVERY POINT",
+    ],
     row: |vps| {
         [
             plain(&vps.name),
@@ -24,6 +42,9 @@ pub(super) const SERVER_TABLE: TableLayout<Vps, 8> = TableLayout {
             format_addresses(vps.address.as_ref(), all_addresses(vps)),
             text_or_empty(vps.mac.as_ref()),
             bytes_in_words(vps.memory_bytes),
+            vps.service.phones.map(|count| count.to_string()).unwrap_or_default(),
+            vps.service.calls.map(|count| count.to_string()).unwrap_or_default(),
+            plain(&vps.partition),
             vps.recovery.as_ref().map(format_recovery_age).unwrap_or_default(),
         ]
     },
@@ -146,6 +167,8 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("id", plain(&vps.id)),
         ("state", format!("{} since {}", plain(&vps.state), format_time(&vps.since))),
         ("problem", problem_text(vps.problem.as_ref())),
+    ];
+    let place = vec![
         ("attention", text_or_empty(vps.exposure.as_ref().map(|exposure| &exposure.detail))),
         ("task", vps.task.as_deref().map(short_id).unwrap_or_default()),
         ("host", plain(&vps.host.name)),
@@ -169,7 +192,10 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("backup", vps.backup_jobs.join(",")),
         ("left out of backups", text_or_empty(excluded)),
     ];
-    print_name_value_rows(&[first, network_rows(vps), super::limits::rows(vps), last].concat());
+    print_name_value_rows(
+        &[first, super::service::rows(vps), place, network_rows(vps), super::limits::rows(vps), last]
+            .concat(),
+    );
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");
         load.stale_since.iter().for_each(|since| println!("stale since {}:", format_time(since)));
@@ -177,16 +203,26 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
     }
 }
 
-/// Waits until a server's host has carried out the last start, stop or change.
+/// Waits until a server's host has carried out the last start, stop or change, and a little longer
+/// for the first answer of a server that is checked.
+#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
 pub(super) fn wait_until_settled(host: &Host, vps: &str) -> Result<Vps, Failure> {
+    let booted_at = OnceCell::new();
     let waiting = |vps: &Vps| {
-        let is_open = !matches!(vps.state.as_str(), "running" | "stopped" | "failed") || !vps.settled;
-        (is_open && vps.state != "unknown").then(|| format!("{} is {}", plain(&vps.name), plain(&vps.state)))
+        let is_open = match vps.state.as_str() {
+            "starting" if vps.booted => booted_at.get_or_init(Instant::now).elapsed() < FIRST_ANSWER_WAIT,
+            "running" | "not_answering" | "paused" | "keeps_ending" | "stopped" | "failed" => false,
+            _ => true,
+        };
+        ((is_open || !vps.settled) && vps.state != "unknown")
+            .then(|| format!("{} is {}", plain(&vps.name), plain(&vps.state)))
     };
     let vps = poll(host, &format!("{}?usage=false", resource_path("vps", vps)), waiting)?;
     let name = plain(&vps.name);
     match vps.state.as_str() {
-        "failed" => Err(anyhow::anyhow!("{name}: {}", problem_text(vps.problem.as_ref())).into()),
+        "failed" | "paused" | "keeps_ending" if vps.problem.is_some() => {
+            Err(anyhow::anyhow!("{name}: {}", problem_text(vps.problem.as_ref())).into())
+        }
         "unknown" => Err(anyhow::anyhow!(
             "host {} or its engine service does not answer; it follows this order for {name} when it is back",
             plain(&vps.host.name)
@@ -226,7 +262,14 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
 }
 
 pub(super) fn format_location(vps: &Vps) -> String {
-    let does = if vps.state == "running" { "runs" } else { "is stopped" };
+    let (does, but) = match vps.state.as_str() {
+        "running" => ("runs", ""),
+        "starting" => ("starts", "; it has not answered yet"),
+        "not_answering" => ("runs", "; it does not answer"),
+        "paused" => ("is paused", ""),
+        "keeps_ending" => ("keeps ending", "; `palisade vps logs` shows its output"),
+        _ => ("is stopped", ""),
+    };
     let card = match &vps.address {
         None => "without a network".to_owned(),
         Some(primary) => format!(
@@ -235,7 +278,7 @@ pub(super) fn format_location(vps: &Vps) -> String {
             format_mac(vps)
         ),
     };
-    format!("{} {does} on {} {card}", plain(&vps.name), plain(&vps.host.name))
+    format!("{} {does} on {} {card}{but}", plain(&vps.name), plain(&vps.host.name))
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.

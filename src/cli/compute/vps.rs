@@ -9,6 +9,7 @@ use log_format::event::{AllowedAddress, Cpus};
 use serde_json::{Value, json};
 
 use super::limits::{self, Limits};
+use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
     List, NameArguments, addresses, copy, exec, get, image, logs, parse_response, parse_size, resource_path,
@@ -18,7 +19,7 @@ use crate::cli::address::seconds;
 use crate::cli::client::named;
 use crate::cli::print::plain;
 use crate::cli::table::all_pages;
-use crate::cli::{DocumentFormat, Failure, ask, secret};
+use crate::cli::{DocumentFormat, Failure, Format, ask, secret};
 
 const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 
@@ -66,6 +67,14 @@ pub(in crate::cli) enum Command {
         /// Go on showing what the container prints
         #[arg(long, short)]
         follow: bool,
+    },
+    /// List the phones that are registered at a server, or have lapsed in the last 24 hours
+    Phones {
+        #[command(flatten)]
+        vps: NameArguments,
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: Format,
     },
     /// Copy a file or a folder into a container, or out of it or of one of its snapshots or backups
     Cp(copy::Arguments),
@@ -163,6 +172,8 @@ pub(in crate::cli) struct Create {
     cpus: Option<Cpus>,
     #[command(flatten)]
     limits: Limits,
+    #[command(flatten)]
+    checks: Checks,
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
@@ -208,7 +219,7 @@ pub(in crate::cli) struct CloneVps {
 }
 
 #[derive(Args)]
-#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS))]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS).args(service::OPTIONS))]
 pub(in crate::cli) struct Set {
     #[command(flatten)]
     vps: NameArguments,
@@ -216,6 +227,8 @@ pub(in crate::cli) struct Set {
     changes: Changes,
     #[command(flatten)]
     limits: Limits,
+    #[command(flatten)]
+    checks: Checks,
 }
 
 /// The ids of the options in [`Changes`].
@@ -316,6 +329,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
+        Command::Phones { vps, format } => service::list_phones(vps, *format),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
         Command::Delete { yes, target } => delete(target, *yes),
@@ -363,6 +377,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "allow_emulation": arguments.allow_emulation,
         "start": !arguments.no_start,
     });
+    arguments.checks.add_to(&mut form);
     arguments.limits.add_to(&mut form, arguments.limits.allowed_after(|| Ok(Vec::new()), &[])?);
     let answer = ask(host, "POST", "/vps", Some(&form))?;
     let task = wait.wait_for_task(host, &answer)?;
@@ -444,7 +459,9 @@ fn wait_for_start_or_stop(
     Ok(())
 }
 
-fn change_settings(Set { vps: NameArguments { name, host }, changes, limits }: &Set) -> Result<(), Failure> {
+fn change_settings(
+    Set { vps: NameArguments { name, host }, changes, limits, checks }: &Set,
+) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let mut form = json!({
         "memory_bytes": changes.memory,
@@ -462,6 +479,7 @@ fn change_settings(Set { vps: NameArguments { name, host }, changes, limits }: &
             json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
     }
     let had = || Ok(get::<Vps>(host, &format!("{path}?usage=false"))?.allowed_addresses);
+    checks.add_to(&mut form);
     limits.add_to(&mut form, limits.allowed_after(had, &changes.disallow_address)?);
     ask(host, "PATCH", &path, Some(&form))?;
     let is_for_engine =

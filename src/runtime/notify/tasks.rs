@@ -84,11 +84,12 @@ impl WebhookTask {
         Self { worker: OutboxWorker::new(notifier, Channel::Webhook), backlog, failing: BTreeMap::new() }
     }
 
-    /// The failing firewalls that the leader has to report.
+    /// The failing firewalls that the leader has to report, while the cluster records no alerts.
     fn persistent_firewall_failures(&mut self) -> Vec<Topic> {
         let host = &self.worker.notifier.host;
         let before = std::mem::take(&mut self.failing);
-        if !host.is_leader() || host.views().settings.current().webhook.is_empty() {
+        let is_alert = host.views().compute.has_level_10();
+        if is_alert || !host.is_leader() || host.views().settings.current().webhook.is_empty() {
             return Vec::new();
         }
         let (now, mut lasting) = (host.clocks.now().monotonic, Vec::new());

@@ -67,7 +67,16 @@ mod tests {
     fn an_attackers_text_mentions_and_links_nothing_in_a_chat() {
         let [id, at, cluster] = [(); 3].map(|()| String::new());
         let text = "account <!channel> [a](b) @everyone".to_owned();
-        let incident = Incident { id, kind: "account-fraud", at, cluster, host: None, address: None, text };
+        let incident = Incident {
+            id,
+            kind: "account-fraud".to_owned(),
+            at,
+            cluster,
+            host: None,
+            address: None,
+            text,
+            alert: None,
+        };
         let sent = |form| serde_json::from_slice::<Value>(&body(&incident, form).unwrap()).unwrap();
         assert_eq!(sent(WebhookForm::Json)["text"], incident.text);
         assert_eq!(sent(WebhookForm::Slack)["text"], "Palisade: account &lt;!channel&gt; [a](b) @everyone");

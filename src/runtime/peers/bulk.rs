@@ -22,6 +22,7 @@ use super::enrolment::EnrolmentService;
 use super::file_sync;
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::health::reports::HealthReports;
 use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
@@ -43,6 +44,7 @@ pub(crate) struct Source {
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) vault: Vault,
     pub(crate) engines: Arc<EngineHost>,
+    pub(crate) health: Arc<HealthReports>,
     pub(crate) tokio: Handle,
 }
 
@@ -84,6 +86,9 @@ impl BulkSource for Source {
             return answer;
         }
         if let Some(answer) = self.tokio.block_on(self.engines.answer(from, &request)) {
+            return answer;
+        }
+        if let Some(answer) = self.health.answer(from, &request) {
             return answer;
         }
         if request != WANTS_CA_KEY {

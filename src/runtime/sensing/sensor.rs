@@ -101,7 +101,6 @@ impl SensorState {
     }
 }
 
-#[expect(dead_code, reason = "the routes follow")]
 impl SensorState {
     /// The service of the telephone system with these addresses.
     pub(crate) fn summary(&self, _addresses: &[IpAddr], _now: Timestamp) -> Summary {

@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
 /// What waits for the upgrade of a host of each level. Add a row with each new level.
-const HELD_UP: [(u32, &str); 7] = [
+const HELD_UP: [(u32, &str); 8] = [
     (2, "mail cannot be set up, and no licence can be applied"),
     (3, "no host can have virtual servers"),
     (
@@ -50,6 +50,7 @@ const HELD_UP: [(u32, &str); 7] = [
         "virtual servers get no address filter and no limits for disk, I/O or bandwidth, quotas cannot be set, and \
          hosts report no capacity",
     ),
+    (9, "alerts are neither recorded nor mailed, silent servers raise none, and checks cannot be chosen"),
 ];
 const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
 

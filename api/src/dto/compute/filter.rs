@@ -27,7 +27,7 @@ pub struct FilteredPackets {
 }
 
 impl ComputeView<'_> {
-    pub(super) fn filtered_packets(self, vps: &decide::Vps) -> Vec<FilteredPackets> {
+    pub(crate) fn filtered_packets(self, vps: &decide::Vps) -> Vec<FilteredPackets> {
         let drops = vps.profile.address_filter() != AddressFilter::Observe;
         let shown = |packet: Filtered| FilteredPackets {
             kind: packet.name().to_owned(),

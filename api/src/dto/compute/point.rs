@@ -63,7 +63,25 @@ pub struct VpsExposure {
     pub detail: String,
 }
 
-impl ComputeView<'_> {
+/// A server's newest backup, and the newest check of any of its backups.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsBackup {
+    pub taken_at: Time,
+    pub checked_at: Option<Time>,
+    pub passed: Option<bool>,
+}
+
+impl<'a> ComputeView<'a> {
+    /// A server's backups, the oldest first.
+    pub(crate) fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::Point> + use<'a> {
+        self.compute
+            .points_of(vps.id)
+            .iter()
+            .filter(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)))
+    }
+
     pub(crate) fn point(self, point: &event::Point) -> Point {
         let keeper = if let SnapshotPurpose::Replica(name)
         | SnapshotPurpose::Backup(name)
@@ -116,9 +134,24 @@ impl ComputeView<'_> {
         })
     }
 
+    pub(super) fn newest_backup(self, vps: &Vps) -> Option<VpsBackup> {
+        let newest = self.backups(vps).next_back()?;
+        let check =
+            self.backups(vps).filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
+        Some(VpsBackup {
+            taken_at: newest.taken_at.into(),
+            checked_at: check.map(|check| check.at.into()),
+            passed: check.map(|check| check.problem.is_none()),
+        })
+    }
+
     pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
-        let exposure = self.compute.protection_gap(vps)?;
-        let detail = match exposure {
+        let gap = self.compute.protection_gap(vps)?;
+        Some(VpsExposure { code: gap.name().to_owned(), detail: self.gap_in_words(&gap) })
+    }
+
+    pub(crate) fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {
+        match *gap {
             ProtectionGap::NoJob => {
                 "no job copies it any more; add it to one, or set --exclude-from-backup always".to_owned()
             }
@@ -149,7 +182,6 @@ impl ComputeView<'_> {
                     escape_for_display(&problem.detail)
                 )
             }
-        };
-        Some(VpsExposure { code: exposure.name().to_owned(), detail })
+        }
     }
 }

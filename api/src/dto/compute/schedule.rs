@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{self, Destination, JobKind, Selection, Skip, SnapshotPurpose};
+use log_format::event::{self, Destination, JobKind, Selection, SnapshotPurpose};
 use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 use serde::{Deserialize, Serialize};
@@ -155,7 +155,6 @@ impl ComputeView<'_> {
         let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
         servers.retain(|vps| rights.reaches(&vps.profile.partition));
         servers.sort_by_key(|vps| &vps.profile.name);
-        let skips = plan.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning));
         let took = plan
             .runs
             .iter()
@@ -181,7 +180,7 @@ impl ComputeView<'_> {
             next_24_hours: slots.collect(),
             usual_duration_ms: took.map(millis),
             slow_link: plan.is_slow,
-            cycle_too_short: 2 <= skips.count(),
+            cycle_too_short: plan.is_cycle_too_short(),
             without_servers: self.compute.is_without_servers(plan),
             last_run: plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
         }

@@ -8,7 +8,10 @@ use projections::decide::{self, VpsState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ComputeView, FilteredPackets, HostName, Time, VpsExposure, VpsProblem, escape_for_display};
+use super::{
+    ComputeView, FilteredPackets, HostName, Service, Time, VpsBackup, VpsEndings, VpsExposure, VpsProblem,
+    escape_for_display,
+};
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -20,9 +23,10 @@ pub struct Vps {
     pub name: String,
     pub partition: String,
     /// The server's state. `unknown` means that its host or the host's engine service does not
-    /// answer.
+    /// answer. A server whose service is checked is `starting` until its first answer.
     #[cfg_attr(test, schemars(extend("enum" = [
-        "creating", "starting", "running", "stopping", "stopped", "failed", "moving", "deleting", "unknown"
+        "creating", "starting", "running", "not_answering", "paused", "keeps_ending", "stopping", "stopped",
+        "failed", "moving", "deleting", "unknown"
     ])))]
     pub state: String,
     pub since: Time,
@@ -31,6 +35,13 @@ pub struct Vps {
     /// Whether the server's host has reported the result of the last start, stop or change.
     pub settled: bool,
     pub problem: Option<VpsProblem>,
+    /// Whether the server's engine has started it, whatever its service does.
+    pub booted: bool,
+    pub service: Service,
+    /// How its host checks the service: auto, off, sip:PORT or command:LINE.
+    pub check: String,
+    pub restart_when_silent: bool,
+    pub endings: Option<VpsEndings>,
     pub host: HostName,
     pub former_host: Option<HostName>,
     pub epoch: u64,
@@ -86,6 +97,7 @@ pub struct Vps {
     pub replication_jobs: Vec<String>,
     pub backup_jobs: Vec<String>,
     pub recovery: Option<VpsRecovery>,
+    pub backup: Option<VpsBackup>,
     /// Set if the server is not fully covered by replication or backups.
     pub exposure: Option<VpsExposure>,
     pub drilled_at: Option<Time>,
@@ -194,11 +206,9 @@ pub struct VpsProcess {
 
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
-        let (profile, primary, state) =
-            (&vps.profile, vps.profile.addresses().next(), self.compute.state_of(vps));
-        let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
-        // The state is unknown while the host does not answer, unless a running task determines it.
-        let is_known = answers || matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting);
+        let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
+        let seen = self.health_of(vps).filter(|_| vps.is_on);
+        let endings = seen.and_then(|seen| seen.endings.clone());
         let (running_mac, failure) = match &vps.condition.0 {
             Condition::Running(mac) => (*mac, None),
             Condition::Stopped(_) => (None, None),
@@ -211,11 +221,16 @@ impl ComputeView<'_> {
             id: vps.id.to_string(),
             name: profile.name.clone(),
             partition: profile.partition.clone(),
-            state: if is_known { state.name() } else { "unknown" }.to_owned(),
+            state: state.to_owned(),
             since: vps.condition.1.into(),
             wanted: if vps.is_on { "running" } else { "stopped" }.to_owned(),
             settled: vps.is_reconciled,
             problem: failure.map(VpsProblem::from),
+            booted: state != "unknown" && self.compute.state_of(vps) == VpsState::Running,
+            service: seen.map(|seen| seen.service.clone()).unwrap_or_default(),
+            check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
+            restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
+            endings: endings.map(|endings| VpsEndings { last_output: Vec::new(), ..endings }),
             host: self.host(vps.place.host),
             former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
             epoch: vps.epoch.get(),
@@ -247,6 +262,7 @@ impl ComputeView<'_> {
             replication_jobs: self.job_names(vps, decide::ScheduleState::is_replication),
             backup_jobs: self.job_names(vps, |plan| !plan.is_replication()),
             recovery: self.recovery_status(vps),
+            backup: self.newest_backup(vps),
             exposure: self.exposure(vps),
             drilled_at: vps.drilled_at.map(Time::from),
             task: task.map(|job| job.id.to_string()),
@@ -275,7 +291,7 @@ impl ComputeView<'_> {
     }
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
-    fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
+    pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
         let (goal, newest) =
             (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());

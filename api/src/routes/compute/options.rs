@@ -1,6 +1,8 @@
 //! Reads the options of a virtual server from the members of a request.
 
-use log_format::event::{AddressFilter, AllowedAddress, AllowedAddresses, Cpus, Swap, VpsOption};
+use log_format::event::{
+    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, ServiceCheck, Swap, VpsOption,
+};
 use projections::decide::quoted;
 
 use super::parse_choice;
@@ -17,6 +19,8 @@ pub(super) struct TypedOptions {
     pub(super) bandwidth_mbps: Option<u32>,
     pub(super) address_filter: Option<String>,
     pub(super) allowed_addresses: Option<Vec<String>>,
+    pub(super) check: Option<String>,
+    pub(super) restart_when_silent: Option<bool>,
 }
 
 impl TypedOptions {
@@ -38,6 +42,8 @@ impl TypedOptions {
             self.bandwidth_mbps.map(VpsOption::Bandwidth),
             self.address_filter.map(filter).transpose()?.map(VpsOption::AddressFilter),
             self.allowed_addresses.map(allowed).transpose()?.map(VpsOption::AllowedAddresses),
+            self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
+            self.restart_when_silent.map(VpsOption::RestartWhenSilent),
         ];
         Ok(options.into_iter().flatten().collect())
     }
@@ -53,5 +59,11 @@ fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
 fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
     typed.parse().map_err(|advice| {
         ApiError::invalid_field("allowed_addresses", format!("{} is no address; {advice}", quoted(typed)))
+    })
+}
+
+fn parse_check(typed: &str) -> Result<ServiceCheck, ApiError> {
+    typed.parse().map_err(|advice| {
+        ApiError::invalid_field("check", format!("{} is no check; {advice}", quoted(typed)))
     })
 }

@@ -1,6 +1,6 @@
 //! Routes that create, show, change, start, stop, clone and delete a virtual server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use engine_protocol::GuestSetup;
 use http::StatusCode;
@@ -11,6 +11,7 @@ use warp::reply::Response;
 
 use super::images::find_source;
 use super::options::TypedOptions;
+use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
 use super::{
     find_host, find_vps, given_or_null, named_or_local_host, paginate, parse_choice, parse_field,
@@ -42,9 +43,13 @@ const DEFAULT_TEMPLATE: &str = "busybox";
 async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, page) = (call.rights()?, requested_page(&call)?);
-    let now = context.now();
+    let hosts = context.view(|views| {
+        let own = views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition));
+        BTreeSet::from_iter(own.map(|vps| vps.place.host))
+    });
+    let (now, health) = (context.now(), fetch_health(&call.app, |host| hosts.contains(host)).await);
     context.json(&context.view(|views| {
-        let shown = ComputeView::new(views, now);
+        let shown = ComputeView { health: &health, ..ComputeView::new(views, now) };
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
@@ -71,8 +76,16 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
         Some(host) => app.ports.engines.usage(host, id).await,
         None => None,
     };
+    let health = fetch_health(&app, |other| Some(*other) == host).await;
+    let may_read_output = call.rights()?.has(Privilege::VpsEnter);
     let shown = context.view(|views| {
-        views.compute.vps(id).map(|vps| ComputeView::new(views, now).vps_with_usage(vps, usage.as_ref()))
+        let (view, vps) =
+            (ComputeView { health: &health, ..ComputeView::new(views, now) }, views.compute.vps(id)?);
+        let mut shown = view.vps_with_usage(vps, usage.as_ref());
+        if may_read_output && shown.vps.endings.is_some() {
+            shown.vps.endings = view.health_of(vps).and_then(|seen| seen.endings.clone());
+        }
+        Some(shown)
     });
     context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
@@ -126,6 +139,11 @@ pub(super) struct PostVps {
     address_filter: Option<String>,
     /// All further IP addresses, ranges and MAC addresses with which the server may send.
     allowed_addresses: Option<Vec<String>>,
+    /// How the host checks the service: auto (with OPTIONS, once the server has spoken SIP), off,
+    /// sip, sip:PORT, or command:LINE, which needs the privilege vps.enter.
+    check: Option<String>,
+    /// Whether the server is restarted when it stays silent, three times a day at most.
+    restart_when_silent: Option<bool>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
@@ -180,6 +198,8 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         bandwidth_mbps: form.bandwidth_mbps,
         address_filter: form.address_filter,
         allowed_addresses: form.allowed_addresses,
+        check: form.check,
+        restart_when_silent: form.restart_when_silent,
     }
     .parse()?;
     let accounts = new_accounts(&call, &source)?;
@@ -236,6 +256,11 @@ pub(super) struct PatchVps {
     address_filter: Option<String>,
     /// All further IP addresses, ranges and MAC addresses with which the server may send.
     allowed_addresses: Option<Vec<String>>,
+    /// How the host checks the service: auto (with OPTIONS, once the server has spoken SIP), off,
+    /// sip, sip:PORT, or command:LINE, which needs the privilege vps.enter.
+    check: Option<String>,
+    /// Whether the server is restarted when it stays silent, three times a day at most.
+    restart_when_silent: Option<bool>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
@@ -292,6 +317,8 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         bandwidth_mbps: form.bandwidth_mbps,
         address_filter: form.address_filter,
         allowed_addresses: form.allowed_addresses,
+        check: form.check,
+        restart_when_silent: form.restart_when_silent,
     }
     .parse()?;
     call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await

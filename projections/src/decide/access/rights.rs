@@ -2,7 +2,8 @@
 //! be behind, or in other hands.
 
 use log_format::event::{
-    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, Kind, Privilege,
+    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, Kind, MailEvent,
+    Privilege,
 };
 use log_format::time::Timestamp;
 
@@ -117,6 +118,9 @@ pub(in crate::decide) fn name_caller(
 fn is_own_report(body: &CommandBody) -> bool {
     if let CommandBody::Account(event) = body {
         return matches!(**event, AccountEvent::ApiTokensUsed(_) | AccountEvent::RequestNoted(_));
+    }
+    if let CommandBody::Mail(event) = body {
+        return matches!(**event, MailEvent::AlertsRaised(_) | MailEvent::AlertsEnded(_));
     }
     matches!(
         body,

@@ -161,7 +161,8 @@ impl Rules<'_> {
             Vec::from_iter(capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room)));
         let mailed =
             (1..).zip(&judged).filter(|(_, pool)| self.compute.capacities.is_mail_due(pool, self.now.log));
-        let mails = self.queue_mails(mailed.map(|(ordinal, _)| Topic::Incident { ordinal }).collect());
+        let mails =
+            self.queue_mails_without_alerts(mailed.map(|(ordinal, _)| Topic::Incident { ordinal }).collect());
         let measured = Event::from(CapacityMeasured { host, capacity });
         [measured].into_iter().chain(judged.into_iter().map(Event::from)).chain(mails).collect()
     }

@@ -87,12 +87,14 @@ impl Rules<'_> {
     }
 
     /// Queues one mail if these events show that snapshots were lost, that a rollback has failed to
-    /// replace a volume, or that a server's checks have begun to fail or pass again.
+    /// replace a volume, or, in a cluster without alerts, that a server's checks have begun to fail
+    /// or pass again.
     pub(super) fn mail_about_checks_and_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
             if let ComputeEvent::PointChecked(checked) = &**event {
-                return checked.problem.is_some() != self.previous_check_failed(checked);
+                let has_changed = checked.problem.is_some() != self.previous_check_failed(checked);
+                return has_changed && !self.compute.has_level_10();
             }
             if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
                 return self.compute.job(*job).is_some_and(Job::is_replacing_volume);

@@ -11,6 +11,7 @@ use log_format::event::{
     VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
+use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
@@ -207,6 +208,10 @@ pub enum Report {
     Capacity(Capacity),
     /// The kinds of packets that the filters of the reporting host's servers have met.
     Filtered(Vec<(VpsId, Vec<Filtered>)>),
+    /// A server of the reporting host has answered OPTIONS on this port.
+    SipAnswered(VpsId, u16),
+    /// A server of the reporting host stays silent in the run that the log knows since this time.
+    Silent(VpsId, Timestamp),
 }
 
 /// A command about virtual servers.
@@ -421,6 +426,7 @@ impl ComputeCommand {
     /// The log format level that all hosts need before this command is accepted.
     pub fn level(&self) -> Level {
         match self {
+            Self::Report(Report::SipAnswered(..) | Report::Silent(..)) => Level::new(10),
             Self::Report(Report::Capacity(_) | Report::Filtered(_))
             | Self::AddNetworkWithPolicy(..)
             | Self::ChangeNetworkWithPolicy(..)

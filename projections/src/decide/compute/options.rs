@@ -2,8 +2,8 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, DEFAULT_PROCESSES, EngineKind, Mac, VpsOption,
-    VpsSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, DEFAULT_PROCESSES, EngineKind, Mac, Privilege,
+    ServiceCheck, VpsOption, VpsSpec,
 };
 
 use super::rules::Rules;
@@ -27,6 +27,10 @@ impl Rules<'_> {
         for option in options.into_iter().map(normalised) {
             if let Some(flaw) = flaw_of(&option, spec.engine).filter(|_| !option.is_default()) {
                 return Err(Refused::invalid(option.name(), &value_in_words(&option), flaw));
+            }
+            if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
+            {
+                self.rights.need(Privilege::VpsEnter)?;
             }
             if !self.is_provider() && self.loosens(spec, &option) {
                 let name = option.name();
@@ -75,6 +79,7 @@ impl Rules<'_> {
         let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
         match option {
             VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
+            VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) => false,
             VpsOption::Processes(count) => {
                 VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
             }
@@ -101,7 +106,14 @@ impl Rules<'_> {
 
 /// Whether only the provider can loosen an option.
 const fn is_providers(option: &VpsOption) -> bool {
-    !matches!(option, VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_))
+    !matches!(
+        option,
+        VpsOption::Cpus(_)
+            | VpsOption::TimeZone(_)
+            | VpsOption::Disk(_)
+            | VpsOption::Check(_)
+            | VpsOption::RestartWhenSilent(_)
+    )
 }
 
 fn normalised(mut option: VpsOption) -> VpsOption {
@@ -147,7 +159,13 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::Io(mbps) | VpsOption::Bandwidth(mbps), _) => {
             (MAX_MBPS < *mbps).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
         }
-        (VpsOption::AddressFilter(_), _) => None,
+        (VpsOption::Check(ServiceCheck::Command(_)), EngineKind::Qemu) => {
+            Some("cannot be run in a virtual machine; use sip or sip:PORT")
+        }
+        (VpsOption::Check(check), _) => {
+            (!check.is_valid()).then_some("is no check; use one such as sip:5060")
+        }
+        (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_), _) => None,
         (VpsOption::AllowedAddresses(AllowedAddresses(addresses)), _) => {
             let too_many = AllowedAddresses::MAX < addresses.len();
             let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");

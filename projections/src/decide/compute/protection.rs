@@ -107,7 +107,8 @@ impl Compute {
         is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
     }
 
-    fn failed_check(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
+    /// The newest check of a server's copies, if it has failed.
+    pub fn failed_check(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
         self.points_of(vps.id).iter().rev().find_map(|point| {
             let problem = self.check_of(point)?.problem.as_ref()?;
             let newest = self.peers_of(point).find(|peer| self.check_of(peer).is_some())?;

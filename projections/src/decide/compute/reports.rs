@@ -39,6 +39,8 @@ impl Rules<'_> {
             Report::Measured(vps, point, bytes) => self.record_point_size(vps, point, bytes),
             Report::Capacity(capacity) => Some(self.record_capacity(capacity)),
             Report::Filtered(reports) => Some(self.record_filtered(reports)),
+            Report::SipAnswered(vps, port) => self.record_sip_answer(vps, port),
+            Report::Silent(vps, since) => self.restart_silent_server(vps, since),
             Report::Due => self
                 .compute
                 .open_jobs()

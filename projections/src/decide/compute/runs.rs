@@ -211,7 +211,7 @@ impl Rules<'_> {
                     .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
             }
         }
-        events.extend(self.queue_mails(topics));
+        events.extend(self.queue_mails_without_alerts(topics));
     }
 }
 

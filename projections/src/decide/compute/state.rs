@@ -10,7 +10,7 @@ use log_format::codec;
 use log_format::event::{
     BackupExclusion, Condition, Dataset, Destination, Filtered, HostCapabilities, JobKind, Leftover,
     LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection,
-    SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -22,6 +22,7 @@ use super::images::AddedImage;
 use super::job::{Job, Run};
 use super::points::PointFacts;
 use super::protection::{Deleted, History};
+use super::service::ServiceFacts;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -156,6 +157,11 @@ impl ScheduleState {
         self.runs.iter().rfind(|run| run.ended_at.is_none())
     }
 
+    /// Whether the last two runs were skipped because the one before was still running.
+    pub fn is_cycle_too_short(&self) -> bool {
+        2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning)).count()
+    }
+
     /// Whether the schedule replicates to a host, rather than making backups.
     pub const fn is_replication(&self) -> bool {
         matches!(self.schedule.destination, Destination::Host(..))
@@ -203,6 +209,7 @@ pub struct Compute {
     pub(super) capacities: Capacities,
     /// The kinds of packets that each server's filter has met, and when that was last reported.
     pub(super) filtered: BTreeMap<VpsId, (Timestamp, Vec<Filtered>)>,
+    pub(super) service_facts: BTreeMap<VpsId, ServiceFacts>,
     pub(super) images: BTreeMap<String, AddedImage>,
     pub(super) servers: BTreeMap<VpsId, Vps>,
     /// The deleted servers that still have snapshots.
@@ -244,6 +251,11 @@ impl Compute {
     /// Whether all hosts can read the events of log format level 9: quotas, capacities and filters.
     pub fn has_level_9(&self) -> bool {
         Level::new(9) <= self.level
+    }
+
+    /// Whether all hosts can read the events of log format level 10: alerts and checks of service.
+    pub fn has_level_10(&self) -> bool {
+        Level::new(10) <= self.level
     }
 
     /// The engine service of a host.

@@ -12,6 +12,7 @@ use log_format::time::Timestamp;
 
 use super::rules::MAX_SUBSCRIBERS;
 use crate::decide::{CommandBody, Model, User, Verdict};
+use crate::incidents::IncidentKind::{HostActive, HostInactive};
 use crate::incidents::{incident, is_account_fraud, is_unblocked_guessing};
 
 /// Appends the messages that a decision causes.
@@ -23,8 +24,11 @@ pub(in crate::decide) fn queue_messages(
 ) {
     let (mail, mut queued) = (&model.mail, Vec::new());
     if mail.outbox_since().is_some() && !model.settings.webhook.is_empty() {
-        let incidents =
-            (0..).zip(&*events).filter(|(_, event)| incident(event, &|_| String::new()).is_some());
+        // The alert about a host also names its servers, and can be silenced.
+        let is_alert = |kind| model.compute.has_level_10() && matches!(kind, HostInactive | HostActive);
+        let is_incident =
+            |event| incident(event, &|_| String::new()).is_some_and(|found| !is_alert(found.kind));
+        let incidents = (0..).zip(&*events).filter(|(_, event)| is_incident(event));
         let topics = incidents.map(|(ordinal, _)| Topic::Incident { ordinal }).collect();
         queued.push(MessagesQueued { topics, to: Addressees::Webhook });
     }

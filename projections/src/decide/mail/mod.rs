@@ -1,6 +1,7 @@
 //! Mail and webhook messages: their settings, what causes one, and the outbox in which it waits.
 //! See docs/internals/outbox.md.
 
+mod alerts;
 mod calendar;
 mod causes;
 mod outbox;
@@ -11,6 +12,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use alerts::{Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
 pub use outbox::{Channel, Claim, MAX_WAITING, Message, Outbox, Queue};

@@ -6,6 +6,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
+use super::alerts;
 use super::calendar::Day;
 use super::causes::addresses_for;
 use super::outbox::Channel;
@@ -67,6 +68,18 @@ pub(in crate::decide) fn decide(
         MailEvent::Failed(failed) => own(failed.attempt)?
             .filter(|message| message.attempt() == Some(failed.attempt))
             .map(|_| failed.into()),
+        MailEvent::AlertsRaised(raised) => {
+            need_a_host()?;
+            return Ok(alerts::raise(model, command.origin.host, raised.alerts, now.log));
+        }
+        MailEvent::AlertsEnded(ended) => {
+            need_a_host()?;
+            return Ok(alerts::end(model, command.origin.host, &ended.alerts, now.log));
+        }
+        MailEvent::AlertSilenced(silenced) => {
+            rights.need(Privilege::HostOperate)?;
+            alerts::silence(model, silenced, now.log)?
+        }
         MailEvent::Retried(_) => {
             rights.need(Privilege::SettingsEdit)?;
             let queues = Channel::ALL.map(|channel| mail.outbox.queue(channel));
@@ -144,6 +157,7 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
         | Topic::Login { .. }
         | Topic::Security { .. }
         | Topic::Abuse { .. }
+        | Topic::Alerts { .. }
         | Topic::Incident { .. } => None,
     };
     Some(MessagesQueued { topics: vec![topic], to: to? }.into())

@@ -13,6 +13,7 @@ use log_format::ids::{HostId, LogIndex, SecretId, UserId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::alerts::Alerts;
 use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
 use super::rations::{CustomerMails, account_of};
@@ -33,7 +34,7 @@ const MAX_LATE_SUMMARIES: u32 = 7;
 /// How many days before an API token expires its owner is warned.
 const TOKEN_WARNING_DAYS: [u8; 3] = [1, 3, 14];
 
-/// Everything about mail and the webhook's messages.
+/// Everything about alerts, mail and the webhook's messages.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Mail {
     /// The mail server; without one, no mail is queued.
@@ -42,6 +43,8 @@ pub struct Mail {
     pub notifications: Notifications,
     /// The waiting, failed and recently sent messages.
     pub outbox: Outbox,
+    /// The open and the recently ended alerts.
+    pub alerts: Alerts,
     pub(super) choices: BTreeMap<UserId, MailChoice>,
     /// The last [`MAX_ATTACK_MAILS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
@@ -195,6 +198,9 @@ impl Mail {
             MailEvent::Sent(sent) => self.outbox.finish(sent.attempt.message, at),
             MailEvent::Failed(failed) => self.outbox.record_failure(failed, at),
             MailEvent::Retried(_) => self.outbox.retry(at),
+            MailEvent::AlertsRaised(raised) => self.alerts.apply_raised(raised),
+            MailEvent::AlertsEnded(ended) => self.alerts.apply_ended(ended, at),
+            MailEvent::AlertSilenced(silenced) => self.alerts.apply_silenced(silenced, at),
         }
         let has_summaries = self.is_notifying() && self.notifications.daily_summary;
         self.summaries_since = has_summaries.then(|| self.summaries_since.unwrap_or(at));
@@ -224,6 +230,7 @@ impl Mail {
             | Topic::Security { .. }
             | Topic::ReplicationFailed { .. }
             | Topic::ReplicationRecovered { .. }
+            | Topic::Alerts { .. }
             | Topic::Incident { .. } => {}
         }
     }

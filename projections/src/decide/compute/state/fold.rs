@@ -94,6 +94,7 @@ impl Compute {
             ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
             ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
+            ComputeEvent::SipAnswered(answered) => self.apply_sip_answered(answered),
             ComputeEvent::JobStarted(started) => self.apply_job_started(started, command, at),
             ComputeEvent::JobPlanned(planned) => self.apply_job_plan(planned),
             ComputeEvent::JobStepDone(done) => self.apply_step_done(done, at),
@@ -246,15 +247,14 @@ impl Compute {
         let is_of_port_or_disk = |option: &&VpsOption| !matches!(option, VpsOption::Cpus(_));
         match after.engine {
             EngineKind::Lxc => {
-                after.options != before.options
+                after.engine_options().ne(before.engine_options())
                     || after.addresses().ne(before.addresses())
                     || (self.has_level_9() && after.memory_bytes != before.memory_bytes)
             }
             EngineKind::Qemu => after
-                .options
-                .iter()
+                .engine_options()
                 .filter(is_of_port_or_disk)
-                .ne(before.options.iter().filter(is_of_port_or_disk)),
+                .ne(before.engine_options().filter(is_of_port_or_disk)),
         }
     }
 
@@ -311,6 +311,7 @@ impl Compute {
     fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
         self.remember_deleted(id);
         self.filtered.remove(&id);
+        self.service_facts.remove(&id);
         let gone = self.servers.remove(&id);
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
@@ -322,6 +323,7 @@ impl Compute {
     }
 
     fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
+        self.count_restart(started, at);
         let job = self.job_from_start_event(started, command, at);
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());

@@ -1,0 +1,62 @@
+//! The troubles of the whole cluster: its leader, settings, feeds, outbox and licence.
+
+use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
+use log_format::time::Timestamp;
+use projections::alerts::{About, AlertKind};
+use projections::decide::{Channel, Feed, LicenseState};
+use projections::read::ReadModels;
+
+use crate::ports::ClusterView;
+
+/// Without a leader nothing can be recorded or sent, so this alert is only ever listed.
+pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
+    let text = "the cluster has no leader: nothing can be changed";
+    let remedy = "`palisade cluster status` shows which hosts are missing";
+    cluster.leader.is_none().then(|| About::cluster().alert(AlertKind::NoLeader, text, remedy))
+}
+
+pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
+    let (about, settings) = (About::cluster(), views.settings.current());
+    let watching = (settings.mode == EnforcementMode::Watch).then(|| {
+        about.alert(
+            AlertKind::WatchOnly,
+            "the cluster only watches",
+            "`palisade settings mode block` makes it drop",
+        )
+    });
+    let trial = settings.geo_trial.is_some().then(|| {
+        let text = "a change of countries is on trial";
+        about.alert(AlertKind::CountriesOnTrial, text, "`palisade settings confirm` keeps it")
+    });
+    let failed: usize =
+        Channel::ALL.iter().map(|channel| views.mail.outbox.queue(*channel).failed().len()).sum();
+    let unsent = (0 < failed).then(|| {
+        let text = format!("{failed} message{} could not be sent", if failed == 1 { "" } else { "s" });
+        about.alert(AlertKind::MessagesFailed, &text, "`palisade mail queue` says why")
+    });
+    let feeds = views.feeds.iter().filter_map(|(name, found)| feed(name, found, now));
+    [watching, trial, unsent, license(views, now)].into_iter().flatten().chain(feeds).collect()
+}
+
+fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
+    let license = views.license.current()?;
+    let state = license.state(now.max(views.last_accepted_at()));
+    let verb = if state == LicenseState::Expiring { "expires" } else { "expired" };
+    let text = format!("the licence {verb} on {:.10}", license.terms.expires_at.to_string());
+    let remedy = "`palisade license show` has its terms, and `palisade update-license` renews it";
+    (state != LicenseState::Valid).then(|| About::cluster().alert(AlertKind::License, &text, remedy))
+}
+
+fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
+    let (trouble, since) = match (&feed.failure, &feed.file) {
+        _ if feed.mode == RuleMode::Off => return None,
+        (Some((since, reason)), _) => (reason.visible(), *since),
+        (None, Some(file)) if feed.live(now).is_none() => {
+            ("its last file has expired".to_owned(), feed.until(file))
+        }
+        (None, _) => return None,
+    };
+    let name = name.visible();
+    let (about, text) = (About::named(SubjectKind::Feed, &name, &name), format!("feed {name}: {trouble}"));
+    Some(Alert { since, ..about.alert(AlertKind::FeedFailing, &text, "`palisade feeds list` shows it") })
+}

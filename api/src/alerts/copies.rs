@@ -1,0 +1,144 @@
+//! The troubles of replication and backups: jobs that fail, and servers without a fresh copy.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use log_format::event::{
+    Alert, BackupExclusion, Destination, JobOutcome, Point, SnapshotPurpose, SubjectKind,
+};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
+use projections::decide::{ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
+use projections::times::DAY;
+
+use super::is_working;
+use super::servers::has_pool_fault;
+use crate::dto::compute::ComputeView;
+use crate::ports::ClusterView;
+
+/// How long a new server may be without any copy, so that there is time to set a job up.
+const TIME_FOR_A_FIRST_COPY: Duration = DAY;
+/// How long after the return of a host a copy may still fail because that host was away.
+const AFTERMATH: Duration = Duration::from_secs(60);
+
+pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut Findings) {
+    for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
+        let (name, kind) =
+            (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
+        let about = About::named(SubjectKind::Job, &format!("{kind}/{name}"), name);
+        let command = if plan.is_replication() { "replication" } else { "backup job" };
+        let remedy = format!("`palisade {command} show {name}` has its runs");
+        let alert = |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
+        failed_run(shown, cluster, plan, alert(AlertKind::RunFailed, "its last run has errors"), findings);
+        let troubles = [
+            (plan.is_slow, AlertKind::SlowLink, format!("its link is under {SLOW_LINK_MBPS} Mbps")),
+            (
+                plan.is_cycle_too_short(),
+                AlertKind::CycleTooShort,
+                "its cycle is shorter than a run".to_owned(),
+            ),
+            (
+                shown.compute.is_without_servers(plan),
+                AlertKind::JobEmpty,
+                "it has no server to copy".to_owned(),
+            ),
+        ];
+        let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there);
+        findings.found.extend(troubles.map(|(_, kind, trouble)| alert(kind, &trouble)));
+    }
+    for vps in shown.compute.servers() {
+        of_server(shown, vps, findings);
+    }
+}
+
+fn target_of(shown: ComputeView<'_>, plan: &ScheduleState) -> Option<HostId> {
+    match &plan.schedule.destination {
+        Destination::Host(host, _) => Some(*host),
+        Destination::Dataset(name) => shown.compute.dataset(name).map(|dataset| dataset.place.host),
+    }
+}
+
+/// Adds one alert for all servers of a job whose last copy has failed.
+fn failed_run(
+    shown: ComputeView<'_>,
+    cluster: &ClusterView,
+    plan: &ScheduleState,
+    alert: Alert,
+    findings: &mut Findings,
+) {
+    let failing =
+        || plan.failing.iter().filter_map(|id| shown.compute.vps(*id)).filter(|vps| plan.copies(vps));
+    if failing().next().is_none() {
+        return;
+    }
+    let jobs = plan.runs.iter().rev().flat_map(|run| run.jobs.iter().rev());
+    let mut ends = jobs.filter_map(|job| shown.compute.job(*job)?.end.as_ref());
+    let failure =
+        ends.find_map(
+            |(at, end)| if let JobOutcome::Failed(problem) = end { Some((*at, problem)) } else { None },
+        );
+    let is_away = |host: HostId| {
+        !is_working(shown, host)
+            || cluster.hosts.iter().any(|seen| seen.id == host && seen.unknown_since.is_some())
+            || failure.is_some_and(|(at, _)| was_away(shown, host, at))
+    };
+    let sources = BTreeSet::from_iter(failing().map(|vps| &vps.place));
+    let is_explained = target_of(shown, plan).is_some_and(is_away)
+        || sources.into_iter().all(|place| is_away(place.host) || has_pool_fault(shown, place));
+    let alert = with_error(alert, failure.map_or("", |(_, problem)| &problem.detail));
+    findings.add(with_servers(alert, failing()), is_explained);
+}
+
+/// Whether an alert that has ended says that a host or its engine service was down at this time.
+fn was_away(shown: ComputeView<'_>, host: HostId, at: Timestamp) -> bool {
+    let mut ended = shown.views.mail.alerts.ended().rev().take_while(|(_, end)| at <= end.after(AFTERMATH));
+    ended.any(|(alert, _)| {
+        matches!(AlertKind::of(alert), Some(AlertKind::HostInactive | AlertKind::EnginesDown))
+            && alert.host == Some(host)
+            && alert.since <= at
+    })
+}
+
+fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
+    let (about, name) = (About::server(vps), &vps.profile.name);
+    let remedy = format!("`palisade vps show {name}` names its jobs and copies");
+    let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
+    let is_hindered = |plan: &ScheduleState| {
+        plan.failing.contains(&vps.id) || target_of(shown, plan).is_some_and(|host| !is_working(shown, host))
+    };
+    let is_explained = !is_working(shown, vps.place.host)
+        || shown.compute.plans().filter(|plan| plan.copies(vps)).any(is_hindered);
+    let gap = shown.compute.protection_gap(vps);
+    if let Some(failed @ ProtectionGap::CheckFailed(..)) = shown.compute.failed_check(vps) {
+        findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_in_words(&failed)));
+    }
+    match gap {
+        Some(ProtectionGap::CheckFailed(..)) => {}
+        Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_in_words(&gap)), is_explained),
+        None if has_never_been_copied(shown, vps) => {
+            let trouble = "it has no copy; add it to a job, or set --exclude-from-backup always";
+            findings.add(alert(AlertKind::NoCopy, trouble), is_explained);
+        }
+        None => {}
+    }
+    if shown.recovery_status(vps).is_some_and(|recovery| recovery.late) {
+        findings.add(alert(AlertKind::LateCopy, "its newest recovery point is too old"), is_explained);
+    } else if has_late_backup(shown, vps) {
+        findings.add(alert(AlertKind::LateCopy, "its newest backup is too old"), is_explained);
+    }
+}
+
+fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
+    let is_copy =
+        |point: &Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
+    vps.profile.exclusion != BackupExclusion::Always
+        && TIME_FOR_A_FIRST_COPY < shown.now.since(vps.created_at)
+        && !shown.compute.points_of(vps.id).iter().any(is_copy)
+}
+
+fn has_late_backup(shown: ComputeView<'_>, vps: &Vps) -> bool {
+    let plans = shown.compute.plans().filter(|plan| !plan.is_replication() && plan.copies(vps));
+    let (goal, newest) = (plans.map(|plan| plan.goal(shown.now)).min(), shown.backups(vps).next_back());
+    goal.zip(newest).is_some_and(|(goal, point)| goal < shown.now.since(point.taken_at))
+}

@@ -1,0 +1,77 @@
+//! The troubles of virtual servers and pools that the log shows.
+
+use log_format::event::{AddressFilter, Alert, Condition, PoolRef};
+use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
+use projections::decide::{Vps, VpsState};
+
+use super::{is_open, is_working};
+use crate::dto::compute::{ComputeView, hosts_for_servers};
+
+const POOL_FAULTS: [AlertKind; 2] = [AlertKind::PoolGone, AlertKind::PoolReadOnly];
+
+pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+    for vps in shown.compute.servers() {
+        let about = About::server(vps);
+        failure(shown, vps, &about, findings);
+        findings.found.extend(filtered_packets(shown, vps, &about));
+        if vps.profile.address_filter() == AddressFilter::Observe && !vps.profile.nics.is_empty() {
+            let name = about.name();
+            let text = format!("{name}: forged addresses are only observed");
+            let remedy = "`palisade vps set NAME --address-filter on` drops them";
+            findings.found.push(about.alert(AlertKind::FilterObserved, &text, remedy));
+        }
+    }
+    for host in hosts_for_servers(shown.views) {
+        for room in shown.compute.capacity_of(host).iter().flat_map(|capacity| &capacity.pools) {
+            let place = PoolRef { host, pool: room.pool.clone() };
+            if shown.compute.is_nearly_full(&place) {
+                findings.add(full_pool(shown, &place), has_pool_fault(shown, &place));
+            }
+        }
+    }
+}
+
+/// Whether a pool's host has recorded that it is gone or read-only.
+pub(super) fn has_pool_fault(shown: ComputeView<'_>, place: &PoolRef) -> bool {
+    is_open(shown.views, &About::pool(place.host, &place.pool), &POOL_FAULTS)
+}
+
+fn failure(shown: ComputeView<'_>, vps: &Vps, about: &About, findings: &mut Findings) {
+    let state = shown.compute.state_of(vps);
+    let (Condition::Failed(problem), VpsState::Failed) = (&vps.condition.0, state) else {
+        // A new attempt to start it is not yet a success.
+        if state == VpsState::Starting {
+            findings.undecided.insert(about.id(AlertKind::ServerFailed));
+        }
+        return;
+    };
+    if is_open(shown.views, about, &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding]) {
+        return;
+    }
+    let name = about.name();
+    let remedy = format!("`palisade vps show {name}` has more; its host tries again by itself");
+    let alert = about.alert(AlertKind::ServerFailed, &format!("{name} has failed"), &remedy);
+    let is_explained = !is_working(shown, vps.place.host) || has_pool_fault(shown, &vps.place);
+    findings.add(Alert { since: vps.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
+}
+
+fn filtered_packets(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+    let packets = shown.filtered_packets(vps);
+    let (first, more) = packets.split_first()?;
+    let (name, verb) = (about.name(), if first.dropped { "drops" } else { "would drop" });
+    let more = if more.is_empty() { "" } else { ", and others" };
+    let text = format!("{name}: its filter {verb} {}{more}", first.what);
+    Some(about.alert(
+        AlertKind::PacketsFiltered,
+        &text,
+        &format!("`palisade vps show {name}` says what allows them"),
+    ))
+}
+
+fn full_pool(shown: ComputeView<'_>, place: &PoolRef) -> Alert {
+    let (host, pool) = (shown.host_name(place.host), &place.pool);
+    let text = format!("{host}: the pool {pool} is nearly full");
+    let remedy = format!("`palisade storage grow {pool} --to SIZE` makes room, and so does a server's move");
+    let alert = About::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
+    with_servers(alert, shown.compute.servers().filter(|vps| vps.place == *place))
+}

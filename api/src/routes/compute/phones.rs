@@ -1,0 +1,135 @@
+//! Routes that list phones, and the reports of hosts that other routes add to their answers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use log_format::event::Privilege;
+use log_format::ids::HostId;
+use projections::decide::{HostState, Rights, Vps};
+use projections::read::{Page, ReadModels};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_vps, requested_page};
+use crate::app::App;
+use crate::dto::compute::{Phone, PhoneList};
+use crate::dto::list_entry::parse_network;
+use crate::dto::page;
+use crate::error::ApiError;
+use crate::ports::{HostHealth, PhoneQuery};
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::VpsRead),
+    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::VpsRead),
+];
+
+/// The most phones that a search takes from one host.
+const MAX_PHONES_OF_A_HOST: usize = 2_000;
+/// The longest text to search for. No account is longer.
+const MAX_SEARCH_BYTES: usize = 256;
+
+/// The hosts that this one hears, and that the log calls active.
+fn answering_hosts(app: &App) -> Vec<HostId> {
+    let cluster = app.ports.reads.cluster();
+    let views = app.ports.reads.views();
+    let is_active = |host| views.hosts.get(host).is_some_and(|row| row.state == HostState::Active);
+    let heard = cluster.hosts.iter().filter(|host| host.unknown_since.is_none());
+    heard.map(|host| host.id).filter(|host| *host == cluster.this || is_active(*host)).collect()
+}
+
+/// What those of the wanted hosts that answer have last seen of their servers and systems.
+pub(in crate::routes) async fn fetch_health(
+    app: &App,
+    is_wanted: impl Fn(&HostId) -> bool,
+) -> Vec<(HostId, Arc<HostHealth>)> {
+    let hosts = Vec::from_iter(answering_hosts(app).into_iter().filter(is_wanted));
+    let reports = join_all(hosts.iter().map(|host| app.ports.health.report(*host))).await;
+    hosts.into_iter().zip(reports).filter_map(|(host, report)| Some((host, report?))).collect()
+}
+
+async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, Page { skip, take }) = (call.rights()?, requested_page(&call)?);
+    let (id, host) = context.view(|views| {
+        let id = find_vps(views, rights, call.path_value("vps"))?;
+        Ok::<_, ApiError>((id, views.compute.vps(id).map(|vps| vps.place.host)))
+    })?;
+    let query = PhoneQuery { servers: vec![id], skip, take, ..PhoneQuery::default() };
+    let list = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
+        Some(host) => call.app.ports.health.phones(host, query).await,
+        None => None,
+    };
+    context.json(&list.unwrap_or_default())
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Search {
+    #[serde(default)]
+    q: String,
+    system: Option<String>,
+    page: Option<usize>,
+    per: Option<usize>,
+}
+
+async fn search(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Search { q, system, page, per } = call.query()?;
+    let (Page { skip, take }, rights) = (page::parse(page, per)?, call.rights()?);
+    let system = system.map(|typed| parse_network("system", &typed)).transpose()?;
+    if MAX_SEARCH_BYTES < q.len() {
+        return Err(ApiError::invalid_parameter(
+            "q",
+            "is longer than any account; give a part of one, or an address",
+        ));
+    }
+    let hosts = answering_hosts(&call.app);
+    let wanted = PhoneQuery {
+        text: q.trim().to_owned(),
+        take: skip.saturating_add(take).min(MAX_PHONES_OF_A_HOST),
+        ..PhoneQuery::default()
+    };
+    let queries = context.view(|views| queries(views, rights, system, &hosts, &wanted));
+    let ask = |(host, query)| {
+        let (health, answers) = (&call.app.ports.health, hosts.contains(&host));
+        async move { if answers { health.phones(host, query).await } else { None } }
+    };
+    let lists = join_all(queries.into_iter().map(ask)).await;
+    let complete = lists.iter().all(|list| list.as_ref().is_some_and(|list| list.complete));
+    let total: usize = lists.iter().flatten().map(|list| list.total).sum();
+    let mut items = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.items));
+    // Several hosts may see the traffic of one named system.
+    let fetched = items.len();
+    items.sort_by_cached_key(Phone::rank);
+    items.dedup_by(|one, other| one.rank() == other.rank());
+    let total = total.saturating_sub(fetched - items.len());
+    context.json(&PhoneList { items: items.into_iter().skip(skip).take(take).collect(), total, complete })
+}
+
+/// Each host is asked only for the servers and systems that the caller may see.
+fn queries(
+    views: &ReadModels,
+    rights: &Rights,
+    system: Option<ipnet::IpNet>,
+    hosts: &[HostId],
+    wanted: &PhoneQuery,
+) -> BTreeMap<HostId, PhoneQuery> {
+    let is_wanted = |vps: &&Vps| {
+        rights.reaches(&vps.profile.partition)
+            && system.is_none_or(|system| vps.profile.addresses().any(|own| system.contains(&own.address)))
+    };
+    let mut queries = BTreeMap::new();
+    for vps in views.compute.servers().filter(is_wanted) {
+        queries.entry(vps.place.host).or_insert_with(|| wanted.clone()).servers.push(vps.id);
+    }
+    let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.has(Privilege::SipRead));
+    let systems = Vec::from_iter(named.filter(|named| system.is_none_or(|system| named.contains(&system))));
+    for host in hosts.iter().filter(|_| !systems.is_empty()) {
+        queries.entry(*host).or_insert_with(|| wanted.clone()).systems.clone_from(&systems);
+    }
+    queries
+}

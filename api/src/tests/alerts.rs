@@ -1,0 +1,226 @@
+//! Alerts, the states of servers and phones: who sees what. `tests/it/alerts` has real causes; here
+//! the test looks for the host.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use http::StatusCode;
+use log_format::event::{AlertsEnded, AlertsRaised, Condition, JobKind};
+use log_format::ids::HostId;
+use projections::alerts::{About, AlertKind, Findings, Tracker, with_servers};
+use projections::decide::{CommandBody, ComputeCommand, MAX_RESTARTS_WHEN_SILENT, Report};
+use serde_json::{Value, json};
+
+use super::compute::{set_up, work};
+use super::host::{Client, Host};
+use super::world::World;
+use crate::dto::compute::{Phone, PhoneList, VpsEndings, VpsName};
+use crate::ports::{Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth};
+
+/// Hosts at which each server has one phone with the server's name, and `bank1` keeps ending.
+pub(super) struct Lookout(pub(super) Arc<World>);
+
+impl Health for Lookout {
+    fn own_report(&self) -> Arc<HostHealth> {
+        let servers = self.0.views().compute.named("bank1").map(|vps| {
+            let endings = VpsEndings {
+                count: 2,
+                cause: "exit code 1".to_owned(),
+                at: vps.created_at.into(),
+                last_output: vec!["a secret".to_owned()],
+            };
+            let (condition, endings) = (Some(ServerCondition::KeepsEnding), Some(endings));
+            (
+                vps.id.to_string(),
+                ServerHealth { log_since: vps.condition.1, condition, service: Default::default(), endings },
+            )
+        });
+        Arc::new(HostHealth { servers: servers.into_iter().collect(), ..HostHealth::default() })
+    }
+
+    fn report(&self, _: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {
+        std::future::ready(Some(self.own_report())).boxed()
+    }
+
+    fn phones(&self, _: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>> {
+        let views = self.0.views();
+        let items =
+            Vec::from_iter(query.servers.iter().filter_map(|id| views.compute.vps(*id)).map(|vps| Phone {
+                account: vps.profile.name.clone(),
+                until: vps.created_at.into(),
+                server: Some(VpsName::new(vps.id, &vps.profile.name)),
+                ..Phone::default()
+            }));
+        std::future::ready(Some(PhoneList { total: items.len(), items, complete: true })).boxed()
+    }
+}
+
+/// A host that looks for troubles of its own, in a cluster that sends mail.
+struct Watcher {
+    host: Host,
+    tracker: Tracker,
+}
+
+impl Watcher {
+    async fn start() -> Self {
+        let host = Host::with_partitions().await;
+        set_up(&host).await;
+        super::mail::set_up(&host.local()).await;
+        let this = host.world.views().compute.named("pbx1").unwrap().place.host;
+        Self { host, tracker: Tracker::new(Some(this), Duration::ZERO) }
+    }
+
+    /// After some seconds, finds these servers silent and records what follows. Returns the number
+    /// of mails so far.
+    fn look(&mut self, seconds: u64, silent: &[&str], is_explained: bool) -> usize {
+        let (world, mut findings) = (&self.host.world, Findings::default());
+        world.advance(Duration::from_secs(seconds));
+        for name in silent {
+            let about = About::server(world.views().compute.named(name).unwrap());
+            findings.add(
+                about.alert(AlertKind::ServerSilent, &format!("{name} is silent"), "restart it"),
+                is_explained,
+            );
+        }
+        let now = world.now();
+        let changes = self.tracker.changes(&findings, &world.views().mail.alerts, now);
+        world.submit_command(CommandBody::mail(AlertsRaised { alerts: changes.raised, is_silenced: false }));
+        world.submit_command(CommandBody::mail(AlertsEnded { alerts: changes.ended, is_silenced: false }));
+        world.views().mail.outbox.queue(projections::decide::Channel::Mail).waiting().len()
+    }
+}
+
+async fn alerts_of(client: &Client, kind: &str) -> Vec<Value> {
+    let all = client.get("/api/v1/alerts?all=true").await.ok();
+    all["items"].as_array().unwrap().iter().filter(|alert| alert["kind"] == kind).cloned().collect()
+}
+
+#[tokio::test]
+async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over() {
+    let mut watcher = Watcher::start().await;
+    let both = ["pbx1", "bank1"];
+    assert_eq!([watcher.look(0, &both, false), watcher.look(600, &both, false)], [1, 1]);
+    assert_eq!([watcher.look(2, &[], false), watcher.look(2, &[], false)], [2, 2]);
+    let ended = alerts_of(&watcher.host.local(), "server-silent").await;
+    assert!(
+        ended.len() == 2 && ended.iter().all(|alert| alert["since"].as_str() < alert["ended_at"].as_str())
+    );
+}
+
+#[tokio::test]
+async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause() {
+    let mut watcher = Watcher::start().await;
+    let mails = [(0, true), (3_600, true), (60, false), (60, false)];
+    assert_eq!(
+        mails.map(|(seconds, is_explained)| watcher.look(seconds, &["pbx1"], is_explained)),
+        [0, 0, 0, 1]
+    );
+}
+
+#[tokio::test]
+async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
+    let mut watcher = Watcher::start().await;
+    for _ in 0..50 {
+        watcher.look(10, &["pbx1"], false);
+        watcher.look(10, &[], false);
+    }
+    assert_eq!([watcher.look(880, &[], false), watcher.look(30, &[], false)], [9, 10]);
+}
+
+#[tokio::test]
+async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
+    let mut watcher = Watcher::start().await;
+    let provider = watcher.host.local();
+    assert_eq!(watcher.look(0, &["pbx1"], false), 1);
+    let id = alerts_of(&provider, "server-silent").await[0]["id"].as_str().unwrap().to_owned();
+    let path = format!("/api/v1/alerts/{id:.4}/silence");
+    let too_long = provider.put(&path, &json!({ "seconds": 31 * 86_400 })).await;
+    assert!(too_long.body.contains("30 days"), "{}", too_long.body);
+    provider.put(&path, &json!({ "seconds": 7_200 })).await.ok();
+    assert!(alerts_of(&provider, "server-silent").await[0]["silenced_until"].is_string());
+    assert!(provider.get("/metrics").await.body.contains(r#"subject="pbx1",silenced="true"} 1"#));
+    assert!(provider.get("/api/v1/audit").await.body.contains("alert.silence"));
+    assert_eq!([watcher.look(60, &[], false), watcher.look(60, &["pbx1"], false)], [1, 1]);
+    assert_eq!([watcher.look(7_200, &["pbx1"], false), watcher.look(2, &["pbx1"], false)], [2, 2]);
+    assert_eq!(provider.delete("/api/v1/alerts/ffffffff/silence").await.status, StatusCode::NOT_FOUND);
+}
+
+#[tokio::test]
+async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
+    let mut watcher = Watcher::start().await;
+    watcher.look(0, &["pbx1", "bank1"], false);
+    let host = &watcher.host;
+    let gone = {
+        let compute = &host.world.views().compute;
+        let place = &compute.named("pbx1").unwrap().place;
+        let alert =
+            About::pool(place.host, &place.pool).alert(AlertKind::PoolGone, "the pool is gone", "mount it");
+        log_format::event::Alert { reporter: Some(place.host), ..with_servers(alert, compute.servers()) }
+    };
+    host.world.submit_command(CommandBody::mail(AlertsRaised { alerts: vec![gone], is_silenced: false }));
+    let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
+    for path in ["alerts?all=true", "phones", "phones?q=1"] {
+        let [own, others] =
+            [&customer, &viewer].map(async |client| client.get(&format!("/api/v1/{path}")).await.body);
+        let (own, others) = (own.await, others.await);
+        assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
+        assert!(others.contains("pbx1") && !others.contains("bank"), "{path}: {others}");
+    }
+    assert_eq!(customer.get("/api/v1/alerts").await.ok()["total"], 2);
+    assert_eq!(alerts_of(&customer, "pool-gone").await[0]["remedy"], "your provider has to mend this");
+    assert_eq!(customer.get("/api/v1/vps/pbx1/phones").await.status, StatusCode::NOT_FOUND);
+    assert_eq!(customer.get("/api/v1/vps/bank1/phones").await.ok()["items"][0]["account"], "bank1");
+    for path in ["log?per=200", "outbox"] {
+        assert!(!viewer.get(&format!("/api/v1/{path}")).await.body.contains("bank"), "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_servers_output_and_a_command_as_its_check_need_the_right_to_enter_it() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let role = json!({ "name": "editor", "privileges": ["vps.read", "vps.edit"] });
+    host.local().post("/api/v1/roles", &role).await.ok();
+    let editor = host.user("ed@a.net", "editor", &["bank"]).await;
+    let shown = editor.get("/api/v1/vps/bank1").await.ok();
+    assert_eq!([&shown["state"], &shown["endings"]["last_output"]], [&json!("keeps_ending"), &json!([])]);
+    assert_eq!(shown["service"]["phones"], Value::Null);
+    assert_eq!(host.local().get("/api/v1/vps/bank1").await.ok()["endings"]["last_output"][0], "a secret");
+    assert!(!host.local().get("/api/v1/vps").await.body.contains("a secret"));
+    let check = async |check: &str| editor.patch("/api/v1/vps/bank1", &json!({ "check": check })).await;
+    assert_eq!(check("command:id").await.status, StatusCode::FORBIDDEN);
+    assert!(check("sip:x").await.body.contains("sip:5080"));
+    check("sip").await.ok();
+    assert_eq!(editor.get("/api/v1/vps/bank1").await.ok()["check"], "sip:5060");
+}
+
+#[tokio::test]
+async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    let report = |report| host.world.submit_command(CommandBody::compute(ComputeCommand::Report(report)));
+    let restarts_after = |reports: usize| {
+        let vps = || host.world.views().compute.named("pbx1").unwrap().clone();
+        for _ in 0..reports {
+            report(Report::Condition {
+                vps: vps().id,
+                turn: vps().generation,
+                condition: Condition::Running(None),
+            });
+            report(Report::Silent(vps().id, vps().condition.1));
+            work(&host);
+        }
+        host.world.views().compute.jobs().filter(|job| job.work == JobKind::Restart).count()
+    };
+    assert_eq!(restarts_after(1), 0);
+    host.local()
+        .patch("/api/v1/vps/pbx1", &json!({ "check": "sip", "restart_when_silent": true }))
+        .await
+        .ok();
+    assert_eq!(restarts_after(10), MAX_RESTARTS_WHEN_SILENT);
+    host.world.advance(Duration::from_secs(86_400));
+    assert_eq!(restarts_after(10), 2 * MAX_RESTARTS_WHEN_SILENT);
+}

@@ -1,0 +1,143 @@
+//! Alerts: troubles that need an administrator, each with a beginning and an end.
+
+use serde::{Deserialize, Serialize};
+
+use super::named::named;
+use super::{Fields, Subject};
+use crate::ids::HostId;
+use crate::time::Timestamp;
+
+named! {
+    /// How urgent an alert is, the gravest first.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    pub enum Severity {
+        /// Phones do not work, or something is not protected.
+        Critical = "critical",
+        /// Phones or data are at risk.
+        Warning = "warning",
+        /// The set-up is incomplete, perhaps on purpose.
+        Notice = "notice",
+    }
+}
+
+named! {
+    /// The kind of thing that an alert is about.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SubjectKind {
+        /// The whole cluster.
+        Cluster = "cluster",
+        /// A host.
+        Host = "host",
+        /// A virtual server.
+        Server = "server",
+        /// A named telephone system that is no virtual server.
+        System = "system",
+        /// A pool of a host.
+        Pool = "pool",
+        /// A replication job or a backup job.
+        Job = "job",
+        /// A blocklist that the cluster follows.
+        Feed = "feed",
+    }
+}
+
+/// What an alert is about.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertSubject {
+    /// The kind of thing.
+    pub kind: SubjectKind,
+    /// The id of a host or a server, the address of a system, or else the name.
+    pub id: String,
+    /// The name that people see.
+    pub name: String,
+}
+
+/// An alert. It never has the account or the address of a phone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alert {
+    /// The same whenever this trouble of this subject comes back.
+    pub id: String,
+    /// A word for programs, such as `server-silent`. It is text, so that a new kind needs no level.
+    pub kind: String,
+    /// How urgent it is.
+    pub severity: Severity,
+    /// What it is about.
+    pub subject: AlertSubject,
+    /// The host of its subject, if that has one.
+    pub host: Option<HostId>,
+    /// The host that alone can see the trouble, and so ends the alert; `None`: the leader does.
+    pub reporter: Option<HostId>,
+    /// The virtual servers that it concerns, at most [`Self::MAX_SERVERS`].
+    pub servers: Vec<Subject>,
+    /// When the trouble began.
+    pub since: Timestamp,
+    /// What is wrong, in one sentence without a full stop.
+    pub text: String,
+    /// An error message that may quote something of its servers; empty if there is none.
+    pub error: String,
+    /// What to do.
+    pub remedy: String,
+}
+
+impl Alert {
+    /// The most servers that an alert lists, so that it fits into an event.
+    pub const MAX_SERVERS: usize = 256;
+}
+
+fn list_alerts(alerts: &[Alert], out: &mut Fields) {
+    let each = |part: fn(&Alert) -> &String| Vec::from_iter(alerts.iter().map(part).cloned());
+    out.strings("alerts", &each(|alert| &alert.id));
+    out.strings("kinds", &each(|alert| &alert.kind));
+    out.strings("subjects", &each(|alert| &alert.subject.name));
+}
+
+/// Alerts have begun, or have outlasted their silence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertsRaised {
+    /// The alerts.
+    pub alerts: Vec<Alert>,
+    /// Whether they are silenced, so that no message goes out.
+    pub is_silenced: bool,
+}
+
+impl AlertsRaised {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        list_alerts(&self.alerts, out);
+        out.word("silenced", self.is_silenced);
+    }
+}
+
+/// Alerts are over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertsEnded {
+    /// The alerts, as they were raised.
+    pub alerts: Vec<Alert>,
+    /// Whether they are silenced, so that no message goes out.
+    pub is_silenced: bool,
+}
+
+impl AlertsEnded {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        list_alerts(&self.alerts, out);
+        out.word("silenced", self.is_silenced);
+    }
+}
+
+/// An administrator wants no messages about an alert for a time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertSilenced {
+    /// The alert's id.
+    pub alert: String,
+    /// The alert's kind.
+    pub kind: String,
+    /// For how many seconds from now; 0 ends a silence.
+    pub seconds: u32,
+}
+
+impl AlertSilenced {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("alert", &self.alert);
+        out.string("kind", &self.kind);
+        out.word("seconds", self.seconds);
+    }
+}

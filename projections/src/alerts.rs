@@ -1,0 +1,212 @@
+//! Alerts: their kinds, their sentences, and when a trouble that was found becomes one.
+
+mod kinds;
+mod tracker;
+
+use std::collections::BTreeMap;
+
+use log_format::event::{Alert, AlertSubject, Subject, SubjectKind};
+use log_format::ids::HostId;
+use log_format::seal::hex;
+use log_format::time::Timestamp;
+use sha2::{Digest, Sha256};
+
+pub use self::kinds::AlertKind;
+pub use self::tracker::{Changes, Findings, Tracker};
+use crate::decide::Vps;
+
+/// The bytes of a hash that make an alert's id.
+const ID_BYTES: usize = 5;
+/// The most characters of each text of an alert.
+const MAX_TEXT_CHARACTERS: usize = 600;
+/// The most bytes of the alerts in one event, well below the limit of a payload.
+const MAX_EVENT_BYTES: usize = 48_000;
+/// The most servers that a sentence names.
+const MAX_NAMED_SERVERS: usize = 12;
+
+/// What an alert is about, with the host and the server that belong to it.
+#[derive(Debug, Clone)]
+pub struct About {
+    subject: AlertSubject,
+    host: Option<HostId>,
+    server: Option<Subject>,
+}
+
+impl About {
+    /// Something that is on no single host.
+    pub fn named(kind: SubjectKind, id: &str, name: &str) -> Self {
+        Self { subject: AlertSubject { kind, id: id.to_owned(), name: cut(name) }, host: None, server: None }
+    }
+
+    /// The whole cluster.
+    pub fn cluster() -> Self {
+        Self::named(SubjectKind::Cluster, "cluster", "cluster")
+    }
+
+    /// A host.
+    pub fn host(id: HostId, name: &str) -> Self {
+        Self { host: Some(id), ..Self::named(SubjectKind::Host, &id.to_string(), name) }
+    }
+
+    /// A pool of a host.
+    pub fn pool(host: HostId, name: &str) -> Self {
+        Self { host: Some(host), ..Self::named(SubjectKind::Pool, name, name) }
+    }
+
+    /// A virtual server.
+    pub fn server(vps: &Vps) -> Self {
+        let named = Self::named(SubjectKind::Server, &vps.id.to_string(), &vps.profile.name);
+        Self { host: Some(vps.place.host), server: Some(vps.subject()), ..named }
+    }
+
+    /// The name that people see.
+    pub fn name(&self) -> &str {
+        &self.subject.name
+    }
+
+    /// The id that an alert of this kind about this subject has.
+    pub fn id(&self, kind: AlertKind) -> String {
+        self.id_of_word(kind.name())
+    }
+
+    fn id_of_word(&self, kind: &str) -> String {
+        // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
+        let host = self.host.filter(|_| self.subject.kind == SubjectKind::Pool).unwrap_or_default();
+        let hash = Sha256::digest(format!("{kind} {} {host} {}", self.subject.kind.name(), self.subject.id));
+        hex(hash.get(..ID_BYTES).unwrap_or_default())
+    }
+
+    /// An alert about this subject. Its beginning is unknown until it is set or raised.
+    pub fn alert(&self, kind: AlertKind, text: &str, remedy: &str) -> Alert {
+        Alert {
+            id: self.id(kind),
+            kind: kind.name().to_owned(),
+            severity: kind.severity(),
+            subject: self.subject.clone(),
+            host: self.host,
+            reporter: None,
+            servers: self.server.iter().cloned().collect(),
+            since: Timestamp::ZERO,
+            text: cut(text),
+            error: String::new(),
+            remedy: cut(remedy),
+        }
+    }
+
+    /// The same for a kind that a host has sent as a word, which this version may not know.
+    pub fn alert_of_word(&self, word: &str, text: &str, remedy: &str) -> Alert {
+        let alert = self.alert(AlertKind::from_name(word).unwrap_or(AlertKind::Version), text, remedy);
+        Alert { id: self.id_of_word(word), kind: cut(word), ..alert }
+    }
+}
+
+/// Adds the servers that an alert about a host, a pool or a job concerns.
+pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Vps>) -> Alert {
+    Alert { servers: servers.take(Alert::MAX_SERVERS).map(Vps::subject).collect(), ..alert }
+}
+
+/// Adds the error message that has caused an alert.
+pub fn with_error(alert: Alert, error: &str) -> Alert {
+    Alert { error: cut(error), ..alert }
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(MAX_TEXT_CHARACTERS).collect()
+}
+
+/// An alert's sentence with its error and its servers, for a reader who sees these partitions.
+pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
+    let mut sentence = alert.text.clone();
+    let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.partition)));
+    if !alert.error.is_empty() && seen.len() == alert.servers.len() {
+        sentence = format!("{sentence}: {}", alert.error);
+    }
+    if alert.subject.kind == SubjectKind::Server || seen.is_empty() {
+        return sentence;
+    }
+    format!("{sentence}; this affects {}", servers_in_words(&seen))
+}
+
+/// Such as "3 servers of 2 customers: pbx1, pbx2 (acme), pbx3 (city-bank)".
+fn servers_in_words(servers: &[&Subject]) -> String {
+    let mut by_partition: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for server in servers {
+        by_partition.entry(&server.partition).or_default().push(&server.name);
+    }
+    let mut left = MAX_NAMED_SERVERS;
+    let mut groups = Vec::from_iter(by_partition.iter_mut().map_while(|(partition, names)| {
+        names.sort_unstable();
+        names.truncate(left);
+        left -= names.len();
+        (!names.is_empty()).then(|| format!("{} ({partition})", names.join(", ")))
+    }));
+    groups.extend((MAX_NAMED_SERVERS < servers.len()).then(|| "and more".to_owned()));
+    let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
+    let (servers, customers) = (counted(servers.len(), "server"), counted(by_partition.len(), "customer"));
+    format!("{at_least}{servers} of {customers}: {}", groups.join(", "))
+}
+
+/// How many of the first alerts fit into one event.
+pub fn fits_an_event(alerts: &[Alert]) -> usize {
+    /// More than the numbers and the lengths of an alert, or of one of its servers, take.
+    const OVERHEAD: usize = 40;
+    let bytes = |alert: &Alert| {
+        let texts = [
+            &alert.id,
+            &alert.kind,
+            &alert.subject.id,
+            &alert.subject.name,
+            &alert.text,
+            &alert.error,
+            &alert.remedy,
+        ];
+        let servers =
+            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.partition.len());
+        2 * OVERHEAD + texts.iter().map(|text| text.len()).chain(servers).sum::<usize>()
+    };
+    let mut sum = 0;
+    let fits = |alert: &&Alert| {
+        sum += bytes(alert);
+        sum <= MAX_EVENT_BYTES
+    };
+    alerts.iter().take_while(fits).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::event::{AlertsRaised, Event};
+    use log_format::ids::VpsId;
+
+    use super::*;
+
+    fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
+        let subject = |(name, partition)| Subject { id: VpsId::new([1; 16]), name, partition };
+        let alert = About::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
+        Alert { servers: servers.map(subject).collect(), ..with_error(alert, "no route") }
+    }
+
+    #[test]
+    fn a_sentence_names_only_the_servers_and_errors_that_its_reader_may_see() {
+        let servers = [("b", "acme"), ("c", "bank"), ("a", "acme")];
+        let alert = dead_host(servers.into_iter().map(|(name, partition)| (name.into(), partition.into())));
+        let whole = "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
+        assert_eq!(sentence(&alert, |_| true), whole);
+        let own = "h1 is down; this affects 1 server of 1 customer: c (bank)";
+        assert_eq!(sentence(&alert, |partition| partition == "bank"), own);
+        assert_eq!(sentence(&alert, |_| false), "h1 is down");
+    }
+
+    #[test]
+    fn the_largest_alert_fits_into_an_event_and_has_a_short_sentence() {
+        let servers = (0..Alert::MAX_SERVERS).map(|number| (format!("{number:031}"), "p".repeat(64)));
+        let long = cut(&"😀".repeat(10_000));
+        let alert = Alert { error: long.clone(), remedy: long, ..dead_host(servers) };
+        assert!(sentence(&Alert { error: String::new(), ..alert.clone() }, |_| true).len() < 600);
+        let mut alerts = vec![alert; 3];
+        alerts.truncate(fits_an_event(&alerts));
+        assert_eq!(alerts.len(), 1);
+        let event = Event::from(AlertsRaised { alerts, is_silenced: false });
+        assert!(log_format::codec::encode(&event).is_ok());
+    }
+}

@@ -1,0 +1,106 @@
+//! The table of the kinds of alerts.
+
+use std::time::Duration;
+
+use log_format::event::{Alert, Severity};
+
+/// The patience for a matter of set-up, which is a setting of the host.
+const SET_UP: Option<u64> = None;
+
+macro_rules! kinds {
+    ($( $variant:ident = $name:literal, $severity:ident, $patience:expr, $title:literal; )+) => {
+        /// The kinds of alerts. Their names keep their meaning, since programs receive them.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum AlertKind { $( #[doc = $title] $variant, )+ }
+
+        impl AlertKind {
+            /// Every kind.
+            pub const ALL: &[Self] = &[$( Self::$variant, )+];
+
+            /// The name in API, webhook and metrics.
+            pub const fn name(self) -> &'static str {
+                match self { $( Self::$variant => $name, )+ }
+            }
+
+            /// How urgent it is.
+            pub const fn severity(self) -> Severity {
+                match self { $( Self::$variant => Severity::$severity, )+ }
+            }
+
+            /// How long the trouble must last before it is recorded and mailed; `None`: as long as
+            /// the host's setting says.
+            pub fn patience(self) -> Option<Duration> {
+                match self { $( Self::$variant => $patience, )+ }.map(Duration::from_secs)
+            }
+
+            /// The title of its mail.
+            pub const fn title(self) -> &'static str {
+                match self { $( Self::$variant => $title, )+ }
+            }
+        }
+    };
+}
+
+kinds! {
+    NoLeader = "no-leader", Critical, SET_UP, "No Leader";
+    HostInactive = "host-inactive", Critical, Some(0), "Host Down";
+    EnginesDown = "engines-down", Critical, Some(20), "Engine Service Down";
+    PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
+    PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
+    ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
+    ServerKeepsEnding = "server-keeps-ending", Critical, Some(0), "Server Keeps Ending";
+    ServerPaused = "server-paused", Critical, Some(3), "Server Paused";
+    ServerFailed = "server-failed", Critical, Some(12), "Server Failed";
+    SystemSilent = "system-silent", Critical, Some(0), "Telephone System Not Answering";
+    PhonesBlocked = "phones-blocked", Critical, Some(5), "Phones Blocked";
+    TrunkUnregistered = "trunk-unregistered", Critical, Some(15), "Trunk Not Registered";
+    FirewallFailing = "firewall-failing", Critical, Some(10), "Firewall Failing";
+    Unprotected = "unprotected", Critical, Some(0), "Telephone System Unprotected";
+    Twin = "twin", Critical, SET_UP, "Copied Host";
+    Secrets = "secrets", Critical, SET_UP, "Secrets Readable";
+    PhonesGone = "phones-gone", Warning, Some(15), "Phones Gone";
+    PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
+    RunFailed = "run-failed", Warning, Some(2), "Replication Failed";
+    CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
+    LateCopy = "late-copy", Warning, Some(30), "Copy Late";
+    NoCopy = "no-copy", Warning, SET_UP, "Server Without a Copy";
+    SlowLink = "slow-link", Warning, Some(0), "Replication Transfer Rate Low";
+    CycleTooShort = "cycle-too-short", Warning, SET_UP, "Cycle Too Short";
+    JobEmpty = "job-empty", Warning, SET_UP, "Job Without Servers";
+    PacketsFiltered = "packets-filtered", Warning, SET_UP, "Packets Filtered";
+    WatchOnly = "watch-only", Warning, SET_UP, "Cluster Only Watches";
+    NotDropping = "not-dropping", Warning, SET_UP, "Host Drops Nothing";
+    NoSensor = "no-sensor", Warning, SET_UP, "No Sensor";
+    Untested = "untested", Warning, SET_UP, "Protection Not Tested";
+    Clock = "clock", Warning, SET_UP, "Clock Wrong";
+    Webhook = "webhook", Warning, SET_UP, "Webhook Refused";
+    Reports = "reports", Warning, SET_UP, "Reports Off";
+    Tls = "tls", Warning, SET_UP, "TLS Not Protected";
+    Ports = "ports", Warning, SET_UP, "Port Not Protected";
+    NoReports = "no-reports", Warning, SET_UP, "No Reports";
+    Version = "version", Warning, SET_UP, "Older Version";
+    FeedFailing = "feed-failing", Warning, SET_UP, "Feed Failing";
+    TaskFailing = "task-failing", Warning, SET_UP, "Background Task Failing";
+    MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
+    License = "license", Warning, SET_UP, "Licence Expiring";
+    Countries = "countries", Notice, SET_UP, "Country Database Missing or Old";
+    CountriesOnTrial = "countries-on-trial", Notice, SET_UP, "Countries on Trial";
+    FilterObserved = "filter-observed", Notice, SET_UP, "Address Filter Only Observes";
+}
+
+impl AlertKind {
+    /// Reads [`Self::name`].
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| kind.name() == name)
+    }
+
+    /// The kind of an alert; `None` if a newer host has raised one that this version lacks.
+    pub fn of(alert: &Alert) -> Option<Self> {
+        Self::from_name(&alert.kind)
+    }
+
+    /// The place of an alert in a list: by severity, and then in the order of the table.
+    pub fn rank(alert: &Alert) -> (Severity, usize) {
+        (alert.severity, Self::of(alert).map_or(usize::MAX, |kind| kind as usize))
+    }
+}

@@ -1,0 +1,116 @@
+//! Turns the troubles that a host finds at each look into beginnings and ends of alerts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::event::Alert;
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use super::{AlertKind, fits_an_event};
+use crate::decide::Alerts;
+
+/// How long a trouble must outlast the alert that explained it. Servers need time to start once
+/// their host is back.
+const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
+/// How much sooner an alert begins if another of its kind does.
+const TOGETHER: Duration = Duration::from_secs(30);
+/// An alert that has ended this often within this time flaps.
+const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
+/// How long the trouble of a flapping alert must be gone before it ends. This bounds its mails.
+const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
+
+/// What a host has found at one look.
+#[derive(Debug, Clone, Default)]
+pub struct Findings {
+    /// The troubles that it sees.
+    pub found: Vec<Alert>,
+    /// The ids of the troubles that follow from another alert. They get no messages of their own.
+    pub explained: BTreeSet<String>,
+    /// The ids of the troubles that it cannot judge now. Their alerts neither begin nor end.
+    pub undecided: BTreeSet<String>,
+}
+
+impl Findings {
+    /// Adds a trouble, which may follow from another alert.
+    pub fn add(&mut self, alert: Alert, is_explained: bool) {
+        self.explained.extend(is_explained.then(|| alert.id.clone()));
+        self.found.push(alert);
+    }
+}
+
+/// The alerts that have to begin and to end. Each list fits into one event.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Changes {
+    /// Those that begin.
+    pub raised: Vec<Alert>,
+    /// Those that end.
+    pub ended: Vec<Alert>,
+}
+
+/// Remembers since when each trouble has been found, or gone.
+#[derive(Debug)]
+pub struct Tracker {
+    /// The host whose own alerts these are; `None` for those of the leader.
+    reporter: Option<HostId>,
+    set_up_patience: Duration,
+    /// When each trouble was first found, and when its alert is due.
+    found: BTreeMap<String, (Timestamp, Timestamp)>,
+    gone: BTreeMap<String, Timestamp>,
+}
+
+impl Tracker {
+    /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
+    pub const fn new(reporter: Option<HostId>, set_up_patience: Duration) -> Self {
+        Self { reporter, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new() }
+    }
+
+    /// Compares one look with the log's alerts. It returns a change until the log has it.
+    pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> Changes {
+        let (before, mut waiting) = (std::mem::take(&mut self.found), Vec::new());
+        for alert in &findings.found {
+            let patience = AlertKind::of(alert).and_then(AlertKind::patience).unwrap_or(self.set_up_patience);
+            let (first, mut due) = before.get(&alert.id).copied().unwrap_or((now, now.after(patience)));
+            if findings.explained.contains(&alert.id) {
+                due = due.max(now.after(PATIENCE_AFTER_CAUSE));
+            } else if log.is_news(&alert.id, now) {
+                waiting.push((alert, first, due));
+            }
+            self.found.insert(alert.id.clone(), (first, due));
+        }
+        let due = BTreeSet::from_iter(
+            waiting.iter().filter(|(.., due)| *due <= now).map(|(alert, ..)| &alert.kind),
+        );
+        // Troubles of one kind that are due soon after each other mostly have one cause, so they
+        // share a mail.
+        let begin = |(alert, first, own): &(&Alert, Timestamp, Timestamp)| {
+            let since = if alert.since == Timestamp::ZERO { *first } else { alert.since };
+            (due.contains(&alert.kind) && own.since(now) <= TOGETHER).then(|| Alert {
+                since,
+                reporter: self.reporter,
+                ..(*alert).clone()
+            })
+        };
+        let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
+        let (before, mut ended) = (std::mem::take(&mut self.gone), Vec::new());
+        for alert in log.open().map(|open| &open.alert).filter(|alert| alert.reporter == self.reporter) {
+            if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
+                let since = before.get(&alert.id).copied().unwrap_or(now);
+                self.gone.insert(alert.id.clone(), since);
+                if !is_flapping(log, &alert.id, now) || CALM_AFTER_FLAPPING <= now.since(since) {
+                    ended.push(alert.clone());
+                }
+            }
+        }
+        raised.sort_by_key(AlertKind::rank);
+        for alerts in [&mut raised, &mut ended] {
+            alerts.truncate(fits_an_event(alerts));
+        }
+        Changes { raised, ended }
+    }
+}
+
+fn is_flapping(log: &Alerts, id: &str, now: Timestamp) -> bool {
+    let recent = log.ended().rev().take_while(|(_, at)| now.since(*at) < FLAPPING.1);
+    FLAPPING.0 <= recent.filter(|(alert, _)| alert.id == id).count()
+}

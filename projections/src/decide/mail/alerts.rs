@@ -1,0 +1,177 @@
+//! The alerts that are open, those that have ended lately, and the rules that change them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use log_format::event::{
+    Addressees, Alert, AlertSilenced, AlertsEnded, AlertsRaised, Event, MessagesQueued, SubjectKind, Topic,
+};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::alerts::{AlertKind, fits_an_event};
+use crate::decide::{Model, Refused};
+
+/// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.
+const MAX_OPEN_ALERTS: usize = 4_096;
+/// The most ended alerts that are remembered.
+const MAX_ENDED_ALERTS: usize = 500;
+/// The longest silence: 30 days.
+pub const MAX_SILENCE_SECONDS: u32 = 30 * 86_400;
+
+/// An alert that has not ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenAlert {
+    /// The alert.
+    pub alert: Alert,
+    /// Whether it has been silenced from its beginning, so that no message has gone out.
+    pub is_untold: bool,
+}
+
+/// The cluster's alerts.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Alerts {
+    open: BTreeMap<String, OpenAlert>,
+    /// Each with its end, the oldest first.
+    ended: VecDeque<(Alert, Timestamp)>,
+    /// The end of each silence, by the alert's id. It also holds if the alert ends and comes back.
+    silences: BTreeMap<String, Timestamp>,
+}
+
+impl Alerts {
+    /// The open alerts, in order of id.
+    pub fn open(&self) -> impl Iterator<Item = &OpenAlert> {
+        self.open.values()
+    }
+
+    /// The open alert with this id.
+    pub fn get(&self, id: &str) -> Option<&OpenAlert> {
+        self.open.get(id)
+    }
+
+    /// The alerts that have ended lately, each with its end, the oldest first.
+    pub fn ended(&self) -> impl DoubleEndedIterator<Item = &(Alert, Timestamp)> {
+        self.ended.iter()
+    }
+
+    /// Until when an alert is silenced; `None`: it is not.
+    pub fn silenced_until(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
+        self.silences.get(id).copied().filter(|until| now < *until)
+    }
+
+    /// Whether raising the alert with this id changes something: it is not open, or it has
+    /// outlasted a silence that kept its beginning from being told.
+    pub fn is_news(&self, id: &str, now: Timestamp) -> bool {
+        self.get(id).is_none_or(|open| open.is_untold && self.silenced_until(id, now).is_none())
+    }
+
+    pub(super) fn apply_raised(&mut self, AlertsRaised { alerts, is_silenced }: &AlertsRaised) {
+        for alert in alerts {
+            self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_untold: *is_silenced });
+        }
+    }
+
+    pub(super) fn apply_ended(&mut self, ended: &AlertsEnded, at: Timestamp) {
+        let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
+        self.ended.extend(closed.map(|open| (open.alert, at)));
+        self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
+    }
+
+    pub(super) fn apply_silenced(&mut self, silenced: &AlertSilenced, at: Timestamp) {
+        self.silences.insert(silenced.alert.clone(), at.after(Duration::from_secs(silenced.seconds.into())));
+        self.silences.retain(|_, until| at < *until);
+    }
+}
+
+/// Raises those of a host's alerts that are news. A host repeats them until they are in the log.
+pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Timestamp) -> Vec<Event> {
+    let (known, mut ids) = (&model.mail.alerts, BTreeSet::new());
+    alerts.retain(|alert| {
+        let is_own = alert.reporter.is_none_or(|reporter| reporter == host) && may_report(model, host, alert);
+        is_own && known.is_news(&alert.id, now) && ids.insert(alert.id.clone())
+    });
+    let of_host = known.open().filter(|open| open.alert.reporter == Some(host)).count();
+    let own_room =
+        if alerts.iter().any(|alert| alert.reporter.is_some()) { MAX_OPEN_ALERTS / 4 } else { usize::MAX };
+    alerts.truncate(MAX_OPEN_ALERTS.saturating_sub(known.open.len()).min(own_room.saturating_sub(of_host)));
+    for alert in &mut alerts {
+        alert.since = known.get(&alert.id).map_or(alert.since.min(now), |open| open.alert.since);
+    }
+    let is_silenced = |alert: &Alert| known.silenced_until(&alert.id, now).is_some();
+    with_messages(model, alerts, is_silenced, true)
+}
+
+/// Ends those of these alerts that are open, and that the host may end.
+pub(super) fn end(model: &Model, host: HostId, asked: &[Alert], now: Timestamp) -> Vec<Event> {
+    let known = &model.mail.alerts;
+    let ids = BTreeSet::from_iter(asked.iter().map(|alert| alert.id.as_str()));
+    let open = ids.into_iter().filter_map(|id| known.get(id)).map(|open| open.alert.clone());
+    let alerts = open.filter(|alert| may_report(model, host, alert)).collect();
+    let is_silenced = |alert: &Alert| {
+        known.get(&alert.id).is_some_and(|open| open.is_untold)
+            || known.silenced_until(&alert.id, now).is_some()
+    };
+    with_messages(model, alerts, is_silenced, false)
+}
+
+pub(super) fn silence(
+    model: &Model,
+    silenced: AlertSilenced,
+    now: Timestamp,
+) -> Result<Option<Event>, Refused> {
+    let known = &model.mail.alerts;
+    if MAX_SILENCE_SECONDS < silenced.seconds {
+        let seconds = silenced.seconds.to_string();
+        return Err(Refused::invalid("seconds", &seconds, "is more than 30 days; use up to 2592000"));
+    }
+    let is_silenced = known.silenced_until(&silenced.alert, now).is_some();
+    if !is_silenced && MAX_OPEN_ALERTS <= known.silences.values().filter(|until| now < **until).count() {
+        return Err(Refused::Full("silenced alerts", MAX_OPEN_ALERTS));
+    }
+    Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
+}
+
+/// A sensor-only host speaks only of itself and of the telephone systems that it watches.
+fn may_report(model: &Model, host: HostId, alert: &Alert) -> bool {
+    !model.is_sensor_only(host)
+        || (alert.reporter == Some(host)
+            && alert.servers.is_empty()
+            && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::System))
+}
+
+/// The events for alerts that begin or end: those that are told, with their messages, and then the
+/// silenced ones.
+fn with_messages(
+    model: &Model,
+    mut alerts: Vec<Alert>,
+    is_silenced: impl Fn(&Alert) -> bool,
+    is_beginning: bool,
+) -> Vec<Event> {
+    alerts.truncate(fits_an_event(&alerts));
+    let (silenced, told): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
+    let messages = messages_about(model, &told, is_beginning);
+    let event = |(alerts, is_silenced)| match is_beginning {
+        true => Event::from(AlertsRaised { alerts, is_silenced }),
+        false => Event::from(AlertsEnded { alerts, is_silenced }),
+    };
+    let groups = [(told, false), (silenced, true)].into_iter().filter(|(alerts, _)| !alerts.is_empty());
+    groups.map(event).chain(messages.into_iter().map(Event::from)).collect()
+}
+
+/// One mail for all alerts of the entry's first event, and a message to the webhook for each.
+fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<MessagesQueued> {
+    let (recipients, mut queued) = (&model.mail.notifications.recipients, Vec::new());
+    if !alerts.is_empty() && model.mail.is_notifying() && !recipients.is_empty() {
+        let topics = vec![Topic::Alerts { ordinal: 0, place: None }];
+        queued.push(MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) });
+    }
+    // Each failed self-test is an incident of its own, which the webhook has got already.
+    let is_posted = |alert: &Alert| !is_beginning || AlertKind::of(alert) != Some(AlertKind::Unprotected);
+    let posted = (0..).zip(alerts).filter(|(_, alert)| is_posted(alert));
+    let topics = Vec::from_iter(posted.map(|(place, _)| Topic::Alerts { ordinal: 0, place: Some(place) }));
+    if !topics.is_empty() && !model.settings.webhook.is_empty() {
+        queued.push(MessagesQueued { topics, to: Addressees::Webhook });
+    }
+    queued
+}

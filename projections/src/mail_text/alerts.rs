@@ -1,0 +1,93 @@
+//! The mail about alerts that have begun or ended.
+
+use log_format::event::{Alert, Event, MailEvent, SubjectKind};
+use log_format::time::Timestamp;
+
+use super::{RenderedMail, Writer, visible};
+use crate::alerts::{AlertKind, sentence};
+
+/// The most alerts that a mail spells out.
+const MAX_ALERTS_IN_A_MAIL: usize = 30;
+
+impl Writer<'_> {
+    /// The mail about the alerts of an event; `None` for other events.
+    pub(super) fn alerts_mail(&self, event: &Event, at: Timestamp) -> Option<RenderedMail> {
+        let Event::Mail(event) = event else { return None };
+        if let MailEvent::AlertsRaised(raised) = &**event {
+            self.alerts(&raised.alerts, false, at)
+        } else if let MailEvent::AlertsEnded(ended) = &**event {
+            self.alerts(&ended.alerts, true, at)
+        } else {
+            None
+        }
+    }
+
+    /// The gravest alert gives the mail its subject, and the others follow it.
+    pub(super) fn alerts(&self, alerts: &[Alert], is_over: bool, at: Timestamp) -> Option<RenderedMail> {
+        let mut alerts = Vec::from_iter(alerts);
+        alerts.sort_by_key(|alert| AlertKind::rank(alert));
+        let (first, others) = alerts.split_first()?;
+        let words = |alert: &Alert| {
+            let sentence = plain(&sentence(alert, |_| true));
+            if is_over { format!("This is over: {sentence}.") } else { format!("{sentence}.") }
+        };
+        let mut mail = self.new_mail(&title(first, is_over), at, words(first));
+        if let Some(detail) = subject_detail(first, others.len()) {
+            mail = mail.with_subject_detail(&detail);
+        }
+        let customer = first.servers.first().filter(|_| first.subject.kind == SubjectKind::Server);
+        mail = mail
+            .fact("Customer", customer.map(|server| visible(&server.partition)).unwrap_or_default())
+            .fact("Host", first.host.map(|host| self.host_name(host)).unwrap_or_default())
+            .fact("Since", self.calendar.in_words(first.since))
+            .fact("What to do", if is_over { String::new() } else { plain(&first.remedy) })
+            .fact(
+                "Alert",
+                format!("{} ({}, {})", visible(&first.id), visible(&first.kind), first.severity.name()),
+            );
+        for alert in others.iter().take(MAX_ALERTS_IN_A_MAIL) {
+            mail = mail.note(words(alert));
+        }
+        if let more @ 1.. = others.len().saturating_sub(MAX_ALERTS_IN_A_MAIL) {
+            mail = mail.note(format!("`palisade alerts --all` shows {more} more."));
+        }
+        Some(mail.link("Open the console", self.url(&page_of(first))))
+    }
+}
+
+/// Mail filters know the titles of the mails about copies, so their ends have titles of their own.
+fn title(alert: &Alert, is_over: bool) -> String {
+    let kind = AlertKind::of(alert);
+    let title = kind.map_or("Alert", AlertKind::title);
+    match is_over {
+        false => title.to_owned(),
+        true if kind == Some(AlertKind::RunFailed) => "Replication Recovered".to_owned(),
+        true if kind == Some(AlertKind::SlowLink) => "Replication Transfer Rate Recovered".to_owned(),
+        true => format!("[Resolved] {title}"),
+    }
+}
+
+/// The name of the alert's subject, if it is one word, and how many alerts follow.
+fn subject_detail(alert: &Alert, others: usize) -> Option<String> {
+    let name = &alert.subject.name;
+    let is_word =
+        name.len() <= 64 && name.bytes().all(|sign| sign.is_ascii_alphanumeric() || b"-_".contains(&sign));
+    let name = (is_word && alert.subject.kind != SubjectKind::Cluster).then(|| name.clone());
+    let parts = Vec::from_iter(name.into_iter().chain((0 < others).then(|| format!("and {others} more"))));
+    (!parts.is_empty()).then(|| parts.join(" "))
+}
+
+fn page_of(alert: &Alert) -> String {
+    match (alert.subject.kind, alert.servers.first()) {
+        (SubjectKind::Server, Some(server)) => format!("/vps/{}", server.id),
+        (SubjectKind::Pool, _) => "/storage".to_owned(),
+        (SubjectKind::Job, _) if alert.subject.id.starts_with("backup/") => "/backups".to_owned(),
+        (SubjectKind::Job, _) => "/replication".to_owned(),
+        _ => "/".to_owned(),
+    }
+}
+
+/// A text of any length on one line, with its control characters made visible.
+fn plain(text: &str) -> String {
+    text.split_inclusive(|_| true).map(visible).collect()
+}

@@ -1,0 +1,138 @@
+//! `palisade alerts`: lists the cluster's alerts, and silences one.
+
+use anyhow::Context;
+use api::Alert;
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::address::seconds;
+use super::client::{escaped, named};
+use super::print::{plain, time};
+use super::table::all_pages;
+use super::{Failure, Format, Host, ask};
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(super) struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// Also list the last 500 alerts that have ended
+    #[arg(long)]
+    all: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Send no mail and no message to the webhook about an alert for a time
+    Silence {
+        /// The alert's id, or its first four characters
+        #[arg(value_parser = named)]
+        id: String,
+        /// For how long, such as 2h; up to 30d
+        #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
+        length: u64,
+        #[command(flatten)]
+        host: Host,
+    },
+    /// End an alert's silence
+    Unsilence {
+        /// The alert's id, or its first four characters
+        #[arg(value_parser = named)]
+        id: String,
+        #[command(flatten)]
+        host: Host,
+    },
+}
+
+pub(super) fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), Failure> {
+    let path = |id: &str| format!("/alerts/{}/silence", escaped(id));
+    match command {
+        None => return list(host, *all, *format),
+        Some(Command::Silence { id, length, host }) => {
+            ask(
+                host,
+                "PUT",
+                &path(id),
+                Some(&json!({ "seconds": u32::try_from(*length).unwrap_or(u32::MAX) })),
+            )?;
+            println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
+        }
+        Some(Command::Unsilence { id, host }) => {
+            ask(host, "DELETE", &path(id), None)?;
+            println!("the alert {id} is not silenced");
+        }
+    }
+    Ok(())
+}
+
+fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
+    let rows = all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
+    match format {
+        Format::Jsonl => rows.iter().for_each(|row| println!("{row}")),
+        Format::Text if rows.is_empty() => println!("no alerts"),
+        Format::Text => println!("{}", Vec::from_iter(parse(&rows)?.iter().map(paragraph)).join("\n\n")),
+    }
+    Ok(())
+}
+
+pub(super) fn parse(rows: &[Value]) -> Result<Vec<Alert>, Failure> {
+    Ok(rows.iter().map(Alert::deserialize).collect::<Result<_, _>>().context("read the host's answer")?)
+}
+
+/// Sentences are too long for a table, so each alert has lines of its own.
+fn paragraph(alert: &Alert) -> String {
+    let times =
+        [("since", &alert.since), ("ended", &alert.ended_at), ("silenced until", &alert.silenced_until)];
+    let times =
+        times.into_iter().filter_map(|(word, at)| Some(format!("  {word} {}", time(&json!(at.as_ref()?)))));
+    let head = plain(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
+    let remedy = alert.ended_at.is_none().then(|| format!("\n  {}", plain(&alert.remedy)));
+    format!("{head}{}\n  {}{}", String::from_iter(times), plain(&alert.text), remedy.unwrap_or_default())
+}
+
+/// One line for each alert, with its remedy. Alerts that differ only in their subject share one.
+pub(super) fn lines(alerts: &[Alert]) -> Vec<String> {
+    let mut groups: Vec<(Vec<&str>, String)> = Vec::new();
+    for alert in alerts {
+        let silenced =
+            alert.silenced_until.as_ref().map(|until| format!("; silenced until {}", time(&json!(until))));
+        let line = format!("{} ({}){}", alert.text, alert.remedy, silenced.unwrap_or_default());
+        let name = alert.subject.name.as_str();
+        let Some(trouble) = line.strip_prefix(name).filter(|rest| rest.starts_with(": ")) else {
+            groups.push((Vec::new(), line));
+            continue;
+        };
+        match groups.iter_mut().find(|(_, known)| known == trouble) {
+            Some((names, _)) => names.push(name),
+            None => groups.push((vec![name], trouble.to_owned())),
+        }
+    }
+    groups.into_iter().map(|(names, trouble)| names.join(", ") + &trouble).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alerts_that_differ_only_in_their_subject_share_a_line() {
+        let alert =
+            |name: &str, text: &str| json!({ "subject": { "name": name }, "text": text, "remedy": "do" });
+        let mut rows =
+            [("h1", "h1: no sensor"), ("h3", "h3 is down"), ("h2", "h2: no sensor"), ("h4", "h4: no sensor")]
+                .map(|(name, text)| alert(name, text));
+        rows[3]["silenced_until"] = json!("2026-03-01T00:00:00Z");
+        let expected = [
+            "h1, h2: no sensor (do)",
+            "h3 is down (do)",
+            "h4: no sensor (do); silenced until 2026-03-01 00:00:00 UTC",
+        ];
+        assert_eq!(lines(&parse(&rows).ok().unwrap()), expected);
+    }
+}

@@ -1,0 +1,122 @@
+//! The service of a virtual server: the options for its check, its rows in `vps show`, and
+//! `vps phones`.
+
+use api::compute::{Phone, PhoneList, Service, Vps};
+use clap::Args;
+use log_format::event::ServiceCheck;
+use serde_json::{Value, json};
+
+use super::rows::TableLayout;
+use super::{NameArguments, format_time, get, resource_path};
+use crate::cli::print::{counted, plain};
+use crate::cli::table::all_pages;
+use crate::cli::{Failure, Format};
+
+/// The ids of the options in [`Checks`].
+pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
+
+const PHONE_TABLE: TableLayout<Phone, 5> = TableLayout {
+    headings: ["ACCOUNT", "ADDRESS", "STATE", "UNTIL", "USER AGENT"],
+    row: |phone| {
+        let state = match (phone.blocked, phone.registered) {
+            (true, _) => "blocked",
+            (false, true) => "registered",
+            (false, false) => "lapsed",
+        };
+        let address =
+            if phone.address.contains(':') { format!("[{}]", phone.address) } else { phone.address.clone() };
+        let address = plain(&format!("{address}:{}", phone.port));
+        [
+            plain(&phone.account),
+            address,
+            state.to_owned(),
+            format_time(&phone.until),
+            plain(&phone.user_agent),
+        ]
+    },
+    empty: "no phone is registered",
+};
+
+#[derive(Args)]
+#[group(skip)]
+pub(super) struct Checks {
+    /// How the host checks that the server serves: `sip[:PORT]` with OPTIONS, `command:LINE` inside
+    /// a container, `off`, or `auto` (with OPTIONS once it has spoken SIP, as for a new server)
+    #[arg(long, value_name = "CHECK")]
+    check: Option<ServiceCheck>,
+    /// Whether the server is restarted when it stays silent, three times a day at most
+    #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
+    restart_when_silent: Option<String>,
+}
+
+impl Checks {
+    pub(super) fn add_to(&self, form: &mut Value) {
+        form["check"] = json!(self.check.as_ref().map(ToString::to_string));
+        form["restart_when_silent"] = json!(self.restart_when_silent.as_ref().map(|word| word == "on"));
+    }
+}
+
+pub(super) fn list_phones(
+    NameArguments { name, host }: &NameArguments,
+    format: Format,
+) -> Result<(), Failure> {
+    let path = format!("{}/phones", resource_path("vps", name));
+    let (first, phones) = (get::<PhoneList>(host, &format!("{path}?per=1"))?, all_pages(host, &path, "")?);
+    if first.complete || !phones.is_empty() {
+        PHONE_TABLE.print(&phones, format)?;
+    }
+    if !first.complete {
+        let which = if phones.is_empty() { "its phones are" } else { "further phones are" };
+        eprintln!(
+            "{which} unknown: the server's host is down or has just started, no sensor sees the server, or its \
+             phones use TLS and it sends no reports"
+        );
+    }
+    Ok(())
+}
+
+/// The rows of `vps show` for a server's service and its endings.
+pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
+    let restarts = if vps.restart_when_silent { ", restarted when silent" } else { "" };
+    let check = format!("{}{restarts}", plain(&vps.check));
+    let mut rows = Vec::from_iter((vps.wanted == "running").then(|| ("service", in_words(&vps.service))));
+    rows.extend(vps.service.trunks.iter().map(|trunk| {
+        let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
+        (
+            "trunk",
+            plain(&format!(
+                "{}: {}{status} since {}",
+                trunk.registrar,
+                trunk.state,
+                format_time(&trunk.since)
+            )),
+        )
+    }));
+    rows.extend((check != "auto").then_some(("check", check)));
+    if let Some(endings) = &vps.endings {
+        let (count, at) = (counted(endings.count.into(), "time", "times"), format_time(&endings.at));
+        rows.push(("ended", format!("{count} by itself, last at {at}: {}", plain(&endings.cause))));
+        rows.extend(endings.last_output.iter().map(|line| ("last output", plain(line))));
+    }
+    rows
+}
+
+fn in_words(service: &Service) -> String {
+    let count = |count: Option<u32>, one, many| {
+        count.map_or(format!("{many} unknown"), |count| counted(count.into(), one, many))
+    };
+    let addresses = service.addresses.filter(|count| 0 < *count);
+    let at = addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
+    let blocked = service.blocked_addresses.filter(|count| 0 < *count);
+    let parts = [
+        Some(plain(&service.state)),
+        Some(count(service.phones, "phone", "phones") + &at.unwrap_or_default()),
+        Some(count(service.calls, "call", "calls")),
+        service
+            .failed_percent
+            .filter(|percent| 0 < *percent)
+            .map(|percent| format!("{percent} % of calls fail")),
+        blocked.map(|count| format!("{} blocked", counted(count.into(), "address", "addresses"))),
+    ];
+    Vec::from_iter(parts.into_iter().flatten()).join(", ")
+}

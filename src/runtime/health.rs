@@ -1,0 +1,9 @@
+//! Whether the telephone systems work: this host's look at its servers and at the named systems
+//! that it sees, its answers to other hosts, and the tasks that record alerts.
+
+pub(crate) mod alerts;
+pub(crate) mod monitor;
+mod phones;
+pub(crate) mod reports;
+mod troubles;
+mod watch;

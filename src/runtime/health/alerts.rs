@@ -1,0 +1,66 @@
+//! The leader's task `alert_list`: records the troubles that every host can see as alerts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::alerts::{findings, is_orphan};
+use api::ports::RunsOn;
+use log_format::event::{AlertsEnded, AlertsRaised};
+use projections::alerts::{Changes, Tracker, fits_an_event};
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(crate) struct AlertListTask {
+    host: Arc<HostHandle>,
+    patience: Duration,
+    /// With the term in which it was made, since what was seen before says nothing of the gap.
+    tracker: (log_format::ids::Term, Tracker),
+}
+
+impl AlertListTask {
+    pub(crate) fn new(host: Arc<HostHandle>, patience: Duration) -> Self {
+        Self { host, patience, tracker: (Default::default(), Tracker::new(None, patience)) }
+    }
+}
+
+impl BackgroundTask for AlertListTask {
+    const NAME: &'static str = "alert_list";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (cluster, now) = (self.host.cluster(), self.host.clocks.now().wall);
+        if self.tracker.0 != cluster.term {
+            self.tracker = (cluster.term, Tracker::new(None, self.patience));
+        }
+        let changes = {
+            let views = self.host.views();
+            let mut changes =
+                self.tracker.1.changes(&findings(&views, &cluster, now), &views.mail.alerts, now);
+            let open = views.mail.alerts.open().map(|open| &open.alert);
+            changes.ended.extend(open.filter(|alert| is_orphan(&views, alert)).cloned());
+            changes.ended.truncate(fits_an_event(&changes.ended));
+            changes
+        };
+        record(&self.host, changes).await;
+        TaskOutcome::ok(Next::After(LOOK_INTERVAL))
+    }
+}
+
+/// Asks the leader to begin and end alerts. What does not reach the log comes again with the next
+/// look. A cluster with an older host records none.
+pub(super) async fn record(host: &HostHandle, Changes { raised, ended }: Changes) {
+    if !host.views().compute.has_level_10() {
+        return;
+    }
+    let ended =
+        (!ended.is_empty()).then(|| CommandBody::mail(AlertsEnded { alerts: ended, is_silenced: false }));
+    let raised =
+        (!raised.is_empty()).then(|| CommandBody::mail(AlertsRaised { alerts: raised, is_silenced: false }));
+    for body in [raised, ended].into_iter().flatten() {
+        drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
+    }
+}

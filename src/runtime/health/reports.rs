@@ -1,0 +1,136 @@
+//! Hands what this host has seen of its telephone systems to the API and to other hosts.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use api::compute::PhoneList;
+use api::ports::{Health, HostHealth, PhoneQuery};
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::event::HostRole;
+use log_format::ids::HostId;
+use projections::decide::Rejection;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::phones;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+use crate::runtime::sensing::sensor::SensorState;
+
+/// Marks another host's request on the bulk connection as one for this module.
+const PEER_REQUEST_PREFIX: &[u8] = b"health:";
+/// How long a list of servers waits for another host's report.
+const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long a list of phones waits for another host.
+const PHONES_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long another host's report is used before that host is asked again.
+const REPORT_IS_FRESH: Duration = Duration::from_millis(500);
+/// How long a report is shown when no newer one comes.
+const REPORT_LASTS: Duration = Duration::from_secs(15);
+
+#[derive(Serialize, Deserialize)]
+enum PeerRequest {
+    Report,
+    Phones(PhoneQuery),
+}
+
+pub(crate) struct HealthReports {
+    pub(super) host: Arc<HostHandle>,
+    sensors: OnceLock<Arc<SensorState>>,
+    /// The last report of each member, this host too, with its time by the monotonic clock.
+    reports: Mutex<BTreeMap<HostId, (Duration, Arc<HostHealth>)>>,
+}
+
+impl HealthReports {
+    pub(crate) fn new(host: Arc<HostHandle>) -> Self {
+        Self { host, sensors: OnceLock::new(), reports: Mutex::default() }
+    }
+
+    pub(super) fn use_sensors(&self, sensors: Arc<SensorState>) {
+        self.sensors.get_or_init(|| sensors);
+    }
+
+    pub(super) fn publish(&self, health: HostHealth) {
+        self.keep(self.host.identity.host, health);
+    }
+
+    fn keep(&self, host: HostId, health: HostHealth) {
+        let (now, mut reports) = (self.host.clocks.now().monotonic, lock(&self.reports));
+        reports.retain(|_, (at, _)| now < *at + REPORT_LASTS);
+        reports.insert(host, (now, Arc::new(health)));
+    }
+
+    fn kept(&self, host: HostId, within: Duration) -> Option<Arc<HostHealth>> {
+        let now = self.host.clocks.now().monotonic;
+        lock(&self.reports)
+            .get(&host)
+            .filter(|(at, _)| now < *at + within)
+            .map(|(_, report)| Arc::clone(report))
+    }
+
+    /// Answers another host's request; `None` if the request lacks this module's prefix. It blocks.
+    pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+        let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
+        let only_senses =
+            self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly);
+        let json = match (request, self.sensors.get()) {
+            _ if only_senses => return Some(Err(Rejection::SensorOnly { host: from }.to_string())),
+            (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
+            (_, None) => return Some(Err("this host has just started".to_owned())),
+            (Ok(PeerRequest::Report), _) => serde_json::to_vec(&*self.own_report()),
+            (Ok(PeerRequest::Phones(query)), Some(sensors)) => {
+                serde_json::to_vec(&phones::list(&self.host, sensors, &query))
+            }
+        };
+        Some(json.map(Bytes::from).map_err(|error| error.to_string()))
+    }
+
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        request: PeerRequest,
+        within: Duration,
+    ) -> Option<T> {
+        let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
+        let asking = async {
+            let mut client = self.host.connect(host, self.host.address_of(host)?).await.ok()?;
+            client.owner(request.into()).await.ok()
+        };
+        serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
+    }
+}
+
+impl Health for HealthReports {
+    fn own_report(&self) -> Arc<HostHealth> {
+        self.kept(self.host.identity.host, REPORT_LASTS).unwrap_or_default()
+    }
+
+    fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {
+        async move {
+            if host != self.host.identity.host
+                && self.kept(host, REPORT_IS_FRESH).is_none()
+                && let Some(health) = self.ask(host, PeerRequest::Report, REPORT_TIMEOUT).await
+            {
+                self.keep(host, health);
+            }
+            self.kept(host, REPORT_LASTS)
+        }
+        .boxed()
+    }
+
+    fn phones(&self, host: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT).await;
+            }
+            let (host, sensors) = (Arc::clone(&self.host), Arc::clone(self.sensors.get()?));
+            spawn_blocking(move || phones::list(&host, &sensors, &query)).await.ok()
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,225 @@
+//! Judges one running server from its vitals, its traffic and its replies. It reads no clock: times
+//! are those of the monotonic one.
+
+use std::time::Duration;
+
+use api::ports::ServerCondition;
+use engine_protocol::{Reply, ServerVitals};
+
+/// How long after its last answer, or the last question, a server is asked again.
+const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
+/// The same while the first answer of a run is awaited.
+const ASK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(900);
+/// The same for a server that is not required to answer, and has ignored a question.
+const ASK_INTERVAL_WHILE_IGNORED: Duration = Duration::from_secs(60);
+/// A server is silent once its unanswered questions span this time. A program that is restarted
+/// inside the server is mostly back sooner.
+const SILENT_AFTER: Duration = Duration::from_secs(10);
+/// How much longer a silent server gets before it may be restarted.
+const RESTART_AFTER: Duration = Duration::from_secs(15);
+/// How long an answer says that a server answers.
+const ANSWER_LASTS: Duration = Duration::from_secs(60);
+/// Two measurements of the start of one run differ by less than this.
+const SAME_RUN: Duration = Duration::from_secs(5);
+/// A server keeps ending once it has ended this often within this time.
+const REPEATED_ENDINGS: (usize, Duration) = (2, Duration::from_secs(600));
+/// It has recovered once it has run this long, and twice as long as before its last ending.
+const STABLE_RUN: Duration = Duration::from_secs(45);
+
+/// What a host remembers of a server's present run.
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    /// The length of the run at the last look, and the time of that look.
+    run: Option<(Duration, Duration)>,
+    answered_at: Option<Duration>,
+    asked_at: Option<Duration>,
+    /// When the first and the last question without an answer were asked, since the last answer.
+    misses: Option<(Duration, Duration)>,
+    /// Whether the last question could not be asked.
+    is_unreachable: bool,
+}
+
+impl Watch {
+    /// Takes the length of the server's run. Returns whether the run of the last look has ended.
+    pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
+        let has_ended = self.run.is_some_and(|(before, at)| {
+            length.is_none_or(|length| length < before || length + SAME_RUN < before + now.saturating_sub(at))
+        });
+        if has_ended {
+            *self = Self::default();
+        }
+        self.run = length.map(|length| (length, now));
+        has_ended
+    }
+
+    /// The server has answered a phone or a trunk this long ago.
+    pub(super) fn served(&mut self, ago: Duration, now: Duration) {
+        if let Some(at) = now.checked_sub(ago).filter(|_| self.run.is_none_or(|(length, _)| ago <= length)) {
+            self.answered(at);
+        }
+    }
+
+    fn answered(&mut self, at: Duration) {
+        self.answered_at = self.answered_at.max(Some(at));
+        self.misses = self.misses.filter(|(first, _)| at < *first);
+    }
+
+    /// Notes that a question goes out now, if one is due. Traffic spares a server that is required
+    /// to answer; another one is asked until it has answered a question too.
+    pub(super) fn ask_if_due(&mut self, is_required: bool, now: Duration) -> bool {
+        let (last, interval) = match (is_required, self.answered_at) {
+            (false, _) => (self.asked_at, ASK_INTERVAL_WHILE_IGNORED),
+            (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
+            (true, answered_at) => (self.asked_at.max(answered_at), ASK_INTERVAL),
+        };
+        let is_due = self.run.is_some() && last.is_none_or(|last| last + interval <= now);
+        if is_due {
+            self.asked_at = Some(now);
+        }
+        is_due
+    }
+
+    /// Takes the reply to the last question, unless that was put to an earlier run.
+    pub(super) fn replied(&mut self, reply: Reply) {
+        let Some(asked) = self.asked_at else { return };
+        self.is_unreachable = reply == Reply::Unknown;
+        match reply {
+            Reply::Answered => self.answered(asked),
+            Reply::Silent if self.answered_at.is_none_or(|at| at < asked) => {
+                self.misses = Some((self.misses.map_or(asked, |(first, _)| first), asked));
+            }
+            Reply::Silent => {}
+            Reply::Unknown => self.misses = None,
+        }
+    }
+
+    /// Forgets the replies, since they were to another check.
+    pub(super) fn check_changed(&mut self) {
+        (self.asked_at, self.misses, self.is_unreachable) = (None, None, false);
+    }
+
+    /// Whether the server has answered lately, and has missed no question since.
+    pub(super) fn is_proven(&self, now: Duration) -> bool {
+        self.misses.is_none() && self.has_answered_lately(now)
+    }
+
+    pub(super) fn has_answered_lately(&self, now: Duration) -> bool {
+        self.answered_at.is_some_and(|at| now < at + ANSWER_LASTS)
+    }
+
+    /// Whether a silent server has had its time to come back by itself.
+    pub(super) fn is_restart_due(&self) -> bool {
+        self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
+    }
+
+    /// `boot_limit` is how long the server may take to its first answer; `None`: it needs none.
+    pub(super) fn condition(
+        &self,
+        vitals: Option<&ServerVitals>,
+        boot_limit: Option<Duration>,
+    ) -> ServerCondition {
+        let (Some(vitals), Some((length, _))) = (vitals, self.run) else {
+            return if vitals.is_some_and(keeps_ending) {
+                ServerCondition::KeepsEnding
+            } else {
+                ServerCondition::Starting
+            };
+        };
+        let is_silent = self.misses.is_some_and(|(first, last)| first + SILENT_AFTER <= last);
+        match boot_limit {
+            _ if keeps_ending(vitals) => ServerCondition::KeepsEnding,
+            _ if vitals.pause.is_some() => ServerCondition::Paused,
+            Some(limit) if self.answered_at.is_none() && !self.is_unreachable && length < limit => {
+                ServerCondition::Starting
+            }
+            Some(_) if is_silent => ServerCondition::Silent,
+            Some(_) | None => ServerCondition::Running,
+        }
+    }
+}
+
+fn keeps_ending(vitals: &ServerVitals) -> bool {
+    let (count, within) = REPEATED_ENDINGS;
+    let recent = vitals.endings.iter().filter(|ending| Duration::from_millis(ending.ago_millis) < within);
+    let last_run = Duration::from_millis(vitals.endings.last().map_or(0, |ending| ending.ran_millis));
+    let is_stable = |run| STABLE_RUN.max(last_run.saturating_mul(2)) <= Duration::from_millis(run);
+    count <= recent.count() && !vitals.run_millis.is_some_and(is_stable)
+}
+
+#[cfg(test)]
+mod tests {
+    use engine_protocol::{Ending, EndingCause};
+    use log_format::ids::VpsId;
+
+    use super::*;
+
+    const BOOT_LIMIT: Duration = Duration::from_secs(120);
+    const fn seconds(count: u64) -> Duration {
+        Duration::from_secs(count)
+    }
+
+    fn vitals(run_seconds: u64) -> ServerVitals {
+        let (endings, last_output, run_millis) = (Vec::new(), Vec::new(), Some(run_seconds * 1_000));
+        ServerVitals { vps: VpsId::default(), run_millis, pause: None, endings, ending_count: 0, last_output }
+    }
+
+    /// The condition at each look, two seconds apart, of a server that answers at these times.
+    fn conditions(until: u64, answers: impl Fn(u64) -> bool, serves: bool) -> Vec<(u64, ServerCondition)> {
+        let mut watch = Watch::default();
+        let look = |at| {
+            watch.follow_run(Some(seconds(at)), seconds(at));
+            if serves {
+                watch.served(Duration::ZERO, seconds(at));
+            }
+            if watch.ask_if_due(true, seconds(at)) {
+                watch.replied(if answers(at) { Reply::Answered } else { Reply::Silent });
+            }
+            (at, watch.condition(Some(&vitals(at)), Some(BOOT_LIMIT)))
+        };
+        let mut changes = Vec::from_iter((0..until).step_by(2).map(look));
+        changes.dedup_by_key(|(_, condition)| *condition);
+        changes
+    }
+
+    #[test]
+    fn a_server_is_starting_until_it_answers_and_silent_soon_after_it_stops() {
+        use ServerCondition::{Running, Silent, Starting};
+        let frozen = conditions(200, |at| (30..50).contains(&at) || 100 <= at, false);
+        assert_eq!(frozen, [(0, Starting), (30, Running), (62, Silent), (102, Running)]);
+        assert_eq!(conditions(200, |_| false, false), [(0, Starting), (120, Silent)]);
+    }
+
+    #[test]
+    fn a_short_gap_is_no_silence_and_traffic_counts_as_an_answer() {
+        let running = [(0, ServerCondition::Running)];
+        assert_eq!(conditions(200, |at| !(50..60).contains(&at), false), running);
+        assert_eq!(conditions(200, |_| false, true), running);
+    }
+
+    #[test]
+    fn a_new_run_owes_its_own_answer() {
+        let mut watch = Watch::default();
+        assert!(!watch.follow_run(Some(seconds(500)), seconds(10)));
+        assert!(watch.ask_if_due(true, seconds(10)));
+        assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
+        watch.replied(Reply::Answered);
+        watch.served(seconds(2), seconds(12));
+        assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
+        assert_eq!(watch.condition(Some(&vitals(1)), None), ServerCondition::Running);
+    }
+
+    #[test]
+    fn a_server_keeps_ending_from_its_second_end_until_it_outlives_its_last_run_twice() {
+        let with = |run, endings: &[(u64, u64)]| {
+            let ending = |(ago, ran): &(u64, u64)| Ending {
+                ago_millis: ago * 1_000,
+                ran_millis: ran * 1_000,
+                cause: EndingCause::Exit(1),
+            };
+            keeps_ending(&ServerVitals { endings: endings.iter().map(ending).collect(), ..vitals(run) })
+        };
+        assert!(!with(1, &[(2, 1)]) && !with(1, &[(700, 1), (2, 1)]));
+        assert!(with(1, &[(17, 1), (2, 1)]) && !with(45, &[(61, 1), (46, 1)]));
+        assert!(with(170, &[(270, 90), (171, 90)]) && !with(180, &[(280, 90), (181, 90)]));
+    }
+}
