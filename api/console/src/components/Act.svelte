@@ -4,7 +4,8 @@
   import { hosts } from '../state/cluster.svelte';
 
   interface Props {
-    kind?: 'main' | 'small';
+    /** `item`: in a menu. */
+    kind?: 'main' | 'small' | 'item';
     /** The name for screen readers, where several buttons have the same text. */
     label?: string;
     /** A reason besides the state of the cluster. */
@@ -29,4 +30,4 @@
   }
 </script>
 
-<button type="button" class={['button', kind]} aria-label={label} aria-disabled={reason !== null} title={reason} onclick={act}>{@render children()}</button>
+<button type="button" class={[kind !== 'item' && 'button', kind]} aria-label={label} aria-disabled={reason !== null} title={reason} onclick={act}>{@render children()}</button>
