@@ -16,9 +16,10 @@ const LANGUAGES = ['en', 'de'];
 const TEXTS = {
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
-  compute: ['compute', 'attention'],
+  endpoints: ['endpoints', 'service'],
   partitions: ['access', 'compute', 'partitions'],
   replication: ['compute', 'jobs'],
+  service: ['alerts', 'service'],
   storage: ['compute', 'storage'],
   vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],

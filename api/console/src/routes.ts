@@ -85,7 +85,7 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
     name: words.nav.settings,
     places: [
       { path: '/settings/firewall', name: words.titles.firewall, Icon: SlidersHorizontal, load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')), key: 's', needs: 'sip.read' },
-      { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't', needs: 'sip.read' },
+      { path: '/settings/endpoints', name: words.titles.endpoints, Icon: PhoneCall, load: withWords(['endpoints', 'service'], () => import('./pages/endpoints/Endpoints.svelte')), key: 't', needs: 'sip.read' },
       { path: '/settings/feeds', name: words.titles.feeds, Icon: Rss, load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')), key: 'f', needs: 'sip.read' },
       { path: '/settings/notifications', name: words.titles.notifications, Icon: Mail, load: withWords(['notifications'], () => import('./pages/notifications/Notifications.svelte')), key: 'm', needs: 'sip.read' },
     ],

@@ -52,7 +52,12 @@
   {/if}
   {#each notices as notice (notice.kind + notice.hosts[0]?.id)}
     {#if notice.kind === 'silent'}
-      <Notice tone="bad"><strong>{words.cluster.silent(names(notice), notice.hosts.length)}</strong> <span>{words.cluster.silentMore}</span></Notice>
+      <Notice tone="bad">
+        <strong>{words.cluster.silent(names(notice), notice.hosts.length)}</strong> <span>{words.cluster.silentMore}</span>
+        {#if may('vps.read') && route.path !== '/vps'}
+          {#each notice.hosts as { id, name } (id)}<a href="/vps?host={id}">{words.cluster.itsServers(name)}</a>{/each}
+        {/if}
+      </Notice>
     {:else if notice.kind === 'failing'}
       <Notice tone="bad">
         <strong>{words.cluster.failingNow(names(notice))}</strong>

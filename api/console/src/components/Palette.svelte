@@ -1,65 +1,78 @@
-<!-- Ctrl K: pages, virtual servers, hosts, and any address typed here. -->
+<!-- Ctrl K: pages, customers, virtual servers, accounts of phones, hosts, and any address typed here. -->
 <script lang="ts">
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
   import { isAddress } from '../lib/address';
-  import { getAll } from '../lib/all';
+  import * as api from '../lib/api';
+  import type { Phone, PhoneList } from '../lib/dto';
   import { Problem } from '../lib/problem';
+  import { customersFound, phonesFound, serversFound, type Target } from '../lib/search';
   import type { Vps } from '../pages/compute/dto';
+  import { getServers } from '../pages/vps/known';
   import { groups } from '../routes';
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
 
-  interface Target {
-    name: string;
-    about: string;
-    href: string;
-  }
-
   const MOST = 9;
   /** `g` and a page's key within this time open the page. */
   const CHORD_MS = 1200;
+  /** Phones are asked for when the user stops typing. */
+  const TYPING_MS = 150;
 
   let dialog: HTMLDialogElement | undefined;
   let text = $state('');
   let at = $state(0);
   let chord = 0;
   let servers = $state.raw<Vps[]>([]);
+  let phones = $state.raw<Phone[]>([]);
 
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
     const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
     const pages = groups().flatMap((group) => group.places.map(({ name, path }): Target => ({ name, about: group.name, href: path })));
-    const own = wanted === '' ? [] : servers.map(targetOf).filter(matches).slice(0, MOST);
+    const own = wanted === '' ? [] : [...customersFound(servers, wanted), ...serversFound(servers, wanted), ...phonesFound(phones, wanted)].slice(0, MOST);
     if (!may('sip.read')) return [...pages.filter(matches), ...own];
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
     const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({ name: host.name, about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}` }));
-    const matching = [...pages, ...own, ...all].filter(matches);
+    const matching = [...pages.filter(matches), ...own, ...all.filter(matches)];
     const log = wanted === '' || isOne ? [] : [{ name: words.palette.search(text.trim()), about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(text.trim())}` }];
     return [...address, ...matching.slice(0, MOST), ...log];
   });
 
-  /** A server with the address that is being typed, or else with its primary one. */
-  function targetOf({ id, name, address, nics }: Vps): Target {
-    const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
-    return { name, about: typed?.address ?? address ?? words.titles.servers, href: `/vps/${id}` };
-  }
+  $effect(() => {
+    if (wanted.length < 2 || !may('vps.read')) return;
+    const request = new AbortController();
+    const timer = setTimeout(() => void loadPhones(request.signal), TYPING_MS);
+    return () => {
+      clearTimeout(timer);
+      request.abort();
+    };
+  });
 
   export function open(): void {
     text = '';
     at = 0;
+    phones = [];
     dialog?.showModal();
     if (may('vps.read')) void loadServers();
   }
 
   async function loadServers(): Promise<void> {
     try {
-      servers = await getAll<Vps>('/vps');
+      servers = await getServers();
     } catch (problem) {
       // Pages and hosts are found without an answer too.
       if (!(problem instanceof Problem)) throw problem;
+    }
+  }
+
+  async function loadPhones(signal: AbortSignal): Promise<void> {
+    try {
+      phones = (await api.get<PhoneList>('/phones', { q: text.trim(), per: 200 }, signal)).items;
+    } catch (problem) {
+      if (!(problem instanceof Problem) && !signal.aborted) throw problem;
     }
   }
 

@@ -12,10 +12,10 @@ export function getAll<Item extends { id?: string; name: string }>(path: string,
 }
 
 /** Every row of a list whose rows differ by this key. */
-export async function getAllBy<Item>(keyOf: (item: Item) => string, path: string, signal?: AbortSignal): Promise<Item[]> {
+export async function getAllBy<Item>(keyOf: (item: Item) => string, path: string, signal?: AbortSignal, params: api.Params = {}): Promise<Item[]> {
   const rows = new Map<string, Item>();
   for (let page = 1; page <= MAX_PAGES; page += 1) {
-    const { items, total } = await api.get<Page<Item>>(path, { page, per: PER }, signal);
+    const { items, total } = await api.get<Page<Item>>(path, { ...params, page, per: PER }, signal);
     for (const item of items) rows.set(keyOf(item), item);
     if (page * PER >= total) break;
   }

@@ -35,6 +35,11 @@ export type MailServer = Schemas['MailServer'];
 export type Notifications = Schemas['Notifications'];
 export type Outbox = Schemas['Outbox'];
 export type Trial = Schemas['Trial'];
+export type Alert = Schemas['ClusterAlert'];
+export type Service = Schemas['Service'];
+export type Trunk = Schemas['Trunk'];
+export type Phone = Schemas['Phone'];
+export type PhoneList = Schemas['PhoneList'];
 
 export type AttackType = Attack['type'];
 export type Rule = Attack['rule'];

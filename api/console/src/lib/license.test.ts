@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest';
-import { needs } from './dashboard-needs';
 import { licenseWarnings, type Licensing } from './license';
-import { NOW } from './samples';
 
 function licensing(state: NonNullable<Licensing['license']>['state'], hosts = 4): Licensing {
   const times = { issued_at: '2025-01-01T00:00:00Z', applied_at: '2025-01-01T00:00:00Z', expires_at: '2026-10-11T23:59:59Z', grace_until: '2026-10-25T23:59:59Z' };
@@ -19,12 +17,4 @@ test('a warning says when hosts can no longer join, and that protection goes on'
   expect(said(licensing('grace'))).toEqual([expect.stringMatching(/^The licence expired on .*11.* join until .*25/)]);
   expect(said(licensing('expired'))).toEqual([expect.stringMatching(/^The licence expired on .* No host can join\./)]);
   expect(said(licensing('valid', 5))).toEqual(['The cluster has 5 hosts, and its licence allows 4. No host can join. Protection goes on.']);
-});
-
-test('the dashboard lists the warnings with a link to the hosts', () => {
-  const listed = needs([], [], [], NOW, licensing('expiring', 5));
-  expect(listed.map(({ key, tone, href }) => [key, tone, href])).toEqual([
-    ['license expiry', 'warn', '/hosts'],
-    ['license limit', 'warn', '/hosts'],
-  ]);
 });

@@ -3,20 +3,39 @@
   import { blocking, isHeard } from '../lib/cluster';
   import { instant } from '../lib/countdown';
   import { chosen, USUAL } from '../lib/dashboard-range';
+  import { served } from '../lib/dashboard-service';
+  import type { Endpoint, Page } from '../lib/dto';
   import { between } from '../lib/range';
   import { clock } from '../state/clock.svelte';
   import { hosts } from '../state/cluster.svelte';
+  import { Polled } from '../state/polled.svelte';
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
   import { SummaryPage } from '../state/summary.svelte';
   import Head from '../components/Head.svelte';
   import HostChip from '../components/HostChip.svelte';
+  import Loading from '../components/Loading.svelte';
   import TimeRange from '../components/TimeRange.svelte';
-  import Attention from './dashboard/Attention.svelte';
+  import type { Vps } from './compute/dto';
   import Charts from './dashboard/Charts.svelte';
   import Figures from './dashboard/Figures.svelte';
   import { Later } from './dashboard/later.svelte';
+  import Service from './dashboard/Service.svelte';
   import { Trend } from './dashboard/trend.svelte';
+  import { laterWithTexts } from './guest/later';
+  import { getServers } from './vps/known';
+
+  const idleMs = 10_000;
+  const isNow = $derived(route.at === null);
+  const servers = new Polled<Vps[]>(() => (isNow && may('vps.read') ? '/vps' : null), { idleMs, fetch: getServers });
+  const named = new Polled<Page<Endpoint>>(() => (isNow ? '/endpoints' : null), { idleMs });
+  const attention = laterWithTexts(() => import('./alerts/Attention.svelte'), 'alerts');
+  $effect(() => servers.follow());
+  $effect(() => named.follow());
+  $effect(() => (isNow ? void attention.load() : undefined));
+
+  /** The first source of the service's figures that has failed or has not answered yet. */
+  const lacking = $derived([named, ...(may('vps.read') ? [servers] : [])].find(({ value, problem }) => value === null || problem !== null));
 
   const page = new SummaryPage();
   $effect(() => page.follow());
@@ -62,6 +81,19 @@
   <TimeRange usual={USUAL} />
 </Head>
 
+{#if isNow}
+  <div class="top service">
+    {#if lacking === undefined}<Service served={served(servers.value ?? [], named.value?.items ?? [])} />{:else}<Loading of={lacking} />{/if}
+    {#if all.length > 0}
+      <ul class="hosts" aria-label={words.cluster.hosts}>
+        {#each all as host (host.id)}<HostChip {host} />{/each}
+      </ul>
+    {/if}
+  </div>
+  {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
+  <div class="alerts">{#if attention.Component !== null}<attention.Component />{/if}</div>
+{/if}
+
 <div class="top">
   {#if summary !== null}
     <Figures {summary} inRange={quiet ? 0 : trend.total} />
@@ -73,15 +105,7 @@
   {:else}
     <div class="skeleton" aria-busy="true"></div>
   {/if}
-  {#if route.at === null && all.length > 0}
-    <ul class="hosts" aria-label={words.cluster.hosts}>
-      {#each all as host (host.id)}<HostChip {host} />{/each}
-    </ul>
-  {/if}
 </div>
-
-{#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
-{#if route.at === null && may('host.read')}<Attention hosts={hosts.cluster?.hosts ?? null} />{/if}
 
 {#if quiet}
   {#if empty.Component !== null}<empty.Component />{/if}
@@ -99,6 +123,15 @@
     gap: 20px 32px;
     min-height: 128px;
     padding-block: 20px;
+  }
+
+  .service {
+    min-height: 104px;
+  }
+
+  .alerts {
+    min-height: 50px;
+    border-block: 1px solid var(--line);
   }
 
   .hosts {

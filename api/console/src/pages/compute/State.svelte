@@ -2,13 +2,20 @@
 <script lang="ts">
   import { words } from '../../words';
 
-  const { state, isTask = false }: { state: keyof typeof words.compute.states; isTask?: boolean } = $props();
+  interface Props {
+    state: keyof typeof words.compute.states;
+    isTask?: boolean;
+    /** In place of the state's own colour. */
+    tone?: 'warn' | 'bad' | undefined;
+  }
+
+  const { state, isTask = false, tone }: Props = $props();
 
   /** A server runs; a task is at work. */
   const shown = $derived(isTask && state === 'running' ? 'working' : state);
 </script>
 
-<span class="nowrap" data-state={shown}>{words.compute.states[shown]}</span>
+<span class="nowrap" data-state={tone ?? shown}>{words.compute.states[shown]}</span>
 
 <style>
   span::before {
@@ -22,17 +29,23 @@
     background: var(--lamp);
   }
 
-  [data-state='running'],
+  [data-state='answering'],
   [data-state='passed'],
   [data-state='completed'] {
     --lamp: var(--good);
   }
 
+  [data-state='bad'],
   [data-state='failed'] {
     --lamp: var(--bad);
     color: var(--bad);
   }
 
+  [data-state='running'] {
+    --lamp: var(--dim);
+  }
+
+  [data-state='warn'],
   [data-state='completed_with_errors'],
   [data-state='unknown'] {
     --lamp: var(--warn);

@@ -4,9 +4,9 @@ import { words } from '../../words';
 import type { Vps } from './dto';
 
 /** A server without a card sends nothing, so its filter does not matter. */
-export const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean => filter === 'observe' && nics.length > 0;
+const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean => filter === 'observe' && nics.length > 0;
 
-/** Empty if the filter needs nothing. The dashboard finds the servers by a search for these words. */
+/** Empty if the filter needs nothing. */
 export function filterMark(vps: Vps): string {
   const { filtered, observed } = words.compute.filterMarks;
   return [vps.filtered.length > 0 && filtered, isOnlyObserved(vps) && observed].filter(Boolean).join(' · ');

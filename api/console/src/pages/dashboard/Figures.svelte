@@ -5,6 +5,7 @@
   import type { Summary } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
   import { route } from '../../state/route.svelte';
+  import Big from './Big.svelte';
 
   /** `inRange`: attacks of the chosen range; null until they are known. */
   const { summary, inRange }: { summary: Summary; inRange: number | null } = $props();
@@ -14,7 +15,7 @@
   const blocked = $derived(now.dynamic + now.soft + now.denied);
 </script>
 
-<dl class="figures">
+<Big>
   {#if range !== '1h'}
     <div>
       <dt>{range === null ? words.dashboard.attacksBetween : words.dashboard.attacksIn[range]}</dt>
@@ -37,60 +38,4 @@
     </dt>
     <dd><a href="/blocks">{formatNumber(blocked)}</a></dd>
   </div>
-</dl>
-
-<style>
-  dl {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 16px 36px;
-  }
-
-  div {
-    display: flex;
-    flex-direction: column-reverse;
-    justify-content: flex-end;
-  }
-
-  dt {
-    color: var(--dim);
-  }
-
-  dd {
-    font-size: 36px;
-    line-height: 44px;
-    font-weight: 650;
-    letter-spacing: -0.02em;
-  }
-
-  a {
-    color: inherit;
-    text-decoration-color: var(--line-strong);
-  }
-
-  dd a {
-    text-underline-offset: 6px;
-  }
-
-  a:hover {
-    color: var(--accent);
-  }
-
-  .split {
-    display: flex;
-    flex-wrap: wrap;
-    gap: 0 12px;
-    margin-top: 2px;
-  }
-
-  @media (max-width: 460px) {
-    dl {
-      gap: 12px 28px;
-    }
-
-    dd {
-      font-size: 30px;
-      line-height: 36px;
-    }
-  }
-</style>
+</Big>

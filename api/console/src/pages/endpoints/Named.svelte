@@ -6,6 +6,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
+  import Brief from '../service/Brief.svelte';
   import type { Names } from './names';
 
   const { names, systems, onrename }: { names: Names; systems: readonly Endpoint[]; onrename: (system: Endpoint) => void } = $props();
@@ -26,6 +27,7 @@
       <th scope="col">{text.name}</th>
       <th scope="col">{text.customer}</th>
       <th scope="col">{text.network}</th>
+      <th scope="col">{words.service.title}</th>
       <th scope="col">{text.by}</th>
       <th scope="col">{text.since}</th>
       <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
@@ -38,6 +40,7 @@
         <th scope="row" class="first"><a href={attacks('to', system.network)} title={text.attacksOf(name)}><bdi>{name}</bdi></a></th>
         <td>{#if system.customer !== ''}<a href={attacks('customer', system.customer)} title={text.attacksOfCustomer(visible(system.customer))}><bdi>{visible(system.customer)}</bdi></a>{/if}</td>
         <td class="mono">{system.network}</td>
+        <td class="wide">{#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}</td>
         <td data-label={text.by}>{visible(system.by)}</td>
         <td class="since" data-label={text.since}><When at={system.since} stacked /></td>
         <td class="act">

@@ -10,9 +10,12 @@ import { words } from '../../words';
 
 export type Naming = Pick<Endpoint, 'network' | 'name' | 'customer'>;
 
+/** The service of a system changes without an event. */
+const SERVICE_MS = 5000;
+
 export class Names extends Resource<Page<Endpoint>> {
   constructor() {
-    super(() => '/endpoints', { changedBy: (event) => event.kind === 'settings' });
+    super(() => '/endpoints', { changedBy: (event) => event.kind === 'settings', every: SERVICE_MS });
   }
 
   /** Returns whether it worked; the user has read why not. `before` is the name that it replaces. */

@@ -26,7 +26,9 @@ export const KINDS = {
     'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
     'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
     'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
+    'SipAnswered',
   ],
+  alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [
     'MailServerSet', 'NotificationsSet', 'MailChosen', 'LoginMailOrdered',
@@ -69,7 +71,8 @@ export function subject(event: EntryEvent): string | null {
 /** An event in the reader's language where that has words for it; `host` names a host. */
 export function tell(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
-  const said = event.fields.length === 0 ? null : words.events.sentences[event.kind]?.({ of: (name) => field(event, name) ?? '', host, rule });
+  const of = (name: string) => [event.fields.find((one) => one.name === name)?.value ?? ''].flat().join(', ');
+  const said = event.fields.length === 0 ? null : words.events.sentences[event.kind]?.({ of, host, rule });
   return said ?? event.sentence;
 }
 

@@ -16,6 +16,7 @@
   import type { AttackSource } from '../attacks/groups';
   import { term } from '../attacks/query';
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Attacks from './Attacks.svelte';
   import Chain from './Chain.svelte';
   import Enforced from './Enforced.svelte';
@@ -44,15 +45,18 @@
       history === undefined ? null : words.ip.attacksSince(history.attacks, shortTime(history.first_at, clock.now)),
     ].filter((text) => text !== null),
   );
-  const isUnknown = $derived(it !== null && it.decision === 'free' && it.server === null && it.system_name === null && it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0);
+  let hasPhones = $state(false);
+  const isUnknown = $derived(it !== null && !hasPhones && it.decision === 'free' && it.server === null && it.system_name === null && it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0);
 
   // Few addresses have these parts.
   const hasBlocks = $derived(it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)));
   const blocks = new Later(() => import('./Blocks.svelte'));
   const notes = new Later(() => import('./Notes.svelte'));
   const standing = new Later(() => import('./Standing.svelte'));
+  const phones = laterWithTexts(() => import('../service/AtAddress.svelte'), 'service');
 
   $effect(() => {
+    if (it !== null && route.at === null && may('vps.read')) void phones.load();
     if (hasBlocks) void blocks.load();
     if (it?.notes.length) void notes.load();
     if (it?.standing.length) void standing.load();
@@ -102,6 +106,7 @@
   {:else}
     {@const block = decisive(it)}
     <Verdict told={it} {isUnknown} onchange={() => void told.load()} />
+    {#if phones.Component !== null}<phones.Component {address} isSystem={it.server !== null || it.system_name !== null} bind:hasPhones />{/if}
     <div class="columns">
       <div class="parts">
         <Chain told={it} />

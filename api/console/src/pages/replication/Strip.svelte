@@ -5,7 +5,7 @@
   import { minuteOfDay, zone } from '../../lib/format';
   import Section from '../../components/Section.svelte';
   import type { Job } from '../compute/dto';
-  import { jobPage } from '../compute/needs';
+  import { jobPage } from '../compute/job-page';
   import Remark from '../compute/Remark.svelte';
   import { hours, place } from './strip';
 

@@ -1,32 +1,60 @@
-<!-- The buttons of a server. -->
+<!-- The buttons of a server. A row has the one that fits its state, and the others in a menu. -->
 <script lang="ts">
+  import Ellipsis from '@lucide/svelte/icons/ellipsis-vertical';
   import { words } from '../../words';
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Menu from '../../components/Menu.svelte';
   import type { Vps } from '../compute/dto';
   import { forms, remove, restart, start } from './asked.svelte';
+  import { fits, mainVerb } from './health';
   import { isHeld } from './servers';
+
+  interface Action {
+    key: string;
+    text: string;
+    isOffered: boolean;
+    run: () => unknown;
+  }
 
   const { vps, inRow = false }: { vps: Vps; inRow?: boolean } = $props();
 
   const say = words.vps;
+  const id = $props.id();
   const refused = $derived(isHeld(vps) ? say.busy : null);
-  const isOn = $derived(vps.wanted === 'running' && vps.state !== 'failed');
   const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'edit') => () => (forms.open = { form, vps });
+  const all = $derived<Action[]>([
+    { key: 'takeOver', text: say.takeOver, isOffered: may('vps.takeover') && mainVerb(vps) === 'takeOver', run: () => (forms.open = { form: 'takeover', servers: [vps] }) },
+    { key: 'start', text: say.start, isOffered: may('vps.operate') && fits('start', vps), run: () => start(vps) },
+    { key: 'stop', text: say.stop, isOffered: may('vps.operate') && fits('stop', vps), run: ask('stop') },
+    { key: 'restart', text: say.restart, isOffered: may('vps.operate') && fits('restart', vps), run: () => restart(vps) },
+    { key: 'clone', text: say.clone, isOffered: may('vps.edit'), run: ask('clone') },
+    { key: 'edit', text: inRow ? say.rename : words.compute.edit, isOffered: may('vps.edit'), run: ask(inRow ? 'rename' : 'edit') },
+    { key: 'move', text: say.move, isOffered: may('vps.takeover'), run: ask('move') },
+    { key: 'delete', text: say.delete, isOffered: may('vps.edit'), run: () => remove(vps) },
+  ]);
+  const offered = $derived(all.filter(({ isOffered }) => isOffered));
+  const main = $derived(offered.find(({ key }) => key === mainVerb(vps)));
+  const others = $derived(offered.filter((action) => action !== main));
 </script>
 
-{#snippet button(text: string, onclick: () => unknown)}
-  <Act {...inRow ? { kind: 'small' } : {}} label={words.compute.named(text, vps.name)} {refused} {onclick}>{text}</Act>
+{#snippet button({ text, run }: Action, kind?: 'small' | 'item')}
+  <Act {...kind && { kind }} label={words.compute.named(text, vps.name)} {refused} onclick={run}>{text}</Act>
 {/snippet}
 
-{#if may('vps.operate')}
-  {@render button(isOn ? say.stop : say.start, isOn ? ask('stop') : () => start(vps))}
-  {#if !isOn && vps.wanted === 'running'}{@render button(say.stop, ask('stop'))}{/if}
-  {#if isOn && !inRow}{@render button(say.restart, () => restart(vps))}{/if}
+{#if !inRow}
+  {#each offered as action (action.key)}{@render button(action)}{/each}
+{:else}
+  {#if main !== undefined}{@render button(main, 'small')}
+  {:else if vps.state === 'unknown' || mainVerb(vps) === null}<a class="button small" href="/vps/{vps.id}" aria-label="{say.seeWhy}: {vps.name}">{say.seeWhy}</a>{/if}
+  {#if others.length > 0}
+    <button type="button" class="button small plain more" popovertarget={id} aria-label={say.menu(vps.name)} title={say.menu(vps.name)}><Ellipsis size={16} strokeWidth={1.75} /></button>
+    <Menu {id} label={vps.name}>{#each others as action (action.key)}{@render button(action, 'item')}{/each}</Menu>
+  {/if}
 {/if}
-{#if may('vps.edit')}
-  {@render button(say.clone, ask('clone'))}
-  {@render button(inRow ? say.rename : words.compute.edit, ask(inRow ? 'rename' : 'edit'))}
-{/if}
-{#if may('vps.takeover')}{@render button(say.move, ask('move'))}{/if}
-{#if may('vps.edit')}{@render button(say.delete, () => remove(vps))}{/if}
+
+<style>
+  .button.more {
+    padding-inline: 5px;
+  }
+</style>

@@ -4,18 +4,18 @@
   import { duration } from '../../lib/countdown';
   import type { Vps } from '../compute/dto';
 
-  const { recovery }: Pick<Vps, 'recovery'> = $props();
+  const { recovery, hasGoal = true }: Pick<Vps, 'recovery'> & { hasGoal?: boolean } = $props();
 
   const say = words.vps;
 </script>
 
 {#if recovery === null}
-  <span class="dim">{say.notReplicated}</span>
+  <span class="dim nowrap">{say.notReplicated}</span>
 {:else}
   <span class="figures nowrap" class:late={recovery.late}>
     {recovery.age_seconds === null ? say.noPointYet : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}
   </span>
-  {#if recovery.goal_seconds !== null}<span class="dim small nowrap">{say.goal(duration(recovery.goal_seconds * 1000))}</span>{/if}
+  {#if hasGoal && recovery.goal_seconds !== null}<span class="dim small nowrap">{say.goal(duration(recovery.goal_seconds * 1000))}</span>{/if}
 {/if}
 
 <style>

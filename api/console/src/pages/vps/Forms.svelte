@@ -18,7 +18,7 @@
 
 {#each forms.open === null ? [] : [forms.open] as asked (asked)}
   {#if asked.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
-  {:else if asked.form === 'takeover'}<TakeoverForm vps={asked.vps} point={asked.point} {onclose} />
+  {:else if asked.form === 'takeover'}<TakeoverForm servers={asked.servers} point={asked.point} {onclose} />
   {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'move'}<MoveForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'stop'}<StopForm vps={asked.vps} {onclose} />

@@ -3,16 +3,18 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import { clock } from '../../state/clock.svelte';
+  import type { Alert } from '../../lib/dto';
   import type { Vps } from '../compute/dto';
   import State from '../compute/State.svelte';
   import { forms } from './asked.svelte';
+  import { lampOf } from './health';
 
-  const { vps }: { vps: Vps } = $props();
+  const { vps, alerts }: { vps: Vps; alerts: readonly Alert[] } = $props();
 
   const deadline = $derived(forms.deadlines[vps.id]);
 </script>
 
-<State state={vps.state} />
+<State {...lampOf(vps, alerts)} />
 {#if vps.state === 'stopping' && deadline !== undefined && deadline > clock.now}
-  <span class="dim small figures nowrap" role="timer">{words.vps.forcedIn(duration(deadline - clock.now))}</span>
+  <div class="dim small figures nowrap" role="timer">{words.vps.forcedIn(duration(deadline - clock.now))}</div>
 {/if}

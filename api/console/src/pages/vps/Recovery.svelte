@@ -56,7 +56,7 @@
     <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if may('vps.takeover') && isElsewhere(point)}
-          <Act kind="small" label={words.compute.named(say.takeOver, fullTime(point.taken_at))} onclick={() => (forms.open = { form: 'takeover', vps, point })}>{say.takeOver}</Act>
+          <Act kind="small" label={words.compute.named(say.takeOver, fullTime(point.taken_at))} onclick={() => (forms.open = { form: 'takeover', servers: [vps], point })}>{say.takeOver}</Act>
         {/if}
       {/snippet}
     </Points>

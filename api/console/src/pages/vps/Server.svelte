@@ -1,6 +1,6 @@
 <!-- One virtual server, by its id or its name. -->
 <script lang="ts">
-  import { words } from '../../words';
+  import { loadWords, words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -14,8 +14,8 @@
   import { laterWithTexts } from '../guest/later';
   import Actions from './Actions.svelte';
   import { storageFacts } from './facts';
+  import { known } from './known';
   import OpenForm from './OpenForm.svelte';
-  import Overview from './Overview.svelte';
   import { isAtWork, isHeld, partsOf } from './servers';
 
   const say = words.vps;
@@ -24,10 +24,13 @@
   $effect(() => server.follow());
 
   const vps = $derived(server.value);
-  const mayEnter = $derived(vps?.engine === 'lxc' && may('vps.enter'));
+  /** Until the server's own answer comes, what the list knew of it. */
+  const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
+  const mayEnter = $derived(shown?.engine === 'lxc' && may('vps.enter'));
   const parts = $derived(partsOf({ mayEnter, seesAttacks: may('sip.read') }));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
   const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const overview = new Later(async () => (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0]);
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
   const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
@@ -36,7 +39,7 @@
   const recovery = new Later(() => import('./Recovery.svelte'));
   const attacks = new Later(() => import('./Attacks.svelte'));
   const tasks = new Later(() => import('../compute/Tasks.svelte'));
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { terminal, output, snapshots, network, limits, recovery, attacks, tasks };
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { overview, terminal, output, snapshots, network, limits, recovery, attacks, tasks };
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
 
@@ -52,22 +55,25 @@
   });
 </script>
 
-<Head title={vps?.name ?? words.compute.server} about={route.at === null ? '' : words.compute.onlyNow}>
-  {#if vps !== null}<Actions {vps} />{/if}
+<Head title={shown?.name ?? words.compute.server} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if shown !== null}<Actions vps={shown} />{/if}
 </Head>
 
-<Loading of={server} />
+{#if shown === null || server.problem !== null}<Loading of={server} />{/if}
+{#if shown !== null}<Tabs label={shown.name} {tabs} />{/if}
+{#if shown !== null && part === 'overview' && overview.Component !== null}
+  {#key shown.id}<overview.Component vps={shown} load={vps?.load} />{/key}
+{/if}
 {#if vps !== null}
-  <Tabs label={vps.name} {tabs} />
-  {#if vps.problem !== null}<Remark tone="bad">{vps.problem.detail}</Remark>{/if}
-  {#if vps.exposure !== null}
-    {@const { what, why } = words.compute.exposures[vps.exposure.code]}
-    <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
+  {#if part !== 'overview'}
+    {#if vps.problem !== null}<Remark tone="bad">{vps.problem.detail}</Remark>{/if}
+    {#if vps.exposure !== null}
+      {@const { what, why } = words.compute.exposures[vps.exposure.code]}
+      <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
+    {/if}
+    {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
   {/if}
-  {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
-  {#if part === 'overview' && vps.filtered.length > 0}<Remark>{say.filtered} <a href="{route.path}?part=limits">{say.parts.limits}</a></Remark>{/if}
-  {#if part === 'overview'}<Overview {vps} />
-  {:else if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
+  {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
   {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}

@@ -13,7 +13,7 @@ export type Asked =
   | { form: 'create' }
   | { form: 'clone' | 'rename' | 'move' | 'stop' | 'edit' | 'mac'; vps: Vps }
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
-  | { form: 'takeover'; vps: Vps; point: Point };
+  | { form: 'takeover'; servers: readonly Vps[]; point?: Point };
 
 /** The SIP accounts of a telephone system that has just been created. */
 export interface NewAccounts {

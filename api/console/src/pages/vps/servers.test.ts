@@ -19,7 +19,7 @@ test('a search finds each address, MAC address and network', () => {
   expect(['10.1.0.6', 'FD00::C', '02:bb', 'wan', 'fd00::d'].map((search) => matches(vps, 'running', search))).toEqual([true, true, true, true, false]);
 });
 
-test('a row shows three addresses, and any other that was searched for', () => {
-  expect(addressesInRow(vps, ' ')).toEqual({ shown: ['10.1.0.5', '10.1.0.6', 'fd00::a'], more: 2 });
-  expect(addressesInRow(vps, 'pbx FD00::C')).toEqual({ shown: ['10.1.0.5', '10.1.0.6', 'fd00::a', 'fd00::c'], more: 1 });
+test('a row shows one address, and any other that was searched for', () => {
+  expect(addressesInRow(vps, ' ')).toEqual({ shown: ['10.1.0.5'], more: 4 });
+  expect(addressesInRow(vps, 'pbx FD00::C')).toEqual({ shown: ['10.1.0.5', 'fd00::c'], more: 3 });
 });

@@ -1,10 +1,11 @@
 /** The rows of the list of servers, and the tabs of one server. Pure. */
 
+import type { Alert } from '../../lib/dto';
 import type { Vps } from '../compute/dto';
 import { addressesOf, networksOf } from './cards';
 
 /** More addresses would make one row as high as several. */
-const ADDRESSES_IN_ROW = 3;
+const ADDRESSES_IN_ROW = 1;
 
 /** Returns a function that keeps each row where it first stood, through renames too. New rows come last. */
 export function steadyOrder(): <Row extends { id: string }>(rows: readonly Row[]) => Row[] {
@@ -22,7 +23,14 @@ export function matches(vps: Vps, state: string, search: string): boolean {
   return search.toLowerCase().split(/\s+/).every((word) => text.includes(word));
 }
 
-/** The first addresses and those that the search has found, and the number of the others. */
+/** Whether a server has the `customer`, the `host` and the kind of `alert` that the address bar names. */
+export function isChosen(vps: Vps, params: URLSearchParams, alerts: readonly Alert[]): boolean {
+  const kind = params.get('alert');
+  const hasAlert = kind === null || alerts.some((alert) => alert.kind === kind && alert.subject.id === vps.id);
+  return hasAlert && [null, vps.partition].includes(params.get('customer')) && [null, vps.host.id].includes(params.get('host'));
+}
+
+/** The first address and those that the search has found, and the number of the others. */
 export function addressesInRow(vps: Vps, search: string): { shown: string[]; more: number } {
   const all = addressesOf(vps);
   const sought = search.toLowerCase().match(/\S+/g) ?? [];

@@ -51,7 +51,7 @@ export const access: Words['access'] = {
     'settings.edit': 'Einstellungen, Feeds und Telefonanlagen ändern',
     'mail.edit': 'Den Mailserver wählen (er sieht Passwort-Links)',
     'host.read': 'Hosts und ihren Zustand sehen',
-    'host.operate': 'Selbsttests, Neuaufbau und Leader-Wechsel starten',
+    'host.operate': 'Selbsttests, Neuaufbau und Leader-Wechsel starten, Alarme stummschalten',
     'host.edit': 'Einen Host vom Schutz ausnehmen',
     'host.members': 'Hosts aufnehmen und entfernen, die Lizenz ändern (gibt alle Rechte)',
     'vps.read': 'Virtuelle Server, ihre Aufgaben und Sicherungen sehen',

@@ -82,6 +82,7 @@ export const common: typeof english = {
     lostShort: 'Dieser Host antwortet nicht',
     silent: (names, n) => `${names} ${n === 1 ? 'antwortet' : 'antworten'} nicht.`,
     silentMore: 'Ein abgeschnittener Host behält seine Sperren und schützt sich selbst, bekommt aber keine neuen von den anderen.',
+    itsServers: (host) => `Server von ${host}`,
     watching: (names, n) => `${names} ${n === 1 ? 'beobachtet' : 'beobachten'} nur:`,
     watchingMore: 'Angriffe werden dort aufgezeichnet, aber nicht blockiert.',
     watchingNoReason: 'Die Firewall ist nicht in Gebrauch.',
@@ -302,7 +303,10 @@ export const common: typeof english = {
 
   palette: {
     open: 'Suchen oder springen…',
-    hint: 'Eine Seite, ein Server, ein Host, eine Adresse',
+    hint: 'Kunde, Server, Konto, Adresse oder Seite',
+    customer: (n) => `Kunde mit ${many(n, 'Server', 'Servern')}`,
+    account: (system, address) => `Konto auf ${system}, von ${address}`,
+    phones: (n, system) => `${many(n, 'Telefon', 'Telefone')} von ${system}`,
     found: 'Gefunden',
     search: (text) => `„${text}“ im Angriffsprotokoll suchen`,
   },

@@ -1,4 +1,5 @@
 /** Events, in German. */
+import { duration } from '../../lib/countdown';
 import type { Words } from '../en';
 import type { Told } from '../en/events';
 import { count, many } from './counts';
@@ -11,6 +12,7 @@ const times = (n: string) => (n === '1' ? 'einmal' : `${count.format(Number(n))}
 const until = ({ of }: Told) => (of('until') === 'removed' ? 'auf Dauer' : `bis ${moment.format(Date.parse(of('until')))}`);
 /** Networks of one address are shown as addresses. */
 const network = ({ of }: Told) => of('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
+const alerts = ({ of }: Told) => `${of('kinds')} (${of('subjects')})`;
 
 const OUTCOMES: Record<string, string> = {
   passed: 'geschützt',
@@ -53,6 +55,7 @@ export const events: Words['events'] = {
     settings: 'Einstellungen',
     hosts: 'Hosts',
     servers: 'Virtuelle Server',
+    alerts: 'Alarme',
     access: 'Anmeldungen',
     mail: 'E-Mail und Webhook',
     log: 'Pflege des Logs',
@@ -133,6 +136,10 @@ export const events: Words['events'] = {
     MessageClaimed: ({ of, host }) => `${host(of('host'))} sendet Nachricht ${of('message')}.`,
     MessageSent: ({ of, host }) => `${host(of('host'))} hat Nachricht ${of('message')} gesendet.`,
     MessageFailed: ({ of }) => `Nachricht ${of('message')} wurde nicht gesendet: „${of('reason')}“.`,
+    AlertsRaised: (event) => `Alarm: ${alerts(event)}.`,
+    AlertsEnded: (event) => `Entwarnung: ${alerts(event)}.`,
+    AlertSilenced: ({ of }) => (of('seconds') === '0' ? `Der Alarm ${of('kind')} wird wieder gemeldet.` : `Der Alarm ${of('kind')} ist für ${duration(Number(of('seconds')) * 1000)} stumm.`),
+    SipAnswered: ({ of }) => `${of('vps')} antwortete zum ersten Mal auf SIP, auf Port ${of('port')}.`,
     MessagesRetried: ({ of }) => `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
   },
 

@@ -1,9 +1,26 @@
 /** Virtual servers, in German. */
 import type { Words } from '../en';
-import { count } from './counts';
+import { count, many } from './counts';
 
 export const vps: Words['vps'] = {
-  searchHint: 'Name, Adresse, MAC, Host oder Zustand',
+  searchHint: 'Name, Kunde, Adresse, MAC oder Zustand',
+  customer: 'Kunde',
+  allCustomers: 'Alle Kunden',
+  allHosts: 'Alle Hosts',
+  phones: 'Telefone',
+  calls: 'Gespräche',
+  marks: { blocked: 'Adresse gesperrt', trunk: 'Trunk gestört', gone: 'Telefone weg', pool: 'Pool voll oder gestört' },
+  seeWhy: 'Zur Ursache',
+  menu: (name) => `Mehr zu ${name}`,
+  fitsNone: 'Das passt zu keinem der ausgewählten Server',
+  hostDown: (host, servers, customers) => `${host} antwortet nicht: ${many(servers, 'Server ist', 'Server sind')} vielleicht ausgefallen, bei ${many(customers, 'Kunden', 'Kunden')}.`,
+  withoutPoint: (n) => `Für ${count.format(n)} davon hat kein anderer Host ein Replikat.`,
+  several: {
+    start: (n) => `${count.format(n)} Server starten`,
+    stop: (n) => `${count.format(n)} Server stoppen`,
+    restart: (n) => `${count.format(n)} Server neu starten`,
+    takeOver: (n) => `${count.format(n)} Server übernehmen`,
+  },
   none: 'Es gibt noch keinen virtuellen Server.',
   noneMore: 'Ein Server ist ein Container oder eine virtuelle Maschine für eine Telefonanlage. Der Cluster schützt ihn vom ersten Start an.',
   notReady: 'Server können noch nicht laufen',
@@ -13,7 +30,6 @@ export const vps: Words['vps'] = {
   unknown: (host) => `Host ${host} oder sein Engine-Dienst antwortet nicht; der Zustand dieses Servers ist unbekannt.`,
   parts: { overview: 'Übersicht', terminal: 'Terminal', output: 'Ausgabe', snapshots: 'Snapshots', network: 'Netz', limits: 'Grenzen und Filter', storage: 'Speicher', recovery: 'Wiederherstellung', attacks: 'Angriffe', tasks: 'Aufgaben' },
   filesAndSnapshots: 'Dateien und Snapshots',
-  filtered: 'Dieser Server hat Pakete gesendet, die er nicht senden darf.',
 
   add: 'Server anlegen',
   create: 'Anlegen',
@@ -53,6 +69,7 @@ export const vps: Words['vps'] = {
   stop: 'Stoppen',
   stops: (name) => `${name} stoppt.`,
   restart: 'Neu starten',
+  stopSeveralMore: 'Ihre Gespräche enden, und ihre Telefone können sich bis zum nächsten Start nicht registrieren.',
   stopMore: 'Seine Gespräche enden, und seine Telefone können sich bis zum nächsten Start nicht registrieren.',
   grace: 'Sekunden zum Stoppen',
   graceHint: 'Läuft der Server danach noch, wird er hart beendet. 0 bis 600.',
@@ -82,11 +99,7 @@ export const vps: Words['vps'] = {
   created: 'Angelegt',
   lastStop: 'Letzter Stopp',
   graceful: (time) => `Geordnet, in ${time}`,
-  processes: 'Aktivste Prozesse',
-  process: 'Prozess',
-  stale: (time) => `Veraltet seit ${time}: Der Host ist für eine neue Messung zu beschäftigt.`,
   notRunning: 'Der Server läuft nicht.',
-  noProcesses: 'Der Host meldet keine Prozesse.',
 
   isolated: 'kein Netz',
   noCard: 'Dieser Server hat kein Netz.',
@@ -161,6 +174,8 @@ export const vps: Words['vps'] = {
   takeOver: 'Übernehmen',
   takeOverOn: (name, host) => `${name} auf ${host} übernehmen`,
   takeOverMore: (host, time) => `Der Server stoppt auf ${host} und macht mit dem Stand von ${time} weiter. Spätere Änderungen kommen nicht mit; ein Umzug behält sie, falls jener Host noch antwortet.`,
+  takeOverSeveralMore: 'Jeder Server stoppt auf seinem Host und macht mit seinem neuesten Replikat weiter. Spätere Änderungen kommen nicht mit.',
+  goesOn: (host, time) => `auf ${host}, mit dem Stand von ${time}`,
   reason: 'Grund',
   reasonHint: 'Für das Audit-Protokoll. Darf leer bleiben.',
   sourceIsOff: (host) => `Ich weiß, dass ${host} aus ist: nicht warten`,

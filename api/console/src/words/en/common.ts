@@ -82,6 +82,7 @@ export const common = {
     lostShort: 'This host does not answer',
     silent: (names: string, n: number) => `${names} ${n === 1 ? 'does' : 'do'} not answer.`,
     silentMore: 'A host that is cut off keeps its blocks and protects itself, but gets no new blocks from the others.',
+    itsServers: (host: string) => `Servers of ${host}`,
     watching: (names: string, n: number) => `${names} only ${n === 1 ? 'watches' : 'watch'}:`,
     watchingMore: 'Attacks are recorded there, but not blocked.',
     watchingNoReason: 'the firewall is not in use.',
@@ -304,7 +305,10 @@ export const common = {
 
   palette: {
     open: 'Search or jump to…',
-    hint: 'A page, a server, a host, an address',
+    hint: 'A customer, a server, an account, an address, a page',
+    customer: (n: number) => `Customer with ${many(n, 'server', 'servers')}`,
+    account: (system: string, address: string) => `Account at ${system}, from ${address}`,
+    phones: (n: number, system: string) => `${many(n, 'phone', 'phones')} of ${system}`,
     found: 'Found',
     search: (text: string) => `Search the attack log for “${text}”`,
   },

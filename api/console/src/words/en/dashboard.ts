@@ -2,12 +2,6 @@
 import type { Range } from '../../lib/range';
 import { count, many } from './counts';
 
-/** A complaint about tested telephone systems. */
-interface Tested {
-  what: (systems: string, n: number) => string;
-  why: string;
-}
-
 export const dashboard = {
   title: 'Dashboard',
   attacksLastHour: 'attacks, last hour',
@@ -64,48 +58,18 @@ export const dashboard = {
   lastPassed: 'Last passed',
   allProtected: (n: number) => `${many(n, 'more system passed its', 'more systems passed their')} last test`,
 
-  needs: {
-    title: 'Needs attention',
-    none: 'Nothing needs you',
-    noneMore: 'Hosts, tests, feeds and tasks are fine.',
-    failed: 'Feeds and tasks could not be checked.',
-    more: (n: number) => `${count.format(n)} more`,
-    seeHosts: 'See the hosts',
-    seeFeeds: 'See the feeds',
-    alerts: { clock: 'the log is ahead of the clock', 'no-reports': 'no report of a telephone system comes', ports: 'SIP on a port that is not watched', reports: 'reports of telephone systems are off', tls: 'TLS without reports', secrets: 'secret files are open to other users', twin: 'a second machine has its identity', version: 'not upgraded yet', webhook: 'the webhook cannot be reached' } as Record<string, string>,
-    seeTasks: 'See the tasks',
-    testAgain: 'Test again',
-    updateCountries: 'Update the database',
-    tests: {
-      unprotected: {
-        what: (systems: string, n: number) => `${systems} ${n === 1 ? 'is' : 'are'} not protected.`,
-        why: 'It answered a test that its host should have dropped. Its packets may bypass the firewall: check the network devices in the host’s configuration.',
-      },
-      'silent-afterwards': {
-        what: (systems: string) => `${systems} stayed silent after the test.`,
-        why: 'Test again. If it does not answer then, look at the telephone system itself.',
-      },
-      unanswered: {
-        what: (systems: string) => `${systems} did not answer the test.`,
-        why: 'This says nothing about its protection. Let the other hosts reach it on its SIP port.',
-      },
-      old: {
-        what: (systems: string, n: number) => `${systems} ${n === 1 ? 'was' : 'were'} last tested more than two days ago.`,
-        why: 'Hosts test themselves once a day, with the help of another host.',
-      },
-    } as Record<'unprotected' | 'silent-afterwards' | 'unanswered' | 'old', Tested>,
-    noCountries: (hosts: string, n: number) => `${hosts} ${n === 1 ? 'has' : 'have'} no country database.`,
-    noCountriesMore: 'Attacks have no country there, and rules for countries block nothing.',
-    otherCountries: (hosts: string, n: number) => `${hosts} ${n === 1 ? 'does' : 'do'} not use the chosen country database.`,
-    oldCountries: (days: number) => `The country database is ${many(days, 'day', 'days')} old.`,
-    oldCountriesMore: 'Addresses move between countries. A new database comes out each month.',
-    feed: (name: string) => `The feed ${name} brings nothing new.`,
-    feedHolds: 'Its last file is still in use.',
-    feedOver: 'No file of it is in use, so its addresses are not blocked.',
-    task: (name: string) => `The background task ${name} failed:`,
-    unsent: (n: number) => `${many(n, 'message', 'messages')} could not be delivered.`,
-    unsentMore: 'The outbox shows why, and can try again.',
-    seeOutbox: 'See the outbox',
+  service: {
+    title: 'Service',
+    of: (n: number) => `of ${count.format(n)}`,
+    servers: 'servers answer',
+    systems: 'named systems answer',
+    phones: 'phones',
+    calls: 'calls now',
+    unchecked: (n: number) => `${count.format(n)} more not checked`,
+    unknown: 'unknown',
+    unknownFor: (n: number) => `unknown for ${many(n, 'system', 'systems')}`,
+    none: 'Phones and calls show here once a server runs, or a telephone system has a name.',
+    name: 'Name a system',
   },
 
   latestBlocks: 'Latest blocks',

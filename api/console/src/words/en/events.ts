@@ -30,6 +30,7 @@ export const events = {
     settings: 'Settings',
     hosts: 'Hosts',
     servers: 'Virtual servers',
+    alerts: 'Alerts',
     access: 'Sign-ins',
     mail: 'Mail and webhook',
     log: 'Upkeep of the log',

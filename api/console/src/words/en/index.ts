@@ -1,8 +1,8 @@
 /** All texts of the console, as English has them. Another language has the same files with the same members. */
 
 import type { access } from './access';
+import type { alerts } from './alerts';
 import type { attackLog } from './attack-log';
-import type { attention } from './attention';
 import type { audit } from './audit';
 import type { backups } from './backups';
 import type { common } from './common';
@@ -24,6 +24,7 @@ import type { partitions } from './partitions';
 import type { partners } from './partners';
 import type { profile } from './profile';
 import type { roles } from './roles';
+import type { service } from './service';
 import type { sessions } from './sessions';
 import type { setup } from './setup';
 import type { signIn } from './sign-in';
@@ -59,7 +60,8 @@ export type Words = typeof common & {
   vps: typeof vps;
   guest: typeof guest;
   limits: typeof limits;
-  attention: typeof attention;
+  alerts: typeof alerts;
+  service: typeof service;
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;

@@ -1,8 +1,25 @@
 /** Virtual servers, in English. */
-import { count } from './counts';
+import { count, many } from './counts';
 
 export const vps = {
-  searchHint: 'Name, address, MAC, host or state',
+  searchHint: 'Name, customer, address, MAC or state',
+  customer: 'Customer',
+  allCustomers: 'All customers',
+  allHosts: 'All hosts',
+  phones: 'Phones',
+  calls: 'Calls',
+  marks: { blocked: 'address blocked', trunk: 'trunk down', gone: 'phones gone', pool: 'pool full or failing' },
+  seeWhy: 'See why',
+  menu: (name: string) => `More about ${name}`,
+  fitsNone: 'This fits none of the selected servers',
+  hostDown: (host: string, servers: number, customers: number) => `${host} does not answer: ${many(servers, 'server', 'servers')} of ${many(customers, 'customer', 'customers')} may be down.`,
+  withoutPoint: (n: number) => `No other host has a recovery point for ${count.format(n)} of them.`,
+  several: {
+    start: (n: number) => `Start ${many(n, 'server', 'servers')}`,
+    stop: (n: number) => `Stop ${many(n, 'server', 'servers')}`,
+    restart: (n: number) => `Restart ${many(n, 'server', 'servers')}`,
+    takeOver: (n: number) => `Take over ${many(n, 'server', 'servers')}`,
+  },
   none: 'There is no virtual server yet.',
   noneMore: 'A server is a container or a virtual machine for one telephone system. The cluster protects it from its first start.',
   notReady: 'Servers cannot run yet',
@@ -12,7 +29,6 @@ export const vps = {
   unknown: (host: string) => `Host ${host} or its engine service does not answer, so the state of this server is unknown.`,
   parts: { overview: 'Overview', terminal: 'Terminal', output: 'Output', snapshots: 'Snapshots', network: 'Network', limits: 'Limits and filter', storage: 'Storage', recovery: 'Recovery and backups', attacks: 'Attacks', tasks: 'Tasks' },
   filesAndSnapshots: 'Files and snapshots',
-  filtered: 'This server has sent packets that it may not send.',
 
   add: 'Create a server',
   create: 'Create',
@@ -52,6 +68,7 @@ export const vps = {
   stop: 'Stop',
   stops: (name: string) => `${name} is stopping.`,
   restart: 'Restart',
+  stopSeveralMore: 'Their calls end, and their phones cannot register until they start again.',
   stopMore: 'Its calls end, and its phones cannot register until it starts again.',
   grace: 'Seconds to stop',
   graceHint: 'A server that still runs after this time is forced off. 0 to 600.',
@@ -81,11 +98,7 @@ export const vps = {
   created: 'Created',
   lastStop: 'Last stop',
   graceful: (time: string) => `Graceful, in ${time}`,
-  processes: 'Top processes',
-  process: 'Process',
-  stale: (time: string) => `Stale since ${time}: the host is too busy for a new sample.`,
   notRunning: 'The server does not run.',
-  noProcesses: 'The host reports no processes.',
 
   isolated: 'no network',
   noCard: 'This server has no network.',
@@ -160,6 +173,8 @@ export const vps = {
   takeOver: 'Take over',
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
   takeOverMore: (host: string, time: string) => `The server stops on ${host} and goes on with the state of ${time}. Later changes do not come along; Move keeps them, if that host still answers.`,
+  takeOverSeveralMore: 'Each server stops on its host and goes on from its newest recovery point. Later changes do not come along.',
+  goesOn: (host: string, time: string) => `on ${host}, with the state of ${time}`,
   reason: 'Reason',
   reasonHint: 'For the audit log. May be empty.',
   sourceIsOff: (host: string) => `I know that ${host} is off: do not wait`,

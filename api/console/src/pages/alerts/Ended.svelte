@@ -1,0 +1,51 @@
+<!-- The alerts that have ended, the latest first. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAllBy } from '../../lib/all';
+  import { duration, instant } from '../../lib/countdown';
+  import type { Alert } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { escapeInvisible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { told } from './rows';
+
+  const PER = 10;
+  const say = words.alerts;
+  const all = new Polled<Alert[]>(() => '/alerts', { idleMs: 30_000, fetch: (path, signal) => getAllBy<Alert>(({ id, ended_at: end }) => `${id} ${end}`, path, signal, { all: 'true' }) });
+  $effect(() => all.follow());
+
+  const ended = $derived((all.value ?? []).flatMap((alert) => (alert.ended_at === null ? [] : [{ alert, end: alert.ended_at }])).sort((a, b) => instant(b.end) - instant(a.end)));
+</script>
+
+<Section title={say.ended}>
+  <Loading of={all} />
+  {#if ended.length > 0}
+    <table class="rows" aria-label={say.ended}>
+      <thead><tr><th>{say.alert}</th><th>{say.began}</th><th>{say.end}</th><th>{say.lasted}</th></tr></thead>
+      <tbody>
+        {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
+          {@const { what, isWorded } = told([alert])}
+          <tr>
+            <th scope="row" class="wide">{what} {#if isWorded}<p class="dim small" lang="en">{escapeInvisible(alert.text)}</p>{/if}</th>
+            <td class="figures nowrap" data-label={say.began}>{alert.since === null ? '' : shortTime(alert.since, clock.now)}</td>
+            <td class="figures nowrap" data-label={say.end}>{shortTime(end, clock.now)}</td>
+            <td class="figures nowrap" data-label={say.lasted}>{alert.since === null ? '' : duration(instant(end) - instant(alert.since))}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="ended" total={ended.length} per={PER} />
+  {:else if all.value !== null}
+    <p class="dim">{say.noneEnded}</p>
+  {/if}
+</Section>
+
+<style>
+  .wide {
+    overflow-wrap: anywhere;
+  }
+</style>

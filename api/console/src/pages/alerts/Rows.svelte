@@ -1,0 +1,63 @@
+<!-- Open alerts, each with the way to mend it. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Alert } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { escapeInvisible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { route } from '../../state/route.svelte';
+  import Item from './Item.svelte';
+  import { linkOf, nameOf, rowsOf, type Row } from './rows';
+  import Silence from './Silence.svelte';
+
+  const { alerts }: { alerts: readonly Alert[] } = $props();
+
+  /** Further rows fold, unless they are critical, so that the rest of the page stays in sight. */
+  const SHOWN = 4;
+  /** The alerts of a row that show their text. The link of the row leads to all. */
+  const DETAILED = 3;
+  const say = words.alerts;
+  const rows = $derived(rowsOf(alerts));
+  const shown = $derived(Math.max(SHOWN, rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null).length));
+</script>
+
+{#snippet item({ alerts, what, advice, isWorded, link }: Row)}
+  <Item severity={alerts[0].severity} isSilenced={alerts[0].silenced_until !== null} {what} {advice}>
+    {#each alerts.slice(0, DETAILED) as alert (alert.id)}
+      {@const own = linkOf([alert])}
+      <p class="dim small">
+        {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
+        {#if isWorded}<bdi lang="en">{escapeInvisible(alert.text)}</bdi>{/if}
+        {#if alert.since !== null}<time class="nowrap" datetime={alert.since}>({say.since(shortTime(alert.since, clock.now))})</time>{/if}
+      </p>
+    {/each}
+    {#snippet actions()}
+      {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>{link.text}</a>{/if}
+      <Silence {alerts} {what} />
+    {/snippet}
+  </Item>
+{/snippet}
+
+{#if rows.length > 0}<ul aria-label={say.list}>{#each rows.slice(0, shown) as row (row.key)}{@render item(row)}{/each}</ul>{/if}
+{#if rows.length > shown}
+  <details>
+    <summary>{say.more(rows.length - shown)}</summary>
+    <ul>{#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}</ul>
+  </details>
+{/if}
+
+<style>
+  summary {
+    width: fit-content;
+    padding-block: 4px;
+    color: var(--accent);
+    cursor: pointer;
+  }
+
+  .small a {
+    display: inline-block;
+    min-width: 24px;
+    margin-inline-end: 4px;
+    padding-block: 4px;
+  }
+</style>

@@ -1,0 +1,49 @@
+<!-- Silences some alerts for a time, or says until when they are silenced. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Alert } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { attempt } from '../../state/attempt';
+  import { clock } from '../../state/clock.svelte';
+  import { refresh } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Menu from '../../components/Menu.svelte';
+
+  /** `what`: their headline. */
+  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+
+  const say = words.alerts;
+  const id = $props.id();
+  const until = $derived(alerts[0]?.silenced_until ?? null);
+
+  /** Null ends the silence. */
+  async function silence(seconds: number | null): Promise<void> {
+    for (const alert of alerts) {
+      const path = `/alerts/${encodeURIComponent(alert.id)}/silence`;
+      if ((await attempt(what, () => (seconds === null ? api.write('DELETE', path) : api.write('PUT', path, { seconds })))) === null) break;
+    }
+    await refresh();
+  }
+</script>
+
+{#if until !== null}<span class="dim small nowrap">{say.silenced(shortTime(until, clock.now))}</span>{/if}
+{#if alerts.length > 0 && may('host.operate')}
+  <button type="button" class="button small plain" popovertarget={id} aria-label={say.silenceNamed(what)}>{say.silence}</button>
+  <Menu {id} label={say.silence}>
+    <p class="dim small">{say.silenceMore}</p>
+    {#each Object.entries(say.spans) as [seconds, text] (seconds)}<Act kind="item" onclick={() => silence(Number(seconds))}>{text}</Act>{/each}
+    {#if until !== null}<Act kind="item" onclick={() => silence(null)}>{say.endSilence}</Act>{/if}
+  </Menu>
+{/if}
+
+<style>
+  button {
+    color: var(--dim);
+  }
+
+  p {
+    padding-bottom: 6px;
+  }
+</style>

@@ -1,0 +1,37 @@
+<!-- The phones that work from an address, and those of the telephone system that has it. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import { polledPhones } from './phones';
+  import Phones from './Phones.svelte';
+
+  let { address, isSystem, hasPhones = $bindable() }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
+
+  const say = words.service;
+  // The page is made again for each address.
+  const own = untrack(() => address);
+  const from = polledPhones(() => '/phones', { q: own });
+  const served = polledPhones(() => (isSystem ? '/phones' : null), { system: own });
+  $effect(() => from.follow());
+  $effect(() => served.follow());
+
+  /** The search also finds accounts that contain the address. */
+  const here = $derived(from.value?.items.filter((phone) => phone.address === own) ?? []);
+  $effect(() => void (hasPhones = here.length > 0));
+</script>
+
+{#if here.length > 0 || from.problem !== null}
+  <Section title={say.phonesHere}>
+    <Loading of={from} />
+    {#if here.length > 0}<Phones phones={here} label={say.phonesHere} isOfAddress />{/if}
+  </Section>
+{/if}
+{#if isSystem}
+  <Section title={say.phonesOfSystem}>
+    <Loading of={served} />
+    {#if served.value?.items.length}<Phones phones={served.value.items} label={say.phonesOfSystem} />{:else if served.value !== null}<p>{say.noPhones}</p>{/if}
+    {#if served.value?.complete === false}<p class="dim small">{say.incomplete}</p>{/if}
+  </Section>
+{/if}

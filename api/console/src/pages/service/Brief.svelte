@@ -1,0 +1,34 @@
+<!-- The service of a named telephone system, in a cell of its row. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { isAddress } from '../../lib/address';
+  import type { Service } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { counts, flaws } from './verdict';
+
+  const { service, network }: { service: Service; network: string } = $props();
+
+  const say = words.service;
+  const trunks = $derived(service.trunks.flatMap(({ registrar, state, status }) => (state === 'registered' ? [] : state === 'refused' ? say.trunkRefused(visible(registrar), status) : say.trunkUnanswered(visible(registrar)))));
+  const isImpaired = $derived(service.state === 'answering' && (trunks.length > 0 || Boolean(service.blocked_addresses)));
+  const wrong = $derived([flaws(service), ...trunks].join(' ').trim());
+</script>
+
+{#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>{say.states[service.state]}.</strong>{/if}
+{#if service.phones !== null && isAddress(network)}<a href="/ip/{network}">{counts(service)}</a>{:else}<span class="dim">{counts(service)}</span>{/if}
+{#if wrong !== ''}<p class="small">{wrong}</p>{/if}
+
+<style>
+  [data-state='answering'] {
+    color: var(--good);
+  }
+
+  [data-state='silent'] {
+    color: var(--bad);
+  }
+
+  [data-state='impaired'],
+  p {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,51 @@
+<!-- How a server is checked, and whether it restarts when it stays silent. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Vps } from '../compute/dto';
+  import { done, refuse, whole } from '../compute/writes';
+  import { readCheck } from './check';
+
+  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+
+  const say = words.service;
+  const sending = new Sending();
+  const before = untrack(() => vps);
+  const { kind, value } = readCheck(before.check);
+  const wish = $state({ kind, port: kind === 'sip' ? value : '5060', command: kind === 'command' ? value : '', restarts: before.restart_when_silent });
+  const hasCommand = kind === 'command' || (before.engine === 'lxc' && may('vps.enter'));
+  const kinds = Object.entries(say.checks).filter(([name]) => name !== 'command' || hasCommand);
+
+  function wishedCheck(): string {
+    if (wish.kind === 'sip') return `sip:${whole('check', wish.port, 1, 65_535)}`;
+    return wish.kind === 'command' ? `command:${wish.command.trim() || refuse('check', say.noCommand)}` : wish.kind;
+  }
+
+  /** Only what differs, so that another user's change of the rest stays. */
+  function changes() {
+    const check = wishedCheck();
+    return { ...(check !== before.check && { check }), ...(wish.restarts !== before.restart_when_silent && { restart_when_silent: wish.restarts }) };
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, changes()))) === null) return;
+    done(vps.name, words.compute.saved(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.checkOf(vps.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Select label={say.check} hint={say.checkHint} bind:value={wish.kind}>
+    {#each kinds as [name, text] (name)}<option value={name}>{text}</option>{/each}
+  </Select>
+  {#if wish.kind === 'sip'}<Field name="check" inputmode="numeric" label={say.port} {sending} bind:value={wish.port} />{/if}
+  {#if wish.kind === 'command'}<Field name="check" autocapitalize="off" label={say.command} hint={say.commandHint} {sending} bind:value={wish.command} />{/if}
+  {#if wish.kind !== 'off'}<Check label={say.restartWhenSilent} bind:checked={wish.restarts} />{/if}
+</DialogForm>

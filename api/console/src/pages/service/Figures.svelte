@@ -1,0 +1,28 @@
+<!-- The figures of a server: its history, phones, trunks and processes. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { PhoneList } from '../../lib/dto';
+  import type { Polled } from '../../state/polled.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Vps, VpsWithUsage } from '../compute/dto';
+  import Phones from './Phones.svelte';
+  import Processes from './Processes.svelte';
+  import Trunks from './Trunks.svelte';
+
+  const { vps, phones, load }: { vps: Vps; phones: Polled<PhoneList>; load: VpsWithUsage['load'] | undefined } = $props();
+
+  const say = words.service;
+</script>
+
+<Section title={say.phones}>
+  <Loading of={phones} />
+  {#if phones.value?.items.length}<Phones phones={phones.value.items} label={say.phones} />{:else if phones.value !== null}<p>{say.noPhones}</p>{/if}
+  {#if phones.value?.complete === false}<p class="dim small">{say.incomplete}</p>{/if}
+</Section>
+{#if vps.service.trunks.length > 0}<Trunks trunks={vps.service.trunks} />{/if}
+{#if load !== undefined}
+  <Section title={say.processes}>
+    <Processes processes={load?.processes ?? []} staleSince={load?.stale_since ?? null} none={vps.state === 'stopped' ? words.vps.notRunning : say.noProcesses} />
+  </Section>
+{/if}

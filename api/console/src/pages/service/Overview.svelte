@@ -1,0 +1,99 @@
+<!-- A server's first tab: whether its phones work, what is wrong if not, and the figures behind that. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import { concerns } from '../alerts/concerns';
+  import { openAlerts } from '../alerts/open';
+  import type { Vps, VpsWithUsage } from '../compute/dto';
+  import { size, took } from '../compute/units';
+  import { Later } from '../dashboard/later.svelte';
+  import { addressesOf } from '../vps/cards';
+  import { shownCpus } from '../vps/cpus';
+  import Power from '../vps/Power.svelte';
+  import { isHeld } from '../vps/servers';
+  import { shownCheck } from './check';
+  import { polledPhones } from './phones';
+  import Troubles from './Troubles.svelte';
+  import { copies, counts, flaws, whyUnknown } from './verdict';
+
+  /** `load` is undefined while only the list's row is known. */
+  const { vps, load }: { vps: Vps; load: VpsWithUsage['load'] | undefined } = $props();
+
+  const say = words.service;
+  const own = words.vps;
+  const shared = words.compute;
+  const open = openAlerts();
+  const phones = polledPhones(() => `/vps/${vps.id}/phones`);
+  const figures = new Later(() => import('./Figures.svelte'));
+  const form = new Later(() => import('./CheckForm.svelte'));
+  let isAsked = $state(false);
+  $effect(() => open.follow());
+  $effect(() => phones.follow());
+  $effect(() => void figures.load());
+  $effect(() => (isAsked ? void form.load() : undefined));
+
+  const alerts = $derived((open.value ?? []).filter((alert) => concerns(alert, vps)));
+  const addresses = $derived(addressesOf(vps));
+  const copied = $derived(copies(vps, clock.now));
+  const stop = $derived(vps.last_stop);
+</script>
+
+<section class="verdict" aria-label={say.title}>
+  <div class="first">
+    <strong><Power {vps} {alerts} />{vps.state === 'stopping' ? '' : '.'}</strong>
+    {#if vps.wanted === 'running'}{counts(vps.service)} <span class="warn">{flaws(vps.service)}</span>{/if}
+  </div>
+  {#if whyUnknown(vps) !== ''}<p class="dim">{whyUnknown(vps)}</p>{/if}
+  <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
+</section>
+<Troubles {vps} {alerts} phones={phones.value?.items ?? []} />
+{#if open.problem !== null}<Loading of={open} />{/if}
+
+{#if figures.Component !== null}<figures.Component {vps} {phones} {load} />{/if}
+
+<Section title={say.details}>
+  {#snippet actions()}
+    {#if may('vps.edit')}<Act kind="small" refused={isHeld(vps) ? own.busy : null} onclick={() => (isAsked = true)}>{say.changeCheck}</Act>{/if}
+  {/snippet}
+  <Facts
+    facts={[
+      [own.customer, vps.partition],
+      [shared.host, vps.host.name],
+      [shared.addresses(addresses.length), addresses.join(', ')],
+      [say.check, shownCheck(vps.check)],
+      [say.whenSilent, vps.check === 'off' ? null : vps.restart_when_silent ? say.alertAndRestart : say.alertOnly],
+      [own.since, ['running', 'stopped', 'failed'].includes(vps.state) ? shortTime(vps.since, clock.now) : null],
+      [shared.memory, load?.memory_bytes ? shared.of(size(load.memory_bytes), size(vps.memory_bytes)) : size(vps.memory_bytes)],
+      [own.cpus, shownCpus(vps)],
+      [shared.template, `${vps.template} (${vps.engine})`],
+      [own.timeZone, vps.time_zone],
+      [own.grace, String(vps.grace_seconds)],
+      [own.lastStop, stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds))],
+      [own.created, shortTime(vps.created_at, clock.now)],
+    ]}
+  />
+</Section>
+{#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}
+
+<style>
+  .verdict {
+    display: grid;
+    gap: 2px;
+    padding-block: 20px 12px;
+  }
+
+  .first {
+    font-size: 18px;
+    line-height: 28px;
+  }
+
+  .warn {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,80 @@
+<!-- Phones, with a search once they fill more than a page. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Phone } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { route } from '../../state/route.svelte';
+  import Address from '../../components/Address.svelte';
+  import Search from '../../components/Search.svelte';
+  import UserAgent from '../../components/UserAgent.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { keyOf } from './phones';
+
+  interface Props {
+    phones: readonly Phone[];
+    label: string;
+    /** Whether they share an address and differ in their telephone system. */
+    isOfAddress?: boolean;
+  }
+
+  const { phones, label, isOfAddress = false }: Props = $props();
+
+  const PER = 10;
+  const say = words.service;
+  const turns = $derived(isOfAddress ? 'here' : 'phones');
+  const wanted = $derived(route.params.get('phone')?.trim().toLowerCase() ?? '');
+  const found = $derived(phones.filter((phone) => `${phone.account} ${phone.address} ${phone.user_agent}`.toLowerCase().includes(wanted)));
+</script>
+
+{#if phones.length > PER || wanted !== ''}<div class="filters"><Search name="phone" hint={say.findPhone} /></div>{/if}
+{#if found.length === 0}
+  <p>{words.blocks.nothing}</p>
+{:else}
+  <table class="rows" aria-label={label}>
+    <thead>
+      <tr>
+        <th>{say.account}</th>
+        {#if isOfAddress}<th>{say.system}</th><th>{say.customer}</th>{:else}<th>{say.address}</th>{/if}
+        <th>{words.blocks.userAgent}</th><th>{say.registration}</th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each found.slice((pageIn(turns) - 1) * PER, pageIn(turns) * PER) as phone (keyOf(phone))}
+        <tr>
+          <th scope="row" class="mono account"><bdi>{visible(phone.account)}</bdi></th>
+          {#if !isOfAddress}
+            <td><Address address={phone.address} /></td>
+          {:else if phone.server === null}
+            <td><Address address={phone.system} /></td><td></td>
+          {:else}
+            <td><a href="/vps/{phone.server.id}">{phone.server.name}</a></td>
+            <td data-label={say.customer}><a href="/vps?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a></td>
+          {/if}
+          <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>
+          <td class="figures nowrap">
+            {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}
+            <span class:lapsed={!phone.registered}>{(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}</span>
+          </td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+  <Turn name={turns} total={found.length} per={PER} />
+{/if}
+
+<style>
+  .account {
+    overflow-wrap: anywhere;
+  }
+
+  strong {
+    margin-inline-end: 4px;
+    color: var(--bad);
+  }
+
+  .lapsed {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,132 @@
+<!-- What is wrong with a server, each with the button that mends it, and its other alerts. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { isHeard } from '../../lib/cluster';
+  import type { Alert, Phone } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { escapeInvisible, sentence, visible } from '../../lib/text';
+  import { addresses } from '../../state/addresses.svelte';
+  import { clock } from '../../state/clock.svelte';
+  import { hosts } from '../../state/cluster.svelte';
+  import { refresh } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Item from '../alerts/Item.svelte';
+  import Rows from '../alerts/Rows.svelte';
+  import Silence from '../alerts/Silence.svelte';
+  import type { Vps } from '../compute/dto';
+  import { forms, restart } from '../vps/asked.svelte';
+  import { isHeld } from '../vps/servers';
+  import { blockedAddresses, causeOf } from './verdict';
+
+  /** `alerts`: those that concern the server. */
+  const { vps, phones, alerts }: { vps: Vps; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
+
+  /** The list of phones has the others. */
+  const MAX_BLOCKED = 5;
+  const say = words.service;
+  const refused = $derived(isHeld(vps) ? words.vps.busy : null);
+  const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
+  const trunks = $derived(vps.service.trunks.filter(({ state }) => state !== 'registered'));
+  const isHostDown = $derived(hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)));
+  /** The kinds of alerts that an item below tells, with more to it. */
+  const told = $derived<Record<string, boolean>>({
+    'host-inactive': vps.state === 'unknown',
+    'server-silent': vps.state === 'not_answering',
+    'server-paused': vps.state === 'paused',
+    'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,
+    'server-failed': vps.problem !== null && vps.state === 'failed',
+    'phones-blocked': blocked.length > 0,
+    'trunk-unregistered': trunks.length > 0,
+  });
+
+  async function unblock(address: string): Promise<void> {
+    if (await addresses.unblock(address)) await refresh();
+  }
+</script>
+
+{#snippet silence(kind: string, what: string)}<Silence alerts={alerts.filter((alert) => alert.kind === kind)} {what} />{/snippet}
+
+{#if Object.values(told).includes(true)}
+  <ul>
+    {#if told['host-inactive']}
+      {@const what = (isHostDown ? say.hostDown : say.hostSilent)(vps.host.name)}
+      {@const { host, taken_at: at } = vps.recovery ?? { host: null, taken_at: null }}
+      <Item severity="critical" {what} advice={host && at ? say.canGoOn(host.name, shortTime(at, clock.now)) : say.cannotGoOn}>
+        {#snippet actions()}
+          {#if host === null}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
+          {:else if may('vps.takeover')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}>{words.vps.takeOver}</Act>{/if}
+          {@render silence('host-inactive', what)}
+        {/snippet}
+      </Item>
+    {/if}
+    {#if told['server-silent']}
+      <Item severity="critical" what={say.silent} advice="{say.silentMore} {vps.restart_when_silent ? say.restartsItself : ''}">
+        {#snippet actions()}
+          {#if may('vps.operate')}<Act kind="main" {refused} onclick={() => restart(vps)}>{words.vps.restart}</Act>{/if}
+          {@render silence('server-silent', say.silent)}
+        {/snippet}
+      </Item>
+    {/if}
+    {#if told['server-paused']}
+      <Item severity="critical" what={say.paused} advice={say.pausedMore(vps.pool)}>
+        {#snippet actions()}
+          {#if may('host.read')}<a class="button main" href="/storage">{say.toPool}</a>{/if}
+          {@render silence('server-paused', say.paused)}
+        {/snippet}
+      </Item>
+    {/if}
+    {#if told['server-keeps-ending'] && vps.endings !== null}
+      {@const { count, cause, at, last_output: lines } = vps.endings}
+      {@const what = say.keepsEnding(count, shortTime(at, clock.now))}
+      <Item severity="critical" {what} advice={say.cause(causeOf(cause))}>
+        {#if lines.length > 0}<figure><figcaption class="dim small">{say.lastOutput}</figcaption><pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre></figure>{/if}
+        {#snippet actions()}
+          {#if cause.includes('memory') && may('vps.edit')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'edit', vps })}>{say.moreMemory}</Act>{/if}
+          {#if vps.engine === 'lxc' && may('vps.enter')}<a class="button" href="/vps/{vps.id}?part=output">{say.allOutput}</a>{/if}
+          {@render silence('server-keeps-ending', what)}
+        {/snippet}
+      </Item>
+    {/if}
+    {#if told['server-failed'] && vps.problem !== null}
+      {@const what = words.alerts.kinds['server-failed'][0](vps.name, 1)}
+      <Item severity="critical" {what} advice={vps.problem.detail}>
+        {#snippet actions()}{@render silence('server-failed', what)}{/snippet}
+      </Item>
+    {/if}
+    {#each blocked as [address, n] (address)}
+      <Item severity="critical" what={say.blockedAt(address, n)} advice="{say.blockedMore} {may('sip.read') ? '' : say.askProvider}">
+        {#snippet actions()}
+          {#if may('sip.read')}<a class="button" href="/ip/{address}">{say.why}</a>{/if}
+          {#if may('sip.block')}<Act kind="main" label={words.blocks.unblockNamed(address)} onclick={() => unblock(address)}>{words.blocks.unblock}</Act>{/if}
+          {@render silence('phones-blocked', say.blockedAt(address, n))}
+        {/snippet}
+      </Item>
+    {/each}
+    {#each trunks as { registrar, state, status }, place (place)}
+      {@const what = state === 'refused' ? say.trunkRefused(visible(registrar), status) : say.trunkUnanswered(visible(registrar))}
+      <Item severity="critical" {what} advice={state === 'refused' ? say.trunkRefusedMore : say.trunkUnansweredMore}>
+        {#snippet actions()}{@render silence('trunk-unregistered', what)}{/snippet}
+      </Item>
+    {/each}
+  </ul>
+{/if}
+{#if vps.problem !== null && vps.state !== 'failed'}<p class="problem">{sentence(vps.problem.detail)}</p>{/if}
+<Rows alerts={alerts.filter(({ kind }) => told[kind] !== true)} />
+
+<style>
+  figure {
+    margin-top: 4px;
+  }
+
+  pre {
+    margin: 0;
+    white-space: pre-wrap;
+  }
+
+  .problem {
+    padding-block: 8px;
+    color: var(--bad);
+    overflow-wrap: anywhere;
+  }
+</style>

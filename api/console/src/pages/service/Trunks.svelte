@@ -1,0 +1,37 @@
+<!-- The registrations of a telephone system at its carriers. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Trunk } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+
+  const { trunks }: { trunks: readonly Trunk[] } = $props();
+
+  const say = words.service;
+</script>
+
+<Section title={say.trunks}>
+  <table class="rows" aria-label={say.trunks}>
+    <thead><tr><th>{say.registrar}</th><th>{say.state}</th><th>{say.since}</th></tr></thead>
+    <tbody>
+      {#each trunks as { registrar, state, status, since }, place (place)}
+        <tr>
+          <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
+          <td>{#if state === 'registered'}{say.trunkStates[state]}{:else}<strong>{say.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}</strong>{/if}</td>
+          <td><When at={since} /></td>
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+</Section>
+
+<style>
+  table {
+    max-width: 720px;
+  }
+
+  strong {
+    color: var(--bad);
+  }
+</style>

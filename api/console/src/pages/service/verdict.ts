@@ -1,0 +1,56 @@
+/** The sentences that say whether a telephone system works. Pure. */
+
+import { words } from '../../words';
+import { duration } from '../../lib/countdown';
+import type { Phone, Service } from '../../lib/dto';
+import { shortTime } from '../../lib/format';
+import { visible } from '../../lib/text';
+import type { Vps } from '../compute/dto';
+
+/** `42 phones at 3 addresses, 5 calls.` */
+export function counts({ phones, addresses, calls }: Service): string {
+  const say = words.service;
+  if (phones === null && calls === null) return `${say.bothUnknown}.`;
+  const many = phones === null ? say.phonesUnknown : say.phoneCount(phones);
+  return `${phones && addresses ? say.phonesAt(many, addresses) : many}, ${calls === null ? say.callsUnknown : say.callCount(calls)}.`;
+}
+
+/** What is wrong although the system may answer. */
+export function flaws({ blocked_addresses: blocked, failed_percent: failed }: Service): string {
+  const say = words.service;
+  return [blocked && say.blocked(blocked), failed && say.failing(failed)].filter(Boolean).join(' ');
+}
+
+/** The likely reason for what is unknown of a running server; empty if all is known. */
+export function whyUnknown({ state, service, check, nics }: Vps): string {
+  const say = words.service.whyUnknown;
+  const lacksCounts = service.phones === null || service.calls === null;
+  if (state !== 'running' || (service.state !== 'unknown' && !lacksCounts)) return '';
+  if (nics.length === 0) return say.isolated;
+  if (service.state !== 'unknown') return say.unseen;
+  return check === 'auto' ? say.unasked : check === 'off' ? say.off : say.noReply;
+}
+
+/** `Copy 40 s old, backup checked at 02:41.` */
+export function copies({ recovery, backup }: Vps, now: number): { text: string; isBad: boolean } {
+  const say = words.service;
+  const age = recovery?.age_seconds ?? null;
+  const copy = age === null ? say.noCopy : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
+  return { text: `${copy}, ${backedUp(backup, now)}.`, isBad: recovery?.late === true || backup?.passed === false };
+}
+
+function backedUp(backup: Vps['backup'], now: number): string {
+  const say = words.service;
+  if (backup === null) return say.noBackup;
+  if (backup.checked_at === null || backup.passed === null) return say.backupUnchecked(shortTime(backup.taken_at, now));
+  return (backup.passed ? say.backupPassed : say.backupFailed)(shortTime(backup.checked_at, now));
+}
+
+/** The number of phones at each blocked address. */
+export function blockedAddresses(phones: readonly Phone[]): [address: string, phones: number][] {
+  const found = new Map<string, number>();
+  for (const { address, blocked } of phones) if (blocked) found.set(address, (found.get(address) ?? 0) + 1);
+  return [...found];
+}
+
+export const causeOf = (cause: string): string => words.service.causes.reduce((text, [english, own]) => text.replace(english, own), visible(cause));

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { sampleAlert, sampleServer as server, sampleService as service } from '../../lib/samples';
+import { fitting, lampOf, mainVerb, marksOf, stranded } from './health';
+import { isChosen } from './servers';
+
+const recovery = { taken_at: '2026-01-02T02:00:00Z', host: { id: '2', name: 'host2' }, age_seconds: 40, goal_seconds: 600, late: false };
+
+test('only a server that answers and has no trouble is green', () => {
+  const trunks = [{ registrar: 'sip.example.net', state: 'refused' as const, status: 403, since: '' }];
+  const services = [service(), service({ state: 'unknown' }), service({ state: 'silent' }), service({ blocked_addresses: 1 }), service({ trunks })];
+  expect(services.map((one) => Object.values(lampOf(server({ service: one }), [])).join(' '))).toEqual(['answering', 'running', 'not_answering bad', 'answering warn', 'answering warn']);
+  expect(lampOf(server({ state: 'paused' }), [])).toEqual({ state: 'paused', tone: 'bad' });
+});
+
+test('a pool marks only the servers in it', () => {
+  const full = (id: string) => [sampleAlert('pool-nearly-full', 'pool', 'fast', { host: { id, name: '' } })];
+  expect([marksOf(server(), full('1')), marksOf(server(), full('2'))]).toEqual([['pool'], []]);
+});
+
+test('the action of a row fits its state', () => {
+  const servers = [server({ state: 'stopped', wanted: 'stopped' }), server({ state: 'failed' }), server({ state: 'not_answering' }), server({ state: 'unknown', recovery }), server({ state: 'unknown' }), server({ state: 'paused' })];
+  expect(servers.map(mainVerb)).toEqual(['start', 'start', 'restart', 'takeOver', null, null]);
+});
+
+test('an action on a selection leaves out the servers that it does not fit', () => {
+  const servers = [server({ id: 'on', recovery }), server({ id: 'off', state: 'stopped', wanted: 'stopped' }), server({ id: 'held', state: 'moving' })];
+  expect((['start', 'restart', 'takeOver'] as const).map((verb) => fitting(verb, servers).map(({ id }) => id))).toEqual([['off'], ['on'], ['on']]);
+});
+
+test('servers whose host does not report are grouped by it', () => {
+  const servers = [server({ state: 'unknown' }), server(), server({ state: 'unknown' }), server({ state: 'unknown', host: recovery.host })];
+  expect(stranded(servers).map(({ host, servers }) => [host.name, servers.length])).toEqual([['host1', 2], ['host2', 1]]);
+});
+
+test('a filter takes the whole name of a customer, the id of a host, and a kind of alert', () => {
+  const alerts = [sampleAlert('no-copy', 'server', 'v1')];
+  const filters = ['', 'customer=acme&host=1', 'customer=acm', 'host=10', 'alert=no-copy', 'alert=late-copy'];
+  expect(filters.map((filter) => isChosen(server(), new URLSearchParams(filter), alerts))).toEqual([true, true, false, false, true, false]);
+});

@@ -1,0 +1,56 @@
+/** Whether a server works, and the actions that fit its state. Pure. */
+
+import type { Alert } from '../../lib/dto';
+import { concerns } from '../alerts/concerns';
+import type { Vps } from '../compute/dto';
+import { isHeld } from './servers';
+
+export type Mark = 'blocked' | 'trunk' | 'gone' | 'pool';
+export type Verb = 'start' | 'stop' | 'restart' | 'takeOver';
+
+const DOWN: readonly Vps['state'][] = ['not_answering', 'paused', 'keeps_ending', 'failed'];
+
+/** What can keep phones from working while the server runs. */
+export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
+  const own = alerts.filter((alert) => concerns(alert, vps));
+  const marks: (Mark | false)[] = [
+    (vps.service.blocked_addresses ?? 0) > 0 && 'blocked',
+    vps.service.trunks.some(({ state }) => state !== 'registered') && 'trunk',
+    own.some(({ kind }) => kind === 'phones-gone') && 'gone',
+    own.some(({ subject }) => subject.type === 'pool') && 'pool',
+  ];
+  return vps.wanted === 'running' ? marks.filter((mark) => mark !== false) : [];
+}
+
+/** `answering` without a tone is the only green: a process that runs proves nothing. */
+export function lampOf(vps: Vps, alerts: readonly Alert[]): { state: Vps['state'] | 'answering'; tone?: 'warn' | 'bad' } {
+  if (DOWN.includes(vps.state)) return { state: vps.state, tone: 'bad' };
+  if (vps.state !== 'running') return { state: vps.state };
+  if (vps.service.state === 'silent') return { state: 'not_answering', tone: 'bad' };
+  const state = vps.service.state === 'answering' ? 'answering' : 'running';
+  return marksOf(vps, alerts).length > 0 ? { state, tone: 'warn' } : { state };
+}
+
+export function fits(verb: Verb, vps: Vps): boolean {
+  const isOn = vps.wanted === 'running' && vps.state !== 'failed';
+  const fit = { start: !isOn, stop: vps.wanted === 'running', restart: isOn && vps.state !== 'unknown', takeOver: Boolean(vps.recovery?.host) };
+  return fit[verb];
+}
+
+/** The one action of a row. Null: no button mends it, and the server's page says why. */
+export function mainVerb(vps: Vps): Verb | null {
+  if (vps.state === 'unknown') return fits('takeOver', vps) ? 'takeOver' : null;
+  if (vps.state === 'paused' || vps.state === 'keeps_ending') return null;
+  if (fits('start', vps)) return 'start';
+  return vps.state === 'starting' ? 'stop' : 'restart';
+}
+
+/** Those of a selection to which an action applies now. */
+export const fitting = (verb: Verb, servers: readonly Vps[]): Vps[] => servers.filter((vps) => fits(verb, vps) && !isHeld(vps));
+
+/** The servers whose host does not report, by host. */
+export function stranded(servers: readonly Vps[]): { host: Vps['host']; servers: Vps[] }[] {
+  const lost = servers.filter(({ state }) => state === 'unknown');
+  const hosts = new Map(lost.map(({ host }) => [host.id, host]));
+  return [...hosts.values()].map((host) => ({ host, servers: lost.filter((vps) => vps.host.id === host.id) }));
+}
