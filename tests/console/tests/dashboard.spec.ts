@@ -1,4 +1,6 @@
 import type { Page } from '@playwright/test';
+import { withAlert } from '../support/alerts.ts';
+import { read } from '../support/api.ts';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
@@ -14,7 +16,7 @@ async function answer(page: Page, path: string, items: unknown[]): Promise<void>
 test('hosts that only watch are named, with the reason', EXTRA, async ({ watch }) => {
   const page = await watch.open('/');
   await expect(page.getByRole('list', { name: 'Hosts' }).getByText('blocking')).toHaveCount(ENFORCING);
-  await expect(page.getByText(/only watch(es)?:$/)).toHaveCount(ENFORCING < HOSTS ? 1 : 0);
+  await expect(page.getByText(/only watch(es)?\.$/)).toHaveCount(ENFORCING < HOSTS ? 1 : 0);
 });
 
 test('an attacked endpoint leads to its attacks in the chosen range', EXTRA, async ({ watch }) => {
@@ -50,11 +52,30 @@ test('the map and the list of countries lead to the same blocked addresses', EXT
 
 test('what needs attention is listed with the page that mends it', EXTRA, async ({ watch }) => {
   const page = await watch.open(EMPTY);
-  const task = { name: 'webhook', runs_on: 'leader', activity: 'waiting', runs: 1, last_run: null, problem: 'HTTP 500' };
-  await answer(page, '/tasks', [task]);
+  await withAlert(page, 'task-failing', 'task webhook: <b>HTTP 500</b>', 'host');
   await page.goto('/');
-  const need = page.getByRole('region', { name: 'Needs attention' }).getByRole('listitem').filter({ hasText: 'webhook failed: HTTP 500.' });
+  const need = page.getByRole('region', { name: 'Needs attention' }).getByRole('listitem');
+  await expect(need).toContainText(/A background task of host1 fails\..*task webhook: <b>HTTP 500<\/b>/s);
+  await expect(need).not.toContainText('a command');
   await expect(need.getByRole('link')).toHaveAttribute('href', '/cluster');
+});
+
+test('an alert is silenced for a time, and says until when', async ({ watch }) => {
+  const page = await watch.open('/');
+  const silenced = async () => (await read(page, '/alerts')).items.filter((alert: { silenced_until: string | null }) => alert.silenced_until !== null);
+  // The hosts under test have no country database.
+  const row = page.getByRole('listitem').filter({ hasText: 'The country database of' });
+  await loaded(page);
+  await row.getByRole('button', { name: /^Silence/ }).click();
+  await row.getByRole('button', { name: 'For an hour' }).click();
+  await expect(row).toContainText([/Silenced until/]);
+  await expect.poll(silenced).toMatchObject(Array(HOSTS).fill({ kind: 'countries' }));
+  await expect(row).toHaveCount(1);
+  await row.getByRole('button', { name: /^Silence/ }).click();
+  await row.getByRole('button', { name: 'End the silence' }).click();
+  await expect.poll(silenced).toEqual([]);
+  await page.getByRole('link', { name: 'Ended alerts' }).click();
+  await expect(page.getByRole('region', { name: 'Ended alerts' })).toBeVisible();
 });
 
 test('a part that cannot be loaded fails alone, and can be tried again', EXTRA, async ({ watch }) => {

@@ -1,3 +1,4 @@
+import { withAlert } from '../support/alerts.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, picture, test } from '../support/test.ts';
 
@@ -12,8 +13,8 @@ test('the hosts say that a cluster needs no licence', EXTRA, async ({ watch }) =
 test('a licence that ends soon needs attention, and the hosts show its date and limit', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
   await page.route('**/api/v1/license*', (route) => route.fulfill({ json: { license, hosts: 3 } }));
+  await withAlert(page, 'license', 'the licence expires on 2030-10-11');
   await page.goto('/');
-  // Other needs may come first, and fold this one away.
   const need = page.getByRole('region', { name: 'Needs attention' }).locator('li', { hasText: 'The licence expires on' });
   await expect(need.locator('a')).toHaveAttribute('href', '/hosts');
   await page.goto('/hosts');

@@ -1,5 +1,6 @@
 /** Mail and the webhook. No host connects anywhere: tests are answered here, and a server never meets a recipient. */
 
+import { withAlert } from '../support/alerts.ts';
 import { readFileSync } from 'node:fs';
 import type { APIRequestContext, Locator, Page } from '@playwright/test';
 import { get, ONCE } from '../support/api.ts';
@@ -90,9 +91,9 @@ test('the dashboard leads to a failed mail, which is read and retried', async ({
     outbox = { ...outbox, items: [{ ...failed, state: 'sent' }], mail: idle };
     return route.fulfill({ json: { log_index: 1 } });
   });
+  await withAlert(page, 'messages-failed', '1 message could not be sent');
   await page.goto('/');
-  // Other needs may fold this one away, so its link is read and not clicked.
-  await page.goto((await page.locator('li', { hasText: '1 message could not be delivered.' }).locator('a').getAttribute('href')) ?? '');
+  await page.getByRole('link', { name: 'See the outbox' }).click();
   const row = page.getByRole('row').filter({ hasText: 'ana@example.com' });
   await expect(row).toContainText(HOSTILE);
   await row.getByRole('button').click();

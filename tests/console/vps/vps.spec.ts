@@ -9,6 +9,12 @@ const press = (page: Page, name: string) => page.getByRole('button', { name, exa
 const dialog = (page: Page) => page.getByRole('dialog');
 const servers = (page: Page) => page.getByRole('table', { name: 'Servers' }).locator('tbody tr');
 
+/** Chooses an action in the menu of a server's row. */
+async function choose(page: Page, action: string, server: string): Promise<void> {
+  await press(page, `More about ${server}`);
+  await press(page, `${action} ${server}`);
+}
+
 async function submit(page: Page, name: string): Promise<void> {
   await dialog(page).getByRole('button', { name, exact: true }).click();
   await expect(dialog(page)).toBeHidden();
@@ -40,7 +46,7 @@ async function runInTerminal(page: Page, line: string, output: string): Promise<
 test('a clone gets the next free address and its choice about backups', async ({ watch }) => {
   const page = await watch.open('/vps');
   const free = (await read(page, '/networks')).items[0].next_free_address;
-  await press(page, 'Clone pbx1');
+  await choose(page, 'Clone', 'pbx1');
   await expect(dialog(page).getByLabel('Network').locator(':checked')).toHaveText('LAN - 10.77.0.0/24');
   await expect(dialog(page).getByLabel('IP address')).toHaveValue(free);
   await expect(dialog(page).getByLabel('Include in geo-redundancy')).toBeVisible();
@@ -102,16 +108,53 @@ test('a server keeps its row in the list through a rename and a move', async ({ 
   await loaded(page);
   // A handle stays with its element, so a row that is built again would fail below.
   const row = await servers(page).nth(1).elementHandle();
-  await press(page, 'Rename pbx2');
+  await choose(page, 'Rename', 'pbx2');
   await dialog(page).getByLabel('Name').fill('office');
   await submit(page, 'Save');
   await expect(servers(page)).toContainText(['pbx1', 'office']);
-  await press(page, 'Move office');
+  await choose(page, 'Move', 'office');
   await dialog(page).getByLabel('To host').selectOption('host2');
   await submit(page, 'Move');
-  await expect(servers(page)).toContainText([/pbx1.*Running.*host1.*10\.77\.0\.203/s, /office.*host2.*10\.77\.0\./s]);
+  await expect(servers(page)).toContainText([/pbx1.*10\.77\.0\..*and 1 more.*Running.*host1/s, /office.*10\.77\.0\..*host2/s]);
   await expect(servers(page)).toHaveCount(2);
   expect(await row?.evaluate((element) => element.isConnected && element.textContent)).toMatch(/office.*host2/s);
+});
+
+test('the search finds a customer, whose ticked servers are stopped and started together', async ({ watch }) => {
+  const page = await watch.open('/');
+  await write(page, 'PATCH', '/vps/office', { grace_seconds: 1 });
+  await loaded(page);
+  await page.keyboard.press('Control+k');
+  await page.keyboard.type('system');
+  await page.getByRole('option', { name: 'Customer with 2 servers' }).click();
+  await expect(page).toHaveURL(/\/vps\?customer=system$/);
+  const row = servers(page).filter({ hasText: 'office' });
+  const several = page.getByRole('group', { name: /selected$/ });
+  await page.getByLabel('Select office').check();
+  await several.getByRole('button', { name: 'Stop' }).click();
+  await submit(page, 'Stop');
+  await expect(row).toContainText('Stopped');
+  await page.getByLabel('Select all on this page').check();
+  await checkLooks(page, 'selection');
+  await several.getByRole('button', { name: 'Start (1)' }).click();
+  await expect(row).toContainText('Running');
+});
+
+test('a server without SIP says why its phones are unknown, and can get another check', async ({ watch }) => {
+  const page = await watch.open('/vps/office');
+  await expect(page.getByRole('region', { name: 'Service' })).toContainText(/Running\.\s+Phones and calls are unknown\..*has not spoken SIP/s);
+  await loaded(page);
+  await checkLooks(page, 'overview');
+  await press(page, 'Change the check');
+  await dialog(page).getByLabel('Check', { exact: true }).selectOption('A command inside');
+  await press(page, 'Save');
+  await expect(dialog(page).getByRole('alert')).toHaveText('Enter a command.');
+  await dialog(page).getByLabel('Command').fill('true');
+  await dialog(page).getByLabel('Restart it when it stays silent').check();
+  await submit(page, 'Save');
+  await expect(page.getByRole('definition')).toContainText(['Command: true', 'Alert and restart']);
+  expect(await read(page, '/vps/office')).toMatchObject({ check: 'command:true', restart_when_silent: true });
+  await write(page, 'PATCH', '/vps/office', { check: 'auto', restart_when_silent: false });
 });
 
 test('a job is measured before it is added, and the panel of its run warns of a low rate', async ({ watch }) => {
@@ -167,16 +210,16 @@ test('the list of backups follows the chosen dataset, even if an earlier answer 
     const response = await forward(route);
     held.set(new URL(route.request().url()).searchParams.get('dataset'), () => route.fulfill({ response }));
   });
-  const choose = async (dataset: string) => {
+  const show = async (dataset: string) => {
     held.delete(dataset);
     await list.getByLabel('Dataset').selectOption(dataset);
     await expect.poll(() => held.has(dataset)).toBe(true);
   };
-  await choose('empty');
+  await show('empty');
   await expect(page).toHaveURL(/dataset=empty/);
   await expect(list.getByRole('row')).toHaveCount(0);
-  await choose('full');
-  await choose('empty');
+  await show('full');
+  await show('empty');
   await held.get('empty')?.();
   await expect(list).toContainText('No backup in empty.');
   await held.get('full')?.();
@@ -355,8 +398,8 @@ test('a forged address leads from the dashboard to the button that allows it', E
   await expect.poll(async () => (await read(page, '/vps/pbx1')).filtered).toContainEqual(expect.objectContaining({ value: '10.77.0.250' }));
   await page.goto('/');
   await loaded(page);
-  // Other needs may have pushed it into the folded part of the list.
-  const need = page.locator('li').filter({ hasText: 'The address filter drops packets of pbx1.' });
+  // Other alerts may have pushed it into the folded part of the list.
+  const need = page.locator('li').filter({ hasText: 'pbx1 sends packets that the address filter does not allow.' });
   await page.goto((await need.locator('a').getAttribute('href')) ?? '');
   const row = page.getByRole('row', { name: /^Packets from the address 10\.77\.0\.250/ });
   await expect(row).toContainText('Dropped');
