@@ -10,7 +10,7 @@ use http::StatusCode;
 use log_format::event::{AlertsEnded, AlertsRaised, Condition, JobKind};
 use log_format::ids::HostId;
 use projections::alerts::{About, AlertKind, Findings, Tracker, with_servers};
-use projections::decide::{CommandBody, ComputeCommand, MAX_RESTARTS_WHEN_SILENT, Report};
+use projections::decide::{CommandBody, ComputeCommand, Job, MAX_RESTARTS_WHEN_SILENT, Report};
 use serde_json::{Value, json};
 
 use super::compute::{set_up, work};
@@ -201,9 +201,10 @@ async fn a_servers_output_and_a_command_as_its_check_need_the_right_to_enter_it(
 async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
-    let report = |report| host.world.submit_command(CommandBody::compute(ComputeCommand::Report(report)));
+    let report = |report| host.world.observe(CommandBody::compute(ComputeCommand::Report(report)));
     let restarts_after = |reports: usize| {
         let vps = || host.world.views().compute.named("pbx1").unwrap().clone();
+        let mut restarts = 0;
         for _ in 0..reports {
             report(Report::Condition {
                 vps: vps().id,
@@ -211,9 +212,11 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 condition: Condition::Running(None),
             });
             report(Report::Silent(vps().id, vps().condition.1));
+            let is_restart = |job: &&Job| job.work == JobKind::Restart && job.end.is_none();
+            restarts += host.world.views().compute.jobs().filter(is_restart).count();
             work(&host);
         }
-        host.world.views().compute.jobs().filter(|job| job.work == JobKind::Restart).count()
+        restarts
     };
     assert_eq!(restarts_after(1), 0);
     host.local()
@@ -222,5 +225,5 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
         .ok();
     assert_eq!(restarts_after(10), MAX_RESTARTS_WHEN_SILENT);
     host.world.advance(Duration::from_secs(86_400));
-    assert_eq!(restarts_after(10), 2 * MAX_RESTARTS_WHEN_SILENT);
+    assert_eq!(restarts_after(10), MAX_RESTARTS_WHEN_SILENT);
 }

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 57] = [
+const READS: [(&str, &str); 60] = [
     ("/vps", "VpsList"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),
@@ -102,6 +102,9 @@ const READS: [(&str, &str); 57] = [
     ("/notifications", "Notifications"),
     ("/users/ana@a.net/notifications", "MailChoiceShown"),
     ("/outbox", "Outbox"),
+    ("/alerts?all=true", "ClusterAlertList"),
+    ("/phones?q=10", "PhoneList"),
+    ("/vps/pbx1/phones", "PhoneList"),
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),

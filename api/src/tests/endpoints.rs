@@ -34,11 +34,12 @@ async fn systems_can_be_named_found_renamed_and_unnamed() {
     let index = host.world.applied().get();
     let mut rack = items(&client, "endpoints").await.remove(0);
     rack["since"].take();
+    assert_eq!(rack["service"].take()["state"], "unknown");
     assert_eq!(
         rack,
         json!({
             "network": "10.1.35.0/24", "name": "=Rack 35", "customer": "", "by": "administrator", "since": null,
-            "log_index": index,
+            "log_index": index, "service": null,
         })
     );
     for (query, total, first) in [

@@ -208,7 +208,7 @@ fn the_webhook_gets_incidents_in_order_and_each_failing_firewall_once() {
         world.queue(&Topic::FirewallFailing { host, enforced, reason: Text::default() });
     }
     let waiting = |world: &World| world.model.mail.outbox.queue(Channel::Webhook).waiting().len();
-    assert_eq!(waiting(&world), 3);
+    assert_eq!(waiting(&world), 2, "the alert about the host has the message");
     assert!(world.claim(1, 1));
     assert_eq!(world.model.mail.outbox.next(Channel::Webhook, |_| true, world.now.after(SECOND)), None);
     world.run(1, set(1, b""));

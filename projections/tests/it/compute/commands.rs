@@ -2,6 +2,7 @@
 //! line of `golden/commands/compute.txt` is never changed; a new command gets a new line.
 
 use log_format::codec::{decode_command, encode_command};
+use log_format::time::Timestamp;
 
 use super::*;
 
@@ -36,6 +37,8 @@ fn reports() -> Vec<Report> {
             taken_macs: vec![mac(9)],
         }),
         Report::Filtered(vec![(VPS, vec![Filtered::DhcpAnswer])]),
+        Report::SipAnswered(VPS, 5_060),
+        Report::Silent(VPS, Timestamp::from_seconds(1)),
     ]
 }
 

@@ -15,9 +15,10 @@ impl Cluster {
         self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
     }
 
-    /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
+    /// A cluster with the job `geo`, a mail server, a recipient and a webhook. Its level is the
+    /// last one at which copies have mails of their own; later they are alerts.
     pub(super) fn mailing() -> Self {
-        let mut cluster = Self::new();
+        let mut cluster = Self::at_level(Level::new(9));
         let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
         let encryption = Encryption::Tls;
         let server =
