@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -14,6 +14,7 @@ help:
 	@echo 'make build    the binary, optimised: target/release/palisade'
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
+	@echo 'make test-alerts   raises every kind of alert by its real cause, and follows it to mail, webhook and metrics (as root)'
 	@echo 'make test-hosting  searches for holes with real Asterisk and Kamailio; copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make test-upgrade  upgrades three hosts of an earlier package while a telephone system runs and is copied (as root)'
@@ -61,6 +62,11 @@ measured:
 deb release: build
 	scripts/setup.sh package
 	scripts/package.sh $@ target/release/palisade
+
+# Needs root.
+test-alerts: setup-test
+	scripts/cargo.sh build --locked --workspace --all-targets
+	scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
 
 # Needs root. ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
 test-hosting: setup-test

@@ -12,7 +12,7 @@ mod authority;
 mod disk_size;
 mod guards;
 mod lost_data;
-mod mail;
+pub(crate) mod mail;
 pub(crate) mod membership;
 mod operation;
 mod people;

@@ -55,7 +55,8 @@ pub(crate) fn of_host(cluster: &WireCluster, name: &str) -> f64 {
     sum(&of_first_host(cluster), name)
 }
 
-fn of_first_host(cluster: &WireCluster) -> String {
+/// All metrics of the first host.
+pub(crate) fn of_first_host(cluster: &WireCluster) -> String {
     let data = cluster.data(Place::Host1);
     thread_in(&cluster.network, Place::Host1, move || scrape(&data)).join().unwrap()
 }

@@ -26,14 +26,15 @@ struct Posted {
 }
 
 /// A server that refuses the first message, as a restarting server would, and accepts all others.
-struct Server {
+pub(crate) struct Server {
     address: SocketAddr,
     received: Arc<Mutex<Vec<Posted>>>,
 }
 
 impl Server {
-    fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    /// A server at an address of the calling thread's namespace.
+    pub(crate) fn start_at(address: &str) -> Self {
+        let listener = TcpListener::bind((address, 0)).unwrap();
         let (address, received) = (listener.local_addr().unwrap(), Arc::new(Mutex::new(Vec::new())));
         let messages = Arc::clone(&received);
         thread::spawn(move || {
@@ -48,6 +49,20 @@ impl Server {
             }
         });
         Self { address, received }
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}/incidents?room=7", self.address)
+    }
+
+    /// The bodies of all requests so far, oldest first.
+    pub(crate) fn bodies(&self) -> Vec<Value> {
+        self.received
+            .lock()
+            .unwrap()
+            .iter()
+            .map(|posted| serde_json::from_str(&posted.body).unwrap())
+            .collect()
     }
 
     /// Messages of this type about a host.
@@ -86,7 +101,7 @@ fn read(stream: &mut impl BufRead) -> Posted {
 
 #[test]
 fn incidents_are_sent_signed_and_repeated_until_accepted() {
-    let server = Server::start();
+    let server = Server::start_at("127.0.0.1");
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
         let outside = format!("[outside]\nallow = [\"127.0.0.1\"]\nwebhook_key = \"{KEY}\"\n");
@@ -96,8 +111,7 @@ fn incidents_are_sent_signed_and_repeated_until_accepted() {
     cluster.wait_until_whole();
     let refused = cluster.palisade(0, &["settings", "webhook", "example.net"]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("is not a URL"), "{refused:?}");
-    let url = format!("http://{}/incidents?room=7", server.address);
-    assert!(cluster.palisade(0, &["settings", "webhook", &url]).status.success());
+    assert!(cluster.palisade(0, &["settings", "webhook", &server.url()]).status.success());
 
     let leader = cluster.leader(0).unwrap();
     let follower = (leader + 1) % 3;

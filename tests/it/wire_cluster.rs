@@ -145,6 +145,14 @@ impl WireCluster {
         host.process = serve(&self.network, &self.folder, place, &host.provisioned.configuration);
     }
 
+    /// Starts a host again with these variables in its environment.
+    pub(crate) fn restart_with(&mut self, place: Place, variables: &[(&str, &str)]) {
+        self.kill(place);
+        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        let mut command = serve_command(&self.network, &self.folder, place, &host.provisioned.configuration);
+        host.process = command.envs(variables.iter().copied()).spawn().unwrap();
+    }
+
     /// Whether a host's process has exited.
     pub(crate) fn has_exited(&mut self, place: Place) -> bool {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
@@ -209,10 +217,15 @@ pub(crate) fn dropped_early(said: &str) -> u64 {
 }
 
 fn serve(network: &Namespaces, folder: &Scratch, place: Place, configuration: &Path) -> Child {
+    serve_command(network, folder, place, configuration).spawn().unwrap()
+}
+
+fn serve_command(network: &Namespaces, folder: &Scratch, place: Place, configuration: &Path) -> Command {
     let log = File::create(folder.path().join(format!("{place}.log"))).unwrap();
     let mut serve = network.run_in(place, binary());
     serve.args(["serve", "--config"]).arg(configuration);
-    serve.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().unwrap()
+    serve.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+    serve
 }
 
 fn new_host(place: Place) -> NewHost {

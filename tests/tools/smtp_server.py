@@ -1,11 +1,12 @@
-"""An SMTP server on loopback for tests/it/cluster/mail.rs: smtp_server.py FOLDER PASSWORD.
+"""An SMTP server for the tests of mail: smtp_server.py FOLDER PASSWORD ADDRESS.
 
 It prints its ports for tls, starttls and none, and writes each mail to FOLDER/NUMBER.json, as
 Python's parser reads it. Files in FOLDER steer it:
 
   both.pem                 its certificate and key
   hold-before, hold-after  never answer the next mail, before or after taking it; renamed to held
-  full                     the mailbox full@ is full; gone@ never exists
+  full                     the mailbox full@ is full
+  back                     the mailbox gone@ exists
 """
 
 import asyncio
@@ -18,7 +19,7 @@ import sys
 
 from aiosmtpd.smtp import SMTP, AuthResult
 
-FOLDER, PASSWORD = pathlib.Path(sys.argv[1]), sys.argv[2]
+FOLDER, PASSWORD, ADDRESS = pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3]
 
 
 async def hold_if_asked(name):
@@ -32,7 +33,7 @@ class Mailboxes:
 
     async def handle_RCPT(self, _server, _session, envelope, address, _options):
         await hold_if_asked("hold-before")
-        if address.startswith("gone@"):
+        if address.startswith("gone@") and not (FOLDER / "back").exists():
             return "550 5.1.1 No such mailbox"
         if address.startswith("full@") and (FOLDER / "full").exists():
             return "452 4.2.2 The mailbox is full"
@@ -73,7 +74,7 @@ async def main():
         def session():
             return SMTP(mailboxes, hostname="mail.test", authenticator=authenticate, enable_SMTPUTF8=True, **options)
 
-        server = await loop.create_server(session, "127.0.0.1", 0, ssl=from_start)
+        server = await loop.create_server(session, ADDRESS, 0, ssl=from_start)
         return server.sockets[0].getsockname()[1]
 
     print(

@@ -2,7 +2,7 @@
 //! host that sends them.
 
 mod capture;
-mod server;
+pub(crate) mod server;
 
 use std::collections::BTreeSet;
 use std::fs;

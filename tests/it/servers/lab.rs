@@ -34,12 +34,16 @@ impl Lab {
     }
 
     pub(super) fn bare_with_lease(test: &str, seconds: u32) -> Option<Self> {
+        Self::bare_with(test, &format!("[vps]\nlease_seconds = {seconds}\n"))
+    }
+
+    /// Like [`Self::bare`], with more sections in each host's configuration.
+    pub(super) fn bare_with(test: &str, sections: &str) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
             Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
-            let cluster = WireCluster::start_on(network, |configuration| {
-                format!("{configuration}\n[vps]\nlease_seconds = {seconds}\n")
-            });
+            let cluster =
+                WireCluster::start_on(network, |configuration| format!("{configuration}\n{sections}"));
             Self { cluster, services: Vec::new() }
         })
     }
@@ -47,12 +51,17 @@ impl Lab {
     /// Two hosts with a pool of btrfs, and the wire as the network `LAN`.
     pub(crate) fn start(test: &str) -> Option<Self> {
         let mut lab = Self::bare(test)?;
-        for place in READY {
-            lab.start_engine_service(place, false);
-            lab.run_at(place, "storage init --loop 1G");
-        }
-        lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+        lab.add_pools("1G");
         Some(lab)
+    }
+
+    /// Gives two hosts an engine service and a pool of this size, and adds the network `LAN`.
+    pub(super) fn add_pools(&mut self, size: &str) {
+        for place in READY {
+            self.start_engine_service(place, false);
+            self.run_at(place, &format!("storage init --loop {size}"));
+        }
+        self.run("network add LAN 10.77.0.0/24 --bridge br0");
     }
 
     fn directory(&self, place: Place) -> PathBuf {
@@ -75,6 +84,10 @@ impl Lab {
     /// Kills a host and its engine service; its servers run on.
     pub(super) fn kill(&mut self, place: Place) {
         self.cluster.kill(place);
+        self.kill_engine_service(place);
+    }
+
+    pub(super) fn kill_engine_service(&mut self, place: Place) {
         for (_, mut service) in self.services.extract_if(.., |(at, ..)| *at == place) {
             service.kill().unwrap();
             service.wait().unwrap();
@@ -177,7 +190,7 @@ impl Lab {
     }
 
     /// The process of a host's engine service, and where it has mounted its pool of btrfs.
-    fn mount(&self, place: Place) -> (u32, String) {
+    pub(super) fn mount(&self, place: Place) -> (u32, String) {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
         let mount =
@@ -186,7 +199,7 @@ impl Lab {
     }
 
     /// The folder of that pool, as the service sees it.
-    fn pool(&self, place: Place) -> PathBuf {
+    pub(super) fn pool(&self, place: Place) -> PathBuf {
         let (service, mount) = self.mount(place);
         format!("/proc/{service}/root{mount}").into()
     }

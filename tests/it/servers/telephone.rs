@@ -71,6 +71,11 @@ impl Store {
     }
 }
 
+/// The image of the reference guest, as a container.
+pub(super) fn reference_guest() -> PathBuf {
+    Store { image: "reference-guest", is_machine: false, ..Store::chosen() }.image()
+}
+
 #[test]
 fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     let test = "a_telephone_system_is_copied_moved_and_restored_and_loses_nothing";

@@ -17,22 +17,27 @@ const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/aiosm
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/smtp_server.py");
 pub(super) const PASSWORD: &str = "canary of the mail server 5d1e";
 
-pub(super) struct SmtpServer {
+pub(crate) struct SmtpServer {
     /// For tls, starttls and none.
-    pub(super) ports: [u16; 3],
+    pub(crate) ports: [u16; 3],
     _process: KilledOnDrop,
     folder: Scratch,
 }
 
 impl SmtpServer {
     pub(super) fn start() -> Self {
+        Self::start_at("127.0.0.1")
+    }
+
+    /// A server at an address of the calling thread's namespace.
+    pub(crate) fn start_at(address: &str) -> Self {
         assert!(Path::new(PYTHON).exists(), "aiosmtpd is missing: run scripts/setup.sh test");
         let folder = Scratch::new("smtp");
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let made = rcgen::generate_simple_self_signed([address.to_owned()]).unwrap();
         fs::write(folder.path().join("both.pem"), made.cert.pem() + &made.signing_key.serialize_pem())
             .unwrap();
         let mut command = Command::new(PYTHON);
-        command.arg(PROGRAM).arg(folder.path()).arg(PASSWORD).stdout(Stdio::piped());
+        command.arg(PROGRAM).arg(folder.path()).args([PASSWORD, address]).stdout(Stdio::piped());
         let log = File::create(folder.path().join("log")).unwrap();
         let mut process = KilledOnDrop(command.stderr(log).spawn().unwrap());
         let line = BufReader::new(process.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
@@ -41,7 +46,7 @@ impl SmtpServer {
     }
 
     /// A file that steers the server.
-    pub(super) fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
@@ -75,7 +80,7 @@ impl SmtpServer {
     }
 
     /// The mails to an address whose subject has these words.
-    pub(super) fn mails_to(&self, to: &str, subject: &str) -> Vec<Value> {
+    pub(crate) fn mails_to(&self, to: &str, subject: &str) -> Vec<Value> {
         let is_it =
             |mail: &Value| mail["recipients"][0] == to && mail["subject"].as_str().unwrap().contains(subject);
         self.mails().into_iter().filter(is_it).collect()

@@ -1,0 +1,153 @@
+//! Each kind of alert is raised by its real cause, reaches all five places, and ends. The places
+//! are `status`, the list that the dashboard reads, the metrics, mail and the webhook.
+//!
+//! Two kinds can only be listed, since the log cannot record them: `no-leader` and `version`.
+
+mod copies;
+mod hosts;
+mod phones;
+mod pools;
+mod set_up;
+mod silence;
+
+use std::time::Instant;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Attacker, Host1};
+
+use super::Lab;
+use crate::cluster::mail::server::SmtpServer;
+use crate::support::{output_of, thread_in, wait_for};
+use crate::{metrics, webhook};
+
+/// The operator's mail server and webhook are on a machine of the wire that nothing blocks.
+const OPERATOR: (Place, &str) = (Attacker, "10.77.0.66");
+const ALLOW_OPERATOR: &str = "allow = [\"10.77.0.66\"]\n";
+/// No lease ends during a test, and no country database of this machine counts.
+const SECTIONS: &str =
+    "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = 2\n[geo]\ndatabase = \"missing.mmdb\"\n";
+const RECIPIENT: &str = "noc@example.net";
+/// How many deadlines an alert may take.
+const DEADLINES: u32 = 3;
+
+/// An alert's kind, and the name of its subject. An empty name stands for any.
+type Expected<'a> = (&'a str, &'a str);
+
+/// A cluster with an operator who gets its mails and webhook messages.
+struct Site {
+    lab: Lab,
+    mail: SmtpServer,
+    webhook: webhook::Server,
+}
+
+impl Site {
+    /// Hosts without an engine service; `None` without root.
+    fn bare(test: &str) -> Option<Self> {
+        let sections = format!("{SECTIONS}[outside]\n{ALLOW_OPERATOR}");
+        let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
+        let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));
+        let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
+        let port = mail.ports[2];
+        lab.run(&format!("mail set --host {address} --port {port} --encryption none --from pbx@example.net"));
+        lab.run(&format!("notifications set --recipients {RECIPIENT} --daily off"));
+        lab.run(&format!("settings webhook {}", webhook.url()));
+        Some(Self { lab, mail, webhook })
+    }
+
+    fn with_pools(test: &str, size: &str) -> Option<Self> {
+        let mut site = Self::bare(test)?;
+        site.lab.add_pools(size);
+        Some(site)
+    }
+
+    fn run(&self, line: &str) -> String {
+        self.lab.run(line)
+    }
+
+    /// Runs a line of the shell in a host's namespace.
+    fn shell(&self, place: Place, line: &str) -> String {
+        output_of(self.lab.cluster.network.run_in(place, "/bin/sh").args(["-c", line]))
+    }
+
+    fn wait_for_state(&self, name: &str, state: &str) {
+        wait_for(DEADLINES, &format!("{name} is {state}"), || self.lab.vps(name)["state"] == state);
+    }
+
+    /// The alert, as the webhook was told of its beginning or its end.
+    fn posted(&self, (kind, name): Expected<'_>, has_ended: bool) -> Option<Value> {
+        let is_it = |alert: &Value| {
+            alert["kind"] == kind
+                && (name.is_empty() || alert["subject"]["name"] == name)
+                && alert["ended_at"].is_string() == has_ended
+        };
+        self.webhook.bodies().into_iter().rev().map(|mut body| body["alert"].take()).find(is_it)
+    }
+
+    /// The kinds of the alerts about a subject that the webhook has got, without repeats.
+    fn kinds_about(&self, name: &str) -> Vec<String> {
+        let bodies = self.webhook.bodies();
+        let alerts =
+            bodies.iter().map(|body| &body["alert"]).filter(|alert| alert["subject"]["name"] == name);
+        let kinds = alerts.map(|alert| alert["kind"].as_str().unwrap().to_owned());
+        std::collections::BTreeSet::from_iter(kinds).into_iter().collect()
+    }
+
+    /// The number of mails that tell of an alert's beginning, or of its end.
+    fn mails_about(&self, alert: &Value, has_ended: bool) -> usize {
+        let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
+        let (sentence, mails) = (one_line(&alert["text"]), self.mail.mails_to(RECIPIENT, ""));
+        let tells = |text: &String| text.contains(&sentence) && text.contains("This is over") == has_ended;
+        mails.iter().map(|mail| one_line(&mail["text"])).filter(tells).count()
+    }
+
+    /// Whether the list, `status` and the metrics have an alert.
+    fn shown(&self, alert: &Value) -> [bool; 3] {
+        let listed = self.lab.rows("alerts").into_iter().find(|row| row["id"] == alert["id"]);
+        let name = alert["subject"]["name"].as_str().unwrap();
+        // Subjects with the same trouble share a line.
+        let text = listed.as_ref().unwrap_or(alert)["text"].as_str().unwrap();
+        let trouble = text.strip_prefix(name).filter(|rest| rest.starts_with(": "));
+        let is_its_line =
+            |line: &str| line.contains(trouble.unwrap_or(text)) && (trouble.is_none() || line.contains(name));
+        let series = format!("palisade_alert{{id={}", alert["id"]);
+        [
+            listed.is_some(),
+            self.lab.attempt(Host1, "status").1.lines().any(is_its_line),
+            metrics::of_first_host(&self.lab.cluster).contains(&series),
+        ]
+    }
+
+    /// Waits until each alert has reached all places, and returns the last one.
+    fn tells_of(&self, expected: &[Expected<'_>]) -> Value {
+        expected.iter().map(|expected| self.reaches_all(*expected, false)).reduce(|_, last| last).unwrap()
+    }
+
+    /// Waits until all places know that each alert has ended.
+    fn ends(&self, expected: &[Expected<'_>]) {
+        for expected in expected {
+            let (alert, all) = (self.reaches_all(*expected, true), self.lab.rows("alerts --all"));
+            assert!(all.iter().any(|row| row["id"] == alert["id"] && row["ended_at"].is_string()), "{all:?}");
+        }
+    }
+
+    fn reaches_all(&self, expected: Expected<'_>, has_ended: bool) -> Value {
+        let (start, what) = (Instant::now(), if has_ended { "the end" } else { "the beginning" });
+        let wait = |place: &str, reached: &dyn Fn() -> bool| {
+            wait_for(DEADLINES, &format!("{what} of {expected:?} reaches {place}"), reached);
+        };
+        wait("the webhook", &|| self.posted(expected, has_ended).is_some());
+        let alert = self.posted(expected, has_ended).unwrap();
+        wait("mail", &|| 0 < self.mails_about(&alert, has_ended));
+        println!("{:6.1} s to the mail about {what}: {}", start.elapsed().as_secs_f32(), alert["text"]);
+        wait("the list, status and the metrics", &|| self.shown(&alert) == [!has_ended; 3]);
+        alert
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.lab.attempt(Host1, "alerts --all").1);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Copies that fail, are slow or late, or are missing.
+
+use std::fs;
+
+use traffic::namespaces::Place::{Host1, Host2};
+
+use super::Site;
+use crate::support::wait_for;
+
+/// Writes data that no copy can compress.
+fn write_noise(site: &Site, name: &str, mib: u32) {
+    site.lab.inside(name, &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"));
+}
+
+fn limit_link(site: &Site, rate: &str) {
+    site.shell(Host1, &format!("tc qdisc replace dev eth0 root tbf rate {rate} burst 32k latency 50ms"));
+}
+
+#[test]
+fn copies_that_fail_or_are_missing_are_told_of() {
+    let Some(site) = Site::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
+    site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    site.lab.register_at("10.77.0.20");
+    site.run("backup dataset add vault --keep-last 1 --check");
+    site.run("backup job add nightly --dataset vault --vps pbx1");
+    site.run("backup job run nightly");
+    let program = site.lab.file("pbx1", "etc/services.d/registrar");
+    let good = fs::read(&program).unwrap();
+    fs::write(&program, "#!/bin/sh\n").unwrap();
+    site.lab.attempt(Host1, "backup job run nightly");
+    site.tells_of(&[("check-failed", "pbx1")]);
+    fs::write(&program, good).unwrap();
+    site.run("backup job run nightly");
+    site.ends(&[("check-failed", "pbx1")]);
+
+    site.run("vps create pbx2 --grace 1");
+    site.run("replication add offsite --to host2 --every 24h --vps pbx2 --no-measure");
+    site.run("replication run offsite");
+    site.run("vps move pbx2 --to host2");
+    let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
+    site.tells_of(&missing);
+    site.run("vps move pbx2 --to host1");
+    site.run("replication run offsite");
+    site.ends(&missing);
+}
+
+#[test]
+#[ignore = "waits seven minutes until a copy is late: make test-alerts"]
+fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
+    let Some(site) = Site::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
+    site.run("vps create pbx1 --grace 1");
+    site.run("replication add offsite --to host2 --every 1m --vps pbx1 --no-measure");
+    site.run("replication pause offsite");
+    site.lab.settle();
+    site.run("replication run offsite");
+
+    let big = site.lab.pool(Host2).join("big");
+    let free = format!("$(df -B1 --output=avail {} | tail -1)", site.lab.pool(Host2).display());
+    site.shell(Host2, &format!("fallocate -l $(({free} - 10000000)) {}", big.display()));
+    write_noise(&site, "pbx1", 40);
+    site.lab.attempt(Host1, "replication run offsite");
+    site.tells_of(&[("run-failed", "offsite")]);
+    fs::remove_file(big).unwrap();
+    site.shell(Host2, &format!("btrfs filesystem sync {}", site.lab.pool(Host2).display()));
+    limit_link(&site, "15mbit");
+    site.run("replication run offsite");
+    site.ends(&[("run-failed", "offsite")]);
+    site.tells_of(&[("slow-link", "offsite")]);
+
+    write_noise(&site, "pbx1", 200);
+    limit_link(&site, "2mbit");
+    site.run("replication resume offsite");
+    let late = [("late-copy", "pbx1"), ("cycle-too-short", "offsite"), ("slow-link", "offsite")];
+    wait_for(10, "the copy is late", || site.posted(late[0], false).is_some());
+    site.tells_of(&late);
+    site.shell(Host1, "tc qdisc delete dev eth0 root");
+    site.ends(&late[..2]);
+    write_noise(&site, "pbx1", 40);
+    site.ends(&late[2..]);
+}

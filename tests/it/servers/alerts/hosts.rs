@@ -1,0 +1,113 @@
+//! Hosts that die, and hosts that do not protect.
+
+use std::fs;
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+
+use super::{ALLOW_OPERATOR, Site};
+use crate::clocks::FAKETIME;
+use crate::support::{KilledOnDrop, output_of, wait_until};
+use crate::wire_cluster::binary;
+
+#[test]
+fn a_dead_host_is_told_of_with_its_servers_and_customers() {
+    let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
+    site.run("partition add acme");
+    site.run("vps create pbx1 --host host2 --partition acme --template registrar --check sip --grace 1");
+    let engines = [("engines-down", "host2")];
+    site.lab.kill_engine_service(Host2);
+    site.tells_of(&engines);
+    site.lab.start_engine_service(Host2, false);
+    site.ends(&engines);
+
+    let dead = [("host-inactive", "host2")];
+    site.lab.kill(Host2);
+    let alert = site.tells_of(&dead);
+    let text = alert["text"].as_str().unwrap();
+    assert!(text.contains("pbx1") && text.contains("acme"), "{text}");
+    assert_eq!(site.lab.vps("pbx1")["service"]["state"], "unknown");
+    site.lab.revive(Host2);
+    site.ends(&dead);
+    site.wait_for_state("pbx1", "running");
+    assert!(site.kinds_about("pbx1").is_empty(), "one cause gives one alert");
+
+    site.lab.kill(Host2);
+    site.lab.cluster.kill(Host3);
+    wait_until("the last host lists that it has no leader", || {
+        site.lab.rows("alerts").iter().any(|alert| alert["kind"] == "no-leader")
+    });
+}
+
+impl Site {
+    /// Restarts a host with one text of its configuration replaced.
+    pub(super) fn reconfigure(&mut self, place: Place, old: &str, new: &str) {
+        self.lab.cluster.reboot(place, |text| {
+            assert!(text.contains(old), "{text}");
+            text.replacen(old, new, 1)
+        });
+    }
+}
+
+#[test]
+#[ignore = "restarts hosts many times: make test-alerts"]
+fn a_host_that_does_not_protect_is_told_of() {
+    let Some(mut site) = Site::bare("a_host_that_does_not_protect_is_told_of") else { return };
+    let sensor = "[sensor]\ndevices = [\"eth0\"]";
+    let changes = [
+        ("no-sensor", sensor, "[sensor]\ndevices = []"),
+        ("not-dropping", "[firewall]\n", "[firewall]\nenabled = false\n"),
+        ("reports", "[sensor]\n", "[sensor]\nhep = \"10.77.0.99:9060\"\nhep_key = \"kV3-tq9x-Lw7p\"\n"),
+        ("webhook", ALLOW_OPERATOR, "allow = []\n"),
+        ("task-failing", "[vps]", "[syslog]\nserver = \"10.77.0.66\"\nca = \"ca.pem\"\n[vps]"),
+    ];
+    for (kind, right, wrong) in changes {
+        site.reconfigure(Host3, right, wrong);
+        site.tells_of(&[(kind, "host3")]);
+        site.reconfigure(Host3, wrong, right);
+        site.ends(&[(kind, "host3")]);
+    }
+
+    // Another program owns the table.
+    let mut nft = site.lab.cluster.network.run_in(Host3, "/usr/sbin/nft");
+    let mut owner = KilledOnDrop(nft.arg("-i").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap());
+    let take = "delete table netdev palisade; add table netdev palisade { flags owner; }";
+    writeln!(owner.0.stdin.as_mut().unwrap(), "{take}").unwrap();
+    site.tells_of(&[("firewall-failing", "host3")]);
+    drop(owner);
+    site.ends(&[("firewall-failing", "host3")]);
+
+    let behind = [("LD_PRELOAD", FAKETIME), ("FAKETIME", "-10m"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+    site.lab.cluster.restart_with(Host3, &behind);
+    site.tells_of(&[("clock", "host3")]);
+    site.lab.cluster.restart_with(Host3, &[]);
+    site.ends(&[("clock", "host3")]);
+}
+
+#[test]
+#[ignore = "restarts hosts many times: make test-alerts"]
+fn a_copied_host_is_told_of() {
+    let Some(mut site) = Site::bare("a_copied_host_is_told_of") else { return };
+    let original = site.lab.cluster.data(Host3).parent().unwrap().to_owned();
+    let copy = original.with_file_name("copy");
+    site.lab.cluster.kill(Host3);
+    output_of(Command::new("cp").arg("-a").arg(&original).arg(&copy));
+    site.lab.cluster.restart(Host3);
+    wait_until("the original is back", || site.lab.cluster.is_whole());
+    fs::remove_file(copy.join("data/home")).unwrap();
+    let file = copy.join("palisade.toml");
+    let office = format!("{}:7100", Office.ipv4().unwrap());
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("10.77.0.13:7100", &office)).unwrap();
+    let mut serve = site.lab.cluster.network.run_in(Office, binary());
+    let twin =
+        KilledOnDrop(serve.args(["serve", "--config"]).arg(file).stderr(Stdio::null()).spawn().unwrap());
+    site.tells_of(&[("twin", "host3")]);
+    drop(twin);
+    // Otherwise the hosts show it for an hour.
+    for place in [Host3, Host2, Host1] {
+        site.lab.cluster.restart_with(place, &[]);
+        wait_until("the host is back", || site.lab.cluster.is_whole());
+    }
+    site.ends(&[("twin", "host3")]);
+}

@@ -1,0 +1,117 @@
+//! Phones that are blocked or gone, trunks that do not register, and a system that is no server.
+
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use serde_json::json;
+use traffic::namespaces::Place::Office;
+use traffic::phones::office::{self, OfficeOptions};
+use traffic::stop::Stop;
+
+use super::set_up::registrar;
+use super::{DEADLINES, Site};
+use crate::servers::telephone::reference_guest;
+use crate::support::{thread_in, wait_for};
+
+/// An account at a carrier, which is a server of the template `registrar`.
+const TRUNK: &str = "
+[carrier]
+type = registration
+server_uri = sip:10.77.0.21
+client_uri = sip:110@10.77.0.21
+outbound_auth = carrier
+retry_interval = 10
+forbidden_retry_interval = 10
+fatal_retry_interval = 10
+auth_rejection_permanent = no
+[carrier](password)
+username = 110
+password = forgotten
+";
+
+/// Three phones of the office, which register until this is dropped, and never sign off.
+struct Phones(Stop, Option<JoinHandle<()>>);
+
+impl Phones {
+    fn register_at(site: &Site, address: &str) -> Self {
+        let options = OfficeOptions {
+            address: Office.ipv4().unwrap().into(),
+            first_port: 41_000,
+            phones: 3,
+            first_account: 100,
+            domain: address.to_owned(),
+            registrar: format!("{address}:5060").parse().unwrap(),
+            interval: Duration::from_secs(10),
+            keep_alive: None,
+            spread: Duration::ZERO,
+        };
+        let stop = Stop::new();
+        let inside = stop.clone();
+        let run = move || office::run(&options, &inside, |_| ()).map(drop).unwrap();
+        Self(stop, Some(thread_in(&site.lab.cluster.network, Office, run)))
+    }
+}
+
+impl Drop for Phones {
+    fn drop(&mut self) {
+        self.0.end();
+        drop(self.1.take().map(JoinHandle::join));
+    }
+}
+
+#[test]
+fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
+    let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
+    let (office, image) = (Office.ipv4().unwrap(), reference_guest());
+    site.run("vps create carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
+    site.run(&format!(
+        "vps create pbx --address 10.77.0.20 --memory 512M --grace 1 --image {}",
+        image.display()
+    ));
+    let modules =
+        "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
+    let files = format!("cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{TRUNK}' >>pjsip.conf");
+    site.lab.inside("pbx", &files);
+    site.run("vps restart pbx");
+    let _phones = Phones::register_at(&site, "10.77.0.20");
+    wait_for(DEADLINES, "its phones are known", || site.lab.rows("vps phones pbx").len() == 3);
+
+    site.run(&format!("block {office}"));
+    let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
+    assert!(site.tells_of(&troubles)["text"].as_str().unwrap().contains("10.77.0.21 refuses it with 40"));
+    let phones = site.lab.rows("vps phones pbx");
+    assert!(phones.iter().all(|phone| phone["blocked"] == true && phone["address"] == json!(office)));
+    site.run(&format!("unblock {office}"));
+    let mend = "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";
+    site.lab.inside("pbx", mend);
+    site.ends(&troubles);
+
+    let signal = |name| site.lab.inside("pbx", &format!("systemctl kill --signal {name} asterisk"));
+    signal("STOP");
+    site.tells_of(&[("server-silent", "pbx")]);
+    signal("CONT");
+    site.ends(&[("server-silent", "pbx")]);
+    let log = site.run("log dump");
+    let about_alerts = Vec::from_iter(log.lines().filter(|line| line.contains("Alert")));
+    assert!(!about_alerts.is_empty() && !about_alerts.concat().contains(&office.to_string()));
+}
+
+#[test]
+#[ignore = "waits until registrations have expired: make test-alerts"]
+fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
+    let Some(site) = Site::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
+    site.run("settings endpoints set 10.77.0.11 Switchboard");
+    let system = registrar(&site);
+    let phones = Phones::register_at(&site, "10.77.0.11");
+    let count = || site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64();
+    wait_for(DEADLINES, "its phones are known", || Some(3) <= count());
+    drop(system);
+    site.tells_of(&[("system-silent", "")]);
+    let _system = registrar(&site);
+    site.ends(&[("system-silent", "")]);
+
+    drop(phones);
+    site.tells_of(&[("phones-gone", "")]);
+    let _phones = Phones::register_at(&site, "10.77.0.11");
+    site.ends(&[("phones-gone", "")]);
+}

@@ -1,0 +1,146 @@
+//! Matters of set-up: settings, databases, feeds, keys, the licence, and what sensors cannot see.
+
+use std::fs;
+use std::io::Write;
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+use std::time::SystemTime;
+
+use ipnet::IpNet;
+use log_format::time::Timestamp;
+use traffic::namespaces::Place::{Host1, Host2, Host3, Office};
+
+use super::{RECIPIENT, Site};
+use crate::support::{KilledOnDrop, Scratch, output_of, thread_in, wait_for, wait_until};
+use crate::wire_cluster::binary;
+
+const DAY: u64 = 86_400;
+
+fn in_days(days: u64) -> Timestamp {
+    Timestamp::from_seconds(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() + days * DAY)
+}
+
+/// Issues a licence, and applies it.
+fn apply_license(site: &Site, folder: &Scratch, days: u64) {
+    let line = format!(
+        "license issue --customer Acme --key D14D7D0E --hosts 3 --expires {:.10}",
+        in_days(days).to_string()
+    );
+    output_of(Command::new(binary()).args(line.split(' ')).current_dir(folder.path()));
+    site.run(&format!("update-license --file {}/licenses/D14D7D0E.license", folder.path().display()));
+}
+
+/// Installs a country database in which this machine is in DE.
+fn install_countries(site: &Site, folder: &Scratch) {
+    let codes = Vec::from_iter((0..26).map(|letter| format!("A{}", char::from(b'A' + letter))));
+    let country = |first: usize| if first == 127 { "DE" } else { &codes[first % codes.len()] };
+    let networks: Vec<(IpNet, &str)> =
+        (1..224).map(|first| (format!("{first}.0.0.0/8").parse().unwrap(), country(first))).collect();
+    let file = folder.path().join("countries.mmdb");
+    fs::write(&file, sensors::fuzzing::sample_countries(&networks, in_days(0))).unwrap();
+    site.run(&format!("geo update --confirm --file {}", file.display()));
+}
+
+#[test]
+fn matters_of_set_up_are_told_of() {
+    let Some(site) = Site::bare("matters_of_set_up_are_told_of") else { return };
+    let folder = Scratch::new("alerts");
+    site.run(&format!("notifications set --recipients {RECIPIENT},gone@example.net"));
+    site.run("settings mode watch");
+    site.run("feeds add lost http://10.77.0.66:1/list.txt");
+    apply_license(&site, &folder, 3);
+    let key = site.lab.cluster.data(Host2).with_file_name("host.key");
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
+    let all = [
+        ("watch-only", ""),
+        ("feed-failing", "lost"),
+        ("license", ""),
+        ("secrets", "host2"),
+        ("countries", "host1"),
+        ("messages-failed", ""),
+    ];
+    site.tells_of(&all);
+
+    fs::write(site.mail.file("back"), "").unwrap();
+    site.run("mail retry");
+    site.run("settings mode block");
+    site.run("feeds remove lost");
+    apply_license(&site, &folder, 400);
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    install_countries(&site, &folder);
+    site.ends(&all);
+
+    site.run("settings geo deny DE --confirm");
+    site.tells_of(&[("countries-on-trial", "")]);
+    site.run("settings confirm");
+    site.ends(&[("countries-on-trial", "")]);
+}
+
+/// Starts a telephone system on the machine of the first host.
+pub(super) fn registrar(site: &Site) -> KilledOnDrop {
+    let mut command = site.lab.cluster.network.run_in(Host1, binary());
+    let process = KilledOnDrop(command.arg("registrar").stdout(std::process::Stdio::null()).spawn().unwrap());
+    site.lab.register_at("10.77.0.11");
+    process
+}
+
+#[test]
+#[ignore = "waits five minutes for a first report: make test-alerts"]
+fn traffic_that_is_not_protected_is_told_of() {
+    let Some(mut site) = Site::bare("traffic_that_is_not_protected_is_told_of") else { return };
+    let reports = "[sensor]\nhep = \"127.0.0.1:9060\"\n";
+    site.reconfigure(Host3, "[sensor]\n", reports);
+    wait_until("the host is back", || site.lab.cluster.is_whole());
+
+    site.lab.attempt(Host1, "selftest");
+    site.tells_of(&[("untested", "host1")]);
+    let _system = registrar(&site);
+    site.run("selftest");
+    site.ends(&[("untested", "host1")]);
+    site.run("settings mode watch");
+    site.tells_of(&[("watch-only", "")]);
+    site.lab.attempt(Host1, "selftest");
+    wait_until("the failed test is posted", || {
+        site.webhook.bodies().iter().any(|body| body["type"] == "unprotected")
+    });
+    let listed = || site.lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "unprotected");
+    wait_until("it is mailed and shown", || {
+        listed().is_some_and(|alert| site.mails_about(&alert, false) == 1 && site.shown(&alert) == [true; 3])
+    });
+    site.run("settings mode block");
+    wait_until("the test passes", || site.lab.attempt(Host1, "selftest").0 == 0);
+    site.ends(&[("unprotected", "host1")]);
+
+    use_other_ports(&site);
+    let unseen = [("tls", "host1"), ("ports", "host1")];
+    site.tells_of(&unseen);
+    site.run("settings set sip_ports 5060,5160");
+    site.ends(&unseen[1..]);
+    // Otherwise the host remembers the connection for an hour.
+    site.lab.cluster.restart_with(Host1, &[]);
+    wait_until("the host is back", || site.lab.cluster.is_whole());
+    site.ends(&unseen[..1]);
+
+    wait_for(7, "no report has come", || site.posted(("no-reports", "host3"), false).is_some());
+    site.tells_of(&[("no-reports", "host3")]);
+    site.reconfigure(Host3, reports, "[sensor]\n");
+    site.ends(&[("no-reports", "host3")]);
+}
+
+/// The system on the first host answers on another port, and has a phone that uses TLS.
+fn use_other_ports(site: &Site) {
+    let network = &site.lab.cluster.network;
+    let serve = || {
+        let socket = UdpSocket::bind("10.77.0.11:5160").unwrap();
+        socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", (Office.ipv4().unwrap(), 40_000)).unwrap();
+        TcpListener::bind("10.77.0.11:5061").unwrap()
+    };
+    let _listener = thread_in(network, Host1, serve).join().unwrap();
+    let call = || {
+        // The sensor reads only the headers of records: a ClientHello, its Finished, and data.
+        let record = |kind| [&[kind, 3, 3, 0, 80, 1][..], &[7; 79]].concat();
+        TcpStream::connect("10.77.0.11:5061").unwrap().write_all(&[22, 23, 23].map(record).concat()).unwrap();
+    };
+    thread_in(network, Office, call).join().unwrap();
+}

@@ -1,0 +1,86 @@
+//! Servers that do not serve.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use traffic::namespaces::Place::Host1;
+
+use super::{DEADLINES, Site};
+use crate::support::wait_for;
+
+const FREEZE: &str = "kill -STOP $(pidof palisade)";
+const THAW: &str = "kill -CONT $(pidof palisade)";
+
+#[test]
+fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
+    let Some(site) = Site::with_pools("a_frozen_telephone_system_gives_one_mail", "1G") else { return };
+    site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    site.run("vps create pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
+    site.run("vps create web --grace 1");
+    site.lab.register_at("10.77.0.20");
+    let is_asked = |name| site.lab.vps(name)["service"]["state"] == "answering";
+    wait_for(DEADLINES, "both answer", || is_asked("pbx1") && is_asked("pbx2"));
+    site.run("vps restart pbx1");
+    site.wait_for_state("pbx1", "running");
+
+    for name in ["pbx1", "pbx2"] {
+        site.lab.inside(name, FREEZE);
+    }
+    let silent = [("server-silent", "pbx2"), ("server-silent", "pbx1")];
+    let alert = site.tells_of(&silent[1..]);
+    let frozen = site.lab.vps("pbx1");
+    assert_eq!([&frozen["state"], &frozen["service"]["state"]], ["not_answering", "silent"]);
+    let id = alert["id"].as_str().unwrap();
+    site.run(&format!("alerts silence {id} --for 2h"));
+    assert!(site.lab.attempt(Host1, "status").1.contains("silenced until"));
+    site.run(&format!("alerts unsilence {id}"));
+    site.lab.inside("pbx1", THAW);
+    // Nothing thaws the second one: it is restarted.
+    site.ends(&silent);
+
+    assert_eq!([false, true].map(|has_ended| site.mails_about(&alert, has_ended)), [1, 1]);
+    assert_eq!(site.kinds_about("pbx1"), ["server-silent"]);
+    let web = site.lab.vps("web");
+    assert_eq!([&web["state"], &web["service"]["state"]], ["running", "unknown"]);
+    assert!(site.kinds_about("web").is_empty());
+}
+
+#[test]
+fn servers_that_end_fail_or_forge_addresses_are_told_of() {
+    let Some(site) = Site::with_pools("servers_that_end_fail_or_forge_addresses", "1G") else { return };
+    site.shell(Host1, "ip link add br1 up type bridge");
+    site.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
+    site.run("vps create unplugged --network VOICE --grace 1");
+    site.run("vps create forger --network LAN --grace 1");
+    site.run("vps create old --network LAN --grace 1 --address-filter observe");
+    site.run("vps create broken --network LAN --grace 1 --no-start");
+    let init = site.lab.file("broken", "sbin/init");
+    let good = init.with_extension("good");
+    fs::rename(&init, &good).unwrap();
+    fs::write(&init, "#!/bin/sh\nsleep 1; echo 'set DB_PASSWORD' >&2; exit 7\n").unwrap();
+    fs::set_permissions(&init, fs::Permissions::from_mode(0o755)).unwrap();
+    site.lab.attempt(Host1, "vps start broken");
+    site.shell(Host1, "ip link delete br1");
+    let forge = "ip address add 10.77.0.90/32 dev eth0; arping -q -U -c 1 -I eth0 -s 10.77.0.90 10.77.0.90";
+    site.lab.inside("forger", forge);
+
+    let all = [
+        ("filter-observed", "old"),
+        ("packets-filtered", "forger"),
+        ("server-failed", "unplugged"),
+        ("server-keeps-ending", "broken"),
+    ];
+    assert!(site.tells_of(&all)["text"].as_str().unwrap().ends_with("exit code 7"));
+    let broken = site.lab.vps("broken");
+    assert!(broken["state"] == "keeps_ending" && Some(2) <= broken["endings"]["count"].as_u64(), "{broken}");
+    assert!(broken["endings"]["last_output"].to_string().contains("set DB_PASSWORD"), "{broken}");
+
+    site.run("vps stop broken");
+    fs::rename(&good, &init).unwrap();
+    site.run("vps start broken");
+    site.shell(Host1, "ip link add br1 up type bridge");
+    site.run("vps set forger --allow-address 10.77.0.90");
+    site.run("vps set old --address-filter on");
+    site.ends(&all);
+    assert_eq!(site.kinds_about("broken"), ["server-keeps-ending"]);
+}
