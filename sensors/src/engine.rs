@@ -18,6 +18,7 @@ mod neighbours;
 mod reports;
 mod request;
 mod servers;
+mod service;
 mod setting;
 mod standing;
 mod strike;
@@ -64,6 +65,7 @@ use crate::policy::{DNS, Limit, Policy};
 use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
 use crate::servers::{CardId, Servers};
+use crate::service::reader::Reader;
 use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams, TlsEnded};
 use crate::timeline::Timeline;
@@ -133,6 +135,9 @@ pub struct Engine {
     statistics: Statistics,
     has_suspect: bool,
     clues: coverage::Clues,
+    service: Reader,
+    /// The MAC address that sent the current frame, as a number; 0 if it is not known.
+    sender: u64,
 }
 
 /// A message and the way it came.
@@ -229,6 +234,8 @@ impl Engine {
             statistics: Statistics::default(),
             has_suspect: false,
             clues: coverage::Clues::default(),
+            service: Reader::new(&policy.followed, key),
+            sender: 0,
             setting: Setting::new(policy),
         }
     }
@@ -239,6 +246,7 @@ impl Engine {
         self.user_agents.set_blocked(policy.blocked_user_agents.clone());
         self.streams.set_websocket_ports(policy.websocket_ports.clone());
         self.servers = Servers::new(&policy.servers, self.key);
+        self.service.follow(&policy.followed);
         self.setting = Setting::new(policy);
         self.follow_servers();
     }
@@ -267,6 +275,9 @@ impl Engine {
         let is_cut = frame.bytes.len() < frame.original_length as usize;
         let leaves_guest = !self.setting.guests.is_empty() && guests::leaves(frame, &self.setting.guests);
         let card = self.servers.card_of(frame);
+        if self.service.is_on() {
+            self.sender = crate::servers::sender_of(frame).unwrap_or(0);
+        }
         Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, card }
     }
 
@@ -483,7 +494,12 @@ impl Engine {
             Shape::Stun => return self.statistics.not_sip += 1,
             Shape::Other if is_short => return self.statistics.not_sip += 1,
             Shape::Other => &mut self.statistics.not_sip,
-            Shape::Text if is_provisional(datagram.payload) => return self.statistics.sip_messages += 1,
+            Shape::Text if is_provisional(datagram.payload) => {
+                if self.service.is_on() {
+                    self.follow_provisional(datagram, origin, seen);
+                }
+                return self.statistics.sip_messages += 1;
+            }
             // Matched by reference because a message is large.
             Shape::Text => match &sip::parse(datagram.payload) {
                 Ok(message) => {
@@ -493,6 +509,8 @@ impl Engine {
                         self.malformed(datagram, origin, seen, findings);
                         // The response, by which a guess is found, has the method of CSeq.
                         method = message.cseq().map_or(method, |cseq| cseq.method);
+                    } else if self.service.is_on() {
+                        self.follow_service(message, datagram, origin, seen);
                     }
                     return self.sip_message((message, method, datagram), origin, seen, findings);
                 }

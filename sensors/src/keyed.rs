@@ -99,6 +99,7 @@ pub(crate) enum Purpose {
     SharedNonce = 11,
     Challenged = 12,
     Registered = 13,
+    Service = 14,
 }
 
 /// The state of a hash function over words of eight bytes.

@@ -110,6 +110,8 @@ pub struct Policy {
     pub partners: Vec<(IpAddr, IpAddr)>,
     /// Addresses that an administrator has removed from the partners.
     pub no_partners: Vec<IpAddr>,
+    /// The telephone systems whose phones, calls and trunks are followed.
+    pub followed: Vec<IpNet>,
     /// MAC addresses of the guests behind the watched bridges.
     pub guests: Vec<[u8; 6]>,
     /// The virtual servers of all hosts. Their addresses belong in `never`, too.
@@ -248,6 +250,7 @@ impl Default for Policy {
             protected: Vec::new(),
             partners: Vec::new(),
             no_partners: Vec::new(),
+            followed: Vec::new(),
             guests: Vec::new(),
             servers: Vec::new(),
             may_block_servers: false,

@@ -80,12 +80,7 @@ impl Servers {
         if self.cards.is_empty() {
             return None;
         }
-        let start = match frame.link {
-            LinkType::Ethernet | LinkType::LinuxCooked => 6,
-            LinkType::LinuxCooked2 => 12,
-            LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
-        };
-        self.by_mac.get(&number(*frame.bytes.get(start..)?.first_chunk()?)).copied()
+        self.by_mac.get(&sender_of(frame)?).copied()
     }
 
     /// Whether the card has sent a packet with a source address that its server may not use.
@@ -110,6 +105,17 @@ impl Servers {
         let (card, server) = self.cards.get(usize::from(id))?;
         Some((card, self.all.get(*server)?))
     }
+}
+
+/// The MAC address that is the frame's source, as a number.
+#[inline(always)]
+pub(crate) fn sender_of(frame: &Frame<'_>) -> Option<u64> {
+    let start = match frame.link {
+        LinkType::Ethernet | LinkType::LinuxCooked => 6,
+        LinkType::LinuxCooked2 => 12,
+        LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
+    };
+    Some(number(*frame.bytes.get(start..)?.first_chunk()?))
 }
 
 /// A MAC address as a number, which keeps its order and is faster to compare and to hash.

@@ -1,10 +1,27 @@
 //! What a telephone system serves: its registered phones, its calls and its trunks.
+//!
+//! A sensor's engine turns messages into [`Activity`]. The host gives the activity of all its
+//! sensors to one [`Tracker`], which outlives them.
+
+mod activity;
+mod bindings;
+mod calls;
+mod ids;
+mod phones;
+pub(crate) mod reader;
+mod sight;
+mod system;
+mod tracker;
+mod trunks;
 
 use std::net::SocketAddr;
 
 use log_format::event::Text;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
+
+pub use activity::Activity;
+pub use tracker::{Server, Tracker};
 
 /// A contact that a telephone system has registered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

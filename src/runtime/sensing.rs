@@ -10,4 +10,5 @@ pub(crate) mod policy;
 pub(crate) mod process;
 pub(crate) mod relay;
 pub(crate) mod sensor;
+pub(crate) mod service;
 mod standing;

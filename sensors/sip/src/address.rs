@@ -78,6 +78,11 @@ impl<'a> NameAddr<'a> {
         Parameters::new(scan::split_unquoted(self.rest, b';').1).get(b"tag")
     }
 
+    /// The seconds for which a contact is registered, if its parameter names a number.
+    pub fn expires(&self) -> Option<u32> {
+        Parameters::new(scan::split_unquoted(self.rest, b';').1).get(b"expires").and_then(scan::number)
+    }
+
     /// The user part of the URI, as [`Uri::read`] reads it.
     #[inline(always)]
     pub fn user(&self) -> &'a [u8] {

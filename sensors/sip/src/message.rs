@@ -281,6 +281,27 @@ impl<'a> Message<'a> {
             .map(|value| NameAddr::read(scan::trim(scan::split_unquoted(value, b',').0)))
     }
 
+    /// Every address of every Contact header.
+    pub fn contacts(&self) -> impl Iterator<Item = NameAddr<'a>> + use<'a> {
+        let headers = self.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Contact);
+        headers.flat_map(|header| {
+            let mut rest = header.value;
+            std::iter::from_fn(move || {
+                let (first, others) = (!rest.is_empty()).then(|| scan::split_unquoted(rest, b','))?;
+                rest = others;
+                Some(NameAddr::read(scan::trim(first)))
+            })
+        })
+    }
+
+    /// The seconds after which a call ends unless it is refreshed (RFC 4028, 4).
+    pub fn session_expires(&self) -> Option<u32> {
+        let is_named =
+            |name: &[u8]| name.eq_ignore_ascii_case(b"session-expires") || matches!(name, b"x" | b"X");
+        let header = self.headers().find(|header| is_named(header.name))?;
+        scan::number(scan::trim(scan::split_unquoted(header.value, b';').0))
+    }
+
     /// Seconds, if they are a number.
     pub fn expires(&self) -> Option<u32> {
         self.value(HeaderName::Expires).and_then(scan::number)

@@ -8,7 +8,7 @@
 
 use log_format::event::{AttackKind, NoteKind, Sanction};
 use log_format::time::Timestamp;
-use sip::{HeaderName, Message, StartLine};
+use sip::StartLine;
 
 use super::charge::Charge;
 use super::request::opens;
@@ -19,6 +19,7 @@ use crate::detect::sources::GRACE;
 use crate::frame::Frame;
 use crate::observation::Finding;
 use crate::packet::{self, Packet};
+use crate::service::reader::is_relayed;
 use crate::transaction::Path;
 
 /// The most offences that wait for their check. A further one is found again some seconds later.
@@ -160,10 +161,4 @@ impl Engine {
             findings.push(Finding::Attack(self.verdict(place, charge, (Sanction::Observe, 0), seen)));
         }
     }
-}
-
-/// Whether a request names more than one hop.
-fn is_relayed(message: &Message<'_>) -> bool {
-    let hops = message.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Via);
-    hops.flat_map(|header| header.value.split(|byte| *byte == b',')).nth(1).is_some()
 }

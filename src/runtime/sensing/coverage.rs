@@ -59,6 +59,11 @@ impl Clues {
         self.reporting_servers.extend(addresses.iter().map(|address| (*address, now)));
     }
 
+    /// Whether the engine service listens for the reports of the server with this address.
+    pub(super) fn is_reporting_server(&self, address: IpAddr, now: Timestamp) -> bool {
+        self.reporting_servers.get(&address).is_some_and(|last| now.since(*last) < LASTS)
+    }
+
     /// Counts reports that were accepted.
     pub(crate) const fn count_reports(&mut self, new: u64, now: Timestamp) {
         if 0 < new {
@@ -87,7 +92,7 @@ impl Clues {
             reported.iter().any(|it| it.is_unspecified() || (is_private(*it) && !is_on_wire(*it)));
         let is_reported = |system: IpAddr| {
             reported.contains(&system)
-                || self.reporting_servers.get(&system).is_some_and(|last| now.since(*last) < LASTS)
+                || self.is_reporting_server(system, now)
                 || (has_alias && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
         };
         let unseen =

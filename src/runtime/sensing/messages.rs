@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::Standing;
 use log_format::time::Timestamp;
+use sensors::service::Activity;
 use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +47,8 @@ pub(super) enum Report {
     Standing(Vec<Standing>),
     Registered(Vec<IpAddr>),
     Counts(Counts),
+    /// Sent even when empty, which shows that the sensor watches.
+    Service(Vec<Activity>),
     Systems {
         active: Vec<SocketAddr>,
         flooded: Vec<IpAddr>,

@@ -196,6 +196,7 @@ impl Sensor {
         if !registered.is_empty() {
             self.host.send(&Report::Registered(registered))?;
         }
+        self.host.send(&Report::Service(self.engine.drain_activity()))?;
         let (statistics, tables) = (self.engine.statistics(), self.engine.tables().into_iter());
         self.host.send(&Report::Counts(Counts {
             packets: statistics.packets,

@@ -72,6 +72,7 @@ pub(crate) fn start(
         duplicates: Mutex::new(Duplicates::new(tools.secret)),
         exchange: Mutex::default(),
     });
+    tools.shared.start_service(&tools.host)?;
     let mut number = 0;
     let mut relay = |job| {
         number += 1;
@@ -147,6 +148,10 @@ impl Relay {
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
             if self.tools.shared.is_stopped() {
                 return;
+            }
+            if self.counts.packets != 0 {
+                self.tools.shared.service.tracker().interrupt();
+                self.counts = Counts::default();
             }
             match self.device() {
                 Some(device) => tracing::error!(device, error, "cannot capture on this device"),
@@ -260,6 +265,7 @@ impl Relay {
                 flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
             }
             Report::Counts(counts) => self.count(counts),
+            Report::Service(activities) => shared.service.tracker().hear(activities, now),
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
             Report::Panicked { count, message: panic } => {
                 tracing::error!(

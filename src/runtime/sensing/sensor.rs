@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use anyhow::bail;
 use log_format::time::Timestamp;
@@ -14,7 +14,9 @@ use sensors::{Coverage, Policy};
 
 use super::coverage::Clues;
 use super::guest_reports::GuestReportQueues;
+use super::service::ServiceState;
 use crate::config::{Config, SensorConfig};
+use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 
 /// State that the sensors share with the rest of the host.
@@ -29,6 +31,8 @@ pub(crate) struct SensorState {
     clues: Mutex<Clues>,
     /// The reports of virtual servers that are on their way to the sensors.
     pub(crate) guest_reports: GuestReportQueues,
+    /// The phones, calls and trunks of telephone systems.
+    pub(crate) service: Arc<ServiceState>,
 }
 
 impl SensorState {
@@ -40,6 +44,7 @@ impl SensorState {
             systems: Mutex::new(BTreeMap::new()),
             clues: Mutex::default(),
             guest_reports: GuestReportQueues::default(),
+            service: Arc::default(),
         }
     }
 
@@ -52,6 +57,7 @@ impl SensorState {
 
     pub(crate) fn stop(&self) {
         self.stop.store(true, Ordering::Relaxed);
+        self.service.save();
     }
 
     /// What all sensors have counted; they read from `source`.
@@ -79,6 +85,10 @@ impl SensorState {
         let mut held = self.clues();
         held.note(clues, now);
         held.count_reports(reports, now);
+        let is_gap = |clue: &&Coverage| !matches!(clue, Coverage::Encrypted(system) if held.is_reporting_server(system.ip(), now));
+        let gaps = Vec::from_iter(clues.iter().filter(is_gap).copied());
+        drop(held);
+        self.service.tracker().note_coverage(&gaps, now);
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -102,18 +112,29 @@ impl SensorState {
 }
 
 impl SensorState {
+    /// Restores what the telephone systems served before this start, and has the first sensors
+    /// follow them.
+    pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
+        self.service.start(&host.data, host.clocks.now().wall)?;
+        let followed = self.service.follow(host);
+        self.set_policy(Policy { followed, ..self.policy().1 });
+        Ok(())
+    }
+
     /// The service of the telephone system with these addresses.
-    pub(crate) fn summary(&self, _addresses: &[IpAddr], _now: Timestamp) -> Summary {
-        Summary::default()
+    pub(crate) fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
+        self.service.tracker().summary(addresses, now)
     }
 
     /// Its registered and lapsed phones.
-    pub(crate) fn phones(&self, _addresses: &[IpAddr], _now: Timestamp) -> Vec<Phone> {
-        Vec::new()
+    pub(crate) fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
+        self.service.tracker().phones(addresses, now)
     }
 
     /// It has stopped or begun a new run, so its calls are over.
-    pub(crate) fn system_restarted(&self, _addresses: &[IpAddr], _now: Timestamp) {}
+    pub(crate) fn system_restarted(&self, addresses: &[IpAddr], now: Timestamp) {
+        self.service.tracker().restarted(addresses, now);
+    }
 }
 
 /// Checks the sensor's configuration against this machine.

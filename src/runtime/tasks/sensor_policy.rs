@@ -83,7 +83,8 @@ impl BackgroundTask for SensorPolicy {
         let policy = Policy { vicinity: self.vicinity(), ..policy };
         let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
         let guests = self.guests();
-        self.sensors.set_policy(Policy { partners, no_partners, protected, guests, ..policy });
+        let followed = self.sensors.service.follow(&self.host);
+        self.sensors.set_policy(Policy { partners, no_partners, protected, followed, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
         TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
     }

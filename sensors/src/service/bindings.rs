@@ -1,0 +1,101 @@
+//! Reads what a REGISTER asks for, and what its response grants (RFC 3261, 10.2 and 10.3).
+
+use std::net::SocketAddr;
+
+use log_format::event::Text;
+use sip::{Message, NameAddr};
+
+use super::activity::{Grant, Registration};
+use super::ids::{self, Id};
+
+/// The most contacts that are read of one response.
+const MAX_CONTACTS: usize = 64;
+/// The bytes that are kept of an account, a user agent or a registrar's name.
+const MAX_NAME: usize = 64;
+/// How long a registration lasts if nobody says.
+const DEFAULT_SECONDS: u32 = 3_600;
+/// The CSeq of a first REGISTER that answers a challenge.
+const FIRST_CSEQ: u32 = 2;
+
+/// The beginning of a name.
+pub(super) fn name(bytes: &[u8]) -> Text {
+    Text::new(bytes.get(..MAX_NAME).unwrap_or(bytes))
+}
+
+/// What a REGISTER asks for.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Wish {
+    contact: Id,
+    seconds: Option<u32>,
+}
+
+impl Wish {
+    /// `None`: the request only asks which contacts there are.
+    pub(super) fn of(request: &Message<'_>) -> Option<Self> {
+        let contact = request.contact()?;
+        Some(Self { contact: ids::of(&[contact.uri]), seconds: contact.expires().or(request.expires()) })
+    }
+
+    pub(super) fn is_removal(self) -> bool {
+        self.seconds == Some(0)
+    }
+
+    /// The contacts that a successful response lists, each with its seconds.
+    fn listed<'b>(self, response: &Message<'b>) -> Vec<(NameAddr<'b>, u32)> {
+        let usual = response.expires().or(self.seconds).unwrap_or(DEFAULT_SECONDS);
+        let contacts = response.contacts().take(MAX_CONTACTS);
+        contacts.map(|contact| (contact, contact.expires().unwrap_or(usual))).collect()
+    }
+
+    /// The contact that a successful response has granted, with its seconds. A registrar may have
+    /// rewritten it to the request's source; failing that, it is the one with the most time left.
+    pub(super) fn granted(self, response: &Message<'_>, source: SocketAddr) -> (Id, u32) {
+        let (host, port) = (source.ip().to_string(), source.port().to_string());
+        let ranked = self.listed(response).into_iter().map(|(contact, seconds)| {
+            let (id, uri) = (ids::of(&[contact.uri]), contact.parts());
+            let bare = uri.host.strip_prefix(b"[").and_then(|host| host.strip_suffix(b"]"));
+            let is_source = bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
+            (id == self.contact, is_source, seconds, id)
+        });
+        let unlisted = (self.contact, response.expires().or(self.seconds).unwrap_or(DEFAULT_SECONDS));
+        ranked.max().map_or(unlisted, |(_, _, seconds, id)| (id, seconds))
+    }
+}
+
+/// A phone's REGISTER that waits for its response. It allocates nothing, since floods make many.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Request {
+    wish: Wish,
+    pub(super) source: SocketAddr,
+    /// The MAC address that sent it.
+    pub(super) sender: u64,
+    user_agent: [u8; MAX_NAME],
+    user_agent_length: usize,
+}
+
+impl Request {
+    pub(super) fn of(request: &Message<'_>, source: SocketAddr, sender: u64) -> Option<Self> {
+        let (wish, mut user_agent) = (Wish::of(request)?, [0; MAX_NAME]);
+        let named = request.user_agents.first().unwrap_or_default();
+        user_agent.iter_mut().zip(named).for_each(|(place, byte)| *place = *byte);
+        Some(Self { wish, source, sender, user_agent, user_agent_length: named.len().min(MAX_NAME) })
+    }
+
+    /// What follows from a successful response.
+    pub(super) fn accepted(&self, response: &Message<'_>) -> Option<Registration> {
+        let (record, listed) = (response.to()?.parts(), self.wish.listed(response));
+        let (contact, seconds) = self.wish.granted(response, self.source);
+        let granted = (!self.wish.is_removal() && seconds != 0).then(|| Grant {
+            contact,
+            account: name(record.user),
+            address: self.source,
+            user_agent: name(self.user_agent.get(..self.user_agent_length).unwrap_or_default()),
+            seconds,
+            is_refresh: response.cseq().is_some_and(|cseq| FIRST_CSEQ < cseq.number),
+        });
+        let is_whole = listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());
+        let lasting = listed.iter().filter(|(_, seconds)| *seconds != 0);
+        let contacts = is_whole.then(|| lasting.map(|(contact, _)| ids::of(&[contact.uri])).collect());
+        Some(Registration { record: ids::record(record), granted, contacts })
+    }
+}

@@ -1,0 +1,162 @@
+//! The calls of one system, and how many of them fail.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::activity::{CallStep, Dialog};
+use super::ids::Id;
+
+/// How long a call may ring without a further response (Timer C, RFC 3261, 16.6).
+const RINGS: Duration = Duration::from_secs(200);
+/// How long a call without a session timer counts after its last INVITE or UPDATE.
+pub(super) const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
+/// The same after a time in which nobody watched, since its BYE may have passed then.
+pub(super) const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
+/// How long a response may be repeated (64 x T1). An ended call is remembered for so long.
+pub(super) const REPEATS: Duration = Duration::from_secs(32);
+/// The minutes over which the share of failures is taken.
+const MINUTES: u64 = 15;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Stage {
+    Ringing,
+    /// The system has answered a caller.
+    Incoming,
+    /// The system has called somebody, who has answered.
+    Outgoing,
+    Ended,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Leg {
+    stage: Stage,
+    until: Timestamp,
+}
+
+/// The incoming calls that ended in one minute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Minute {
+    number: u64,
+    ended: u32,
+    failed: u32,
+}
+
+/// What is counted of the calls of one or more addresses.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Tally {
+    incoming: u32,
+    outgoing: u32,
+    ended: u64,
+    failed: u64,
+}
+
+impl Tally {
+    /// An outgoing leg belongs to an incoming call if there is one for it. The others are paired,
+    /// as when a system calls two parties and connects them.
+    pub(super) const fn calls(self) -> u32 {
+        self.incoming + self.outgoing.saturating_sub(self.incoming).div_ceil(2)
+    }
+
+    pub(super) fn failed_percent(self) -> Option<u8> {
+        u8::try_from((100 * self.failed + self.ended / 2).checked_div(self.ended)?).ok()
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Calls {
+    legs: BTreeMap<Id, Leg>,
+    /// The oldest first.
+    minutes: VecDeque<Minute>,
+}
+
+fn minute_of(time: Timestamp) -> u64 {
+    time.since(Timestamp::ZERO).as_secs() / 60
+}
+
+impl Calls {
+    /// Legs that are held, ended ones included.
+    pub(super) fn len(&self) -> usize {
+        self.legs.len()
+    }
+
+    /// Follows a step. Returns false if a call is lost because `has_room` is false.
+    pub(super) fn step(&mut self, dialog: Dialog, step: CallStep, has_room: bool, now: Timestamp) -> bool {
+        let id = if self.legs.contains_key(&dialog.to) { dialog.to } else { dialog.from };
+        let before = self.legs.get(&id).filter(|leg| now < leg.until).map(|leg| leg.stage);
+        let lasts = |timer: Option<u32>| {
+            timer.map_or(LONGEST_CALL, |seconds| {
+                (Duration::from_secs(seconds.into()) + REPEATS).min(LONGEST_CALL)
+            })
+        };
+        let (stage, lasts) = match (step, before) {
+            (_, Some(Stage::Ended)) => return true,
+            // A proxy's outgoing leg has the dialog of the incoming call.
+            (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, RINGS),
+            (CallStep::Answered { timer }, _) | (CallStep::Refreshed { timer }, Some(Stage::Ringing)) => {
+                (Stage::Incoming, lasts(timer))
+            }
+            (CallStep::Connected { timer }, None) => (Stage::Outgoing, lasts(timer)),
+            (CallStep::Refreshed { timer }, Some(stage)) => (stage, lasts(timer)),
+            (CallStep::Refused { status, .. }, Some(Stage::Ringing))
+            | (CallStep::Refused { status, is_known: true }, None) => {
+                // These ask the caller to try again in the same dialog.
+                if before.is_none() && matches!(status, 300..=399 | 420..=423 | 484) {
+                    return true;
+                }
+                self.count_end(matches!(status, 408 | 500..=599), now);
+                (Stage::Ended, REPEATS)
+            }
+            (CallStep::Ended, Some(stage)) => {
+                if stage != Stage::Outgoing {
+                    self.count_end(false, now);
+                }
+                (Stage::Ended, REPEATS)
+            }
+            _ => return true,
+        };
+        if has_room || self.legs.contains_key(&id) {
+            self.legs.insert(id, Leg { stage, until: now.after(lasts) });
+            return true;
+        }
+        stage == Stage::Ended
+    }
+
+    fn count_end(&mut self, has_failed: bool, now: Timestamp) {
+        let number = minute_of(now);
+        if self.minutes.back().is_none_or(|last| last.number != number) {
+            self.minutes.retain(|minute| minute.number < number && number < minute.number + MINUTES);
+            self.minutes.push_back(Minute { number, ended: 0, failed: 0 });
+        }
+        if let Some(last) = self.minutes.back_mut() {
+            last.ended = last.ended.saturating_add(1);
+            last.failed = last.failed.saturating_add(has_failed.into());
+        }
+    }
+
+    pub(super) fn add_to(&self, tally: &mut Tally, now: Timestamp) {
+        for leg in self.legs.values().filter(|leg| now < leg.until) {
+            tally.incoming += u32::from(matches!(leg.stage, Stage::Ringing | Stage::Incoming));
+            tally.outgoing += u32::from(leg.stage == Stage::Outgoing);
+        }
+        for minute in self.minutes.iter().filter(|minute| minute_of(now) < minute.number + MINUTES) {
+            tally.ended += u64::from(minute.ended);
+            tally.failed += u64::from(minute.failed);
+        }
+    }
+
+    /// Nobody has watched for a short time.
+    pub(super) fn bridge(&mut self, now: Timestamp) {
+        self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
+    }
+
+    pub(super) fn end_all(&mut self) {
+        self.legs.clear();
+    }
+
+    pub(super) fn sweep(&mut self, now: Timestamp) {
+        self.legs.retain(|_, leg| now < leg.until);
+    }
+}

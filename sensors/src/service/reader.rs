@@ -1,0 +1,340 @@
+//! The sensor's half: matches requests with responses, and notes what a followed system confirms.
+//! A request of a stranger alone only ever takes a place in a table that evicts its oldest entry.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+use sip::{HeaderName, Message, StartLine, Uri};
+
+use super::activity::{Activity, CallStep, Fact, TrunkStep};
+use super::bindings::{self, Request, Wish};
+use super::ids::{self, Id};
+use crate::keyed::Key;
+use crate::table::Table;
+
+/// The most addresses of named networks that are followed besides the single addresses.
+pub(super) const MAX_MEMBERS: usize = 1_024;
+/// The most requests that wait, in each of three tables.
+const MAX_WAITING: usize = 8_192;
+/// The most facts between two reports: of one system, and of all.
+pub(super) const MAX_FACTS: usize = 8_192;
+const MAX_FACTS_IN_ALL: usize = 32_768;
+/// The same for facts that anybody can provoke. They never take the room of others.
+const MAX_PROVOKED: usize = 256;
+const MAX_PROVOKED_IN_ALL: usize = 4_096;
+/// The most senders of unanswered requests in a report.
+pub(super) const MAX_ASKERS: usize = 16;
+
+/// A system's address and a transaction.
+type Waiting<V> = Table<(IpAddr, Id), V>;
+
+/// How the sensor has learnt of a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    Datagram,
+    ReportedConnection,
+    Other,
+}
+
+/// A message on its way.
+pub(crate) struct Passage<'m, 'b> {
+    pub(crate) message: &'m Message<'b>,
+    pub(crate) from: SocketAddr,
+    pub(crate) to: SocketAddr,
+    /// The MAC address that sent it; 0 if that is not known.
+    pub(crate) sender: u64,
+    pub(crate) origin: Source,
+}
+
+/// A request of the system itself.
+#[derive(Clone, Copy)]
+enum Own {
+    Register(Id, Wish),
+    Call,
+    InDialog,
+    Answered,
+}
+
+struct Followed {
+    activity: Activity,
+    /// It is followed as part of a network.
+    is_member: bool,
+    /// It had sent something before the last report.
+    had_sent: bool,
+    /// The MAC address from which it answers; 0 if that is not known.
+    sender: u64,
+    provoked: usize,
+}
+
+impl Followed {
+    const fn new(address: IpAddr, is_member: bool) -> Self {
+        Self { activity: Activity::new(address), is_member, had_sent: false, sender: 0, provoked: 0 }
+    }
+}
+
+/// Turns the messages of followed systems into their activity.
+pub(crate) struct Reader {
+    systems: BTreeMap<IpAddr, Followed>,
+    networks: Vec<IpNet>,
+    members: usize,
+    registers: Waiting<Request>,
+    /// INVITEs to a system that open a call.
+    invites: Waiting<()>,
+    own: Waiting<Own>,
+    facts: usize,
+    provoked: usize,
+}
+
+impl Reader {
+    pub(crate) fn new(followed: &[IpNet], key: Key) -> Self {
+        let mut reader = Self {
+            systems: BTreeMap::new(),
+            networks: Vec::new(),
+            members: 0,
+            registers: Table::new(MAX_WAITING, key),
+            invites: Table::new(MAX_WAITING, key),
+            own: Table::new(MAX_WAITING, key),
+            facts: 0,
+            provoked: 0,
+        };
+        reader.follow(followed);
+        reader
+    }
+
+    /// Replaces the systems that are followed, and keeps what is known of those that stay.
+    pub(crate) fn follow(&mut self, followed: &[IpNet]) {
+        let (singles, networks): (Vec<IpNet>, Vec<IpNet>) =
+            followed.iter().partition(|network| network.prefix_len() == network.max_prefix_len());
+        let mut before = std::mem::take(&mut self.systems);
+        for address in singles.iter().map(IpNet::addr) {
+            let known = || before.remove(&address).unwrap_or(Followed::new(address, false));
+            self.systems.entry(address).or_insert_with(known).is_member = false;
+        }
+        before.retain(|address, system| system.is_member && networks.iter().any(|it| it.contains(address)));
+        (self.members, self.networks) = (before.len(), networks);
+        self.systems.append(&mut before);
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_on(&self) -> bool {
+        !self.systems.is_empty() || !self.networks.is_empty()
+    }
+
+    pub(crate) fn follows(&self, address: IpAddr) -> bool {
+        self.systems.contains_key(&address) || self.networks.iter().any(|network| network.contains(&address))
+    }
+
+    /// Whether a message has the MAC address of the system that is its source. That is the one
+    /// which answers a REGISTER from another MAC address: a forger has only the router's for both.
+    pub(crate) fn is_own_sender(&mut self, passage: &Passage<'_, '_>) -> bool {
+        let (message, address) = (passage.message, passage.from.ip());
+        if self.systems.get(&address).is_some_and(|system| system.sender == passage.sender) {
+            return true;
+        }
+        let is_answer = message.status().is_some()
+            && method_of(message) == b"REGISTER"
+            && (self.registers.get(&(address, ids::transaction(message)))).is_some_and(|request| {
+                request.source.ip() == passage.to.ip() && request.sender != passage.sender
+            });
+        if is_answer && let Some(system) = self.enter(address) {
+            system.sender = passage.sender;
+        }
+        is_answer
+    }
+
+    fn enter(&mut self, address: IpAddr) -> Option<&mut Followed> {
+        if self.members < MAX_MEMBERS && !self.systems.contains_key(&address) {
+            self.members += 1;
+            self.systems.insert(address, Followed::new(address, true));
+        }
+        self.systems.get_mut(&address)
+    }
+
+    /// Reads a message that a followed system has sent. `listens`: it comes from a port for SIP.
+    pub(crate) fn sent(&mut self, passage: &Passage<'_, '_>, listens: bool, has_standing: impl Fn() -> bool) {
+        let Some(Followed { activity, .. }) = self.enter(passage.from.ip()) else { return };
+        activity.has_sent = true;
+        activity.has_reported |= passage.origin == Source::ReportedConnection;
+        activity.askers.clear();
+        match passage.message.start {
+            StartLine::Request { method, uri, .. } => self.own_request(passage, method, uri),
+            StartLine::Response { status, .. } => {
+                // The host asks over UDP, so that port tells it most.
+                if listens && (passage.origin == Source::Datagram || activity.served_on.is_none()) {
+                    activity.served_on = Some(passage.from.port());
+                }
+                self.own_response(passage, status, has_standing);
+            }
+        }
+    }
+
+    /// Reads a message to a followed system.
+    pub(crate) fn received(&mut self, passage: &Passage<'_, '_>) {
+        let (message, system) = (passage.message, passage.to.ip());
+        let method = match message.start {
+            StartLine::Request { method, .. } => method,
+            StartLine::Response { status, .. } => return self.peer_response(passage, status),
+        };
+        if method == b"REGISTER"
+            && let Some(request) = Request::of(message, passage.from, passage.sender)
+        {
+            let key = (system, ids::transaction(message));
+            // A second capture of the same packet may have another MAC address.
+            if self.registers.get(&key).is_none() {
+                self.registers.insert(key, request);
+            }
+        } else if method == b"INVITE" && !is_in_dialog(message) {
+            self.invites.insert((system, ids::transaction(message)), ());
+        }
+        if let Some(Followed { activity, had_sent: false, .. }) = self.systems.get_mut(&system)
+            && !activity.has_sent
+            && activity.askers.len() < MAX_ASKERS
+            && method != b"ACK"
+        {
+            let user = bindings::name(message.from().map(|from| from.user()).unwrap_or_default());
+            activity.askers.push((passage.from, ids::of(&[user.as_bytes()])));
+        }
+    }
+
+    fn own_request(&mut self, passage: &Passage<'_, '_>, method: &[u8], uri: &[u8]) {
+        let (message, system) = (passage.message, passage.from.ip());
+        let own = match method {
+            // A proxy passes on a stranger's BYE, too.
+            b"BYE" => {
+                return self.note(
+                    system,
+                    Fact::Call(ids::dialog(message), CallStep::Ended),
+                    is_relayed(message),
+                );
+            }
+            b"INVITE" if !is_in_dialog(message) => Own::Call,
+            b"INVITE" | b"UPDATE" => Own::InDialog,
+            b"REGISTER" if !is_relayed(message) => {
+                let (Some(wish), Some(to)) = (Wish::of(message), message.to()) else { return };
+                Own::Register(ids::of(&[Uri::read(uri).host, to.user()]), wish)
+            }
+            _ => return,
+        };
+        let key = (system, ids::transaction(message));
+        if self.own.get(&key).is_some() {
+            return;
+        }
+        self.own.insert(key, own);
+        if let Own::Register(trunk, wish) = own {
+            let asked = || TrunkStep::Asked { registrar: bindings::name(Uri::read(uri).host) };
+            let step = if wish.is_removal() { TrunkStep::Withdrawn } else { asked() };
+            self.note(system, Fact::Trunk(trunk, step), false);
+        }
+    }
+
+    fn own_response(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: impl Fn() -> bool) {
+        let (message, system) = (passage.message, passage.from.ip());
+        let key = || (system, ids::transaction(message));
+        let (step, is_provoked) = match (status, method_of(message)) {
+            (200..=299, b"REGISTER") => {
+                let accepted = self.registers.remove(&key()).and_then(|request| request.accepted(message));
+                if let Some(registration) = accepted {
+                    self.note(system, Fact::Registration(Box::new(registration)), false);
+                }
+                return;
+            }
+            // Keeps the table small while there is no flood.
+            (300.., b"REGISTER") => {
+                self.registers.remove(&key());
+                return;
+            }
+            (401 | 407, b"INVITE") => {
+                self.invites.remove(&key());
+                return;
+            }
+            (180..=189, b"INVITE") if self.invites.get(&key()).is_some() => (CallStep::Ringing, false),
+            (200..=299, b"INVITE") if self.invites.remove(&key()).is_some() => {
+                (CallStep::Answered { timer: message.session_expires() }, false)
+            }
+            (200..=299, b"INVITE" | b"UPDATE") => {
+                (CallStep::Refreshed { timer: message.session_expires() }, false)
+            }
+            (200..=299, b"BYE") => (CallStep::Ended, false),
+            (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
+            (300.., b"INVITE") => {
+                let (opens, has_standing) = (self.invites.remove(&key()).is_some(), has_standing());
+                (CallStep::Refused { status, is_known: opens && has_standing }, !has_standing)
+            }
+            _ => return,
+        };
+        self.note(system, Fact::Call(ids::dialog(message), step), is_provoked);
+    }
+
+    /// A response counts only if it repeats the branch of the system's request, which no third
+    /// party knows.
+    fn peer_response(&mut self, passage: &Passage<'_, '_>, status: u16) {
+        let (message, system) = (passage.message, passage.to.ip());
+        if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
+            return;
+        }
+        let Some(own) = self.own.get_mut(&(system, ids::transaction(message))) else { return };
+        let call = |step| Fact::Call(ids::dialog(message), step);
+        let fact = match (std::mem::replace(own, Own::Answered), status) {
+            (Own::Register(_, wish), _) if wish.is_removal() => return,
+            (Own::Register(trunk, wish), 200..=299) => {
+                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: wish.granted(message, passage.to).1 })
+            }
+            (Own::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
+            (Own::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),
+            (Own::InDialog, 200..=299) => call(CallStep::Refreshed { timer: message.session_expires() }),
+            (Own::InDialog, 408 | 481) => call(CallStep::Ended),
+            (Own::Call | Own::InDialog | Own::Answered, _) => return,
+        };
+        self.note(system, fact, false);
+    }
+
+    fn note(&mut self, address: IpAddr, fact: Fact, is_provoked: bool) {
+        let Some(Followed { activity, provoked, .. }) = self.systems.get_mut(&address) else { return };
+        if is_provoked {
+            if *provoked < MAX_PROVOKED
+                && self.provoked < MAX_PROVOKED_IN_ALL
+                && activity.facts.len() < MAX_FACTS
+            {
+                (*provoked, self.provoked) = (*provoked + 1, self.provoked + 1);
+                activity.facts.push(fact);
+            }
+        } else if activity.facts.len() < MAX_FACTS && self.facts < MAX_FACTS_IN_ALL {
+            self.facts += 1;
+            activity.facts.push(fact);
+        } else {
+            activity.has_lost = true;
+        }
+    }
+
+    /// The activity since the last call.
+    pub(crate) fn drain(&mut self) -> Vec<Activity> {
+        if MAX_MEMBERS <= self.members {
+            self.systems.retain(|_, system| {
+                !system.is_member || system.activity != Activity::new(system.activity.system)
+            });
+            self.members = self.systems.values().filter(|system| system.is_member).count();
+        }
+        (self.facts, self.provoked) = (0, 0);
+        let taken = self.systems.iter_mut().filter_map(|(address, system)| {
+            (system.had_sent, system.provoked) = (system.activity.has_sent, 0);
+            let idle = Activity::new(*address);
+            (system.activity != idle).then(|| std::mem::replace(&mut system.activity, idle))
+        });
+        taken.collect()
+    }
+}
+
+fn method_of<'b>(response: &Message<'b>) -> &'b [u8] {
+    response.cseq().map_or(&[], |cseq| cseq.method)
+}
+
+fn is_in_dialog(request: &Message<'_>) -> bool {
+    request.to().is_some_and(|to| to.tag().is_some())
+}
+
+/// Whether a request names more than one hop.
+pub(crate) fn is_relayed(message: &Message<'_>) -> bool {
+    let hops = message.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Via);
+    hops.flat_map(|header| header.value.split(|byte| *byte == b',')).nth(1).is_some()
+}

@@ -1,0 +1,96 @@
+//! Whether the sensors have seen enough of a system for its counts to be known.
+
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::activity::Grant;
+
+/// Phones register at least once an hour, unless one shows otherwise.
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+/// The longest wait for all phones to refresh.
+const LONGEST_WAIT: Duration = Duration::from_secs(2 * 3_600);
+/// How long a report shows that TLS is no obstacle. Keep-alives in between are not reported.
+const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
+/// How much later than its packet the report of a message may come.
+const REPORT_TAKES: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Sight {
+    /// Since when the system is watched without a gap; `None`: since it exists.
+    since: Option<Timestamp>,
+    /// The longest registration that shows how long unseen phones may take to refresh.
+    interval: Option<Duration>,
+    /// The system has restarted since then, so it has no older calls.
+    has_restarted: bool,
+    /// The first and the last TLS data that no report has explained.
+    encrypted: Option<(Timestamp, Timestamp)>,
+    reported_at: Option<Timestamp>,
+    /// When it last answered on a port that is not watched.
+    unwatched_at: Option<Timestamp>,
+}
+
+impl Sight {
+    pub(super) const fn new(since: Option<Timestamp>) -> Self {
+        Self {
+            since,
+            interval: None,
+            has_restarted: false,
+            encrypted: None,
+            reported_at: None,
+            unwatched_at: None,
+        }
+    }
+
+    /// Something was missed, so the wait for all phones begins again.
+    pub(super) const fn lose(&mut self, now: Timestamp) {
+        (self.since, self.has_restarted) = (Some(now), false);
+    }
+
+    pub(super) const fn restarted(&mut self) {
+        self.has_restarted = true;
+    }
+
+    /// Notes a registration. After the wait, only an unseen phone that refreshes prolongs it.
+    pub(super) fn granted(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
+        if !self.has_waited(now) || (is_new && grant.is_refresh) {
+            self.interval =
+                self.interval.max(Some(LONGEST_WAIT.min(Duration::from_secs(grant.seconds.into()))));
+        }
+    }
+
+    pub(super) fn encrypted(&mut self, now: Timestamp) {
+        if self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {
+            let first = self.encrypted.filter(|(_, last)| now.since(*last) < HOUR).map(|(first, _)| first);
+            self.encrypted = Some((first.unwrap_or(now), now));
+        }
+    }
+
+    pub(super) fn reported(&mut self, now: Timestamp) {
+        self.reported_at = Some(now);
+        let unseen = self.encrypted.take().filter(|(_, last)| now.since(*last) < HOUR);
+        if unseen.is_some_and(|(first, _)| REPORT_TAKES < now.since(first)) {
+            self.lose(now);
+        }
+    }
+
+    pub(super) const fn unwatched(&mut self, now: Timestamp) {
+        self.unwatched_at = Some(now);
+    }
+
+    /// Whether part of the system's SIP cannot be read.
+    pub(super) fn is_partial(&self, now: Timestamp) -> bool {
+        let last = self.unwatched_at.max(self.encrypted.map(|(_, last)| last));
+        last.is_some_and(|at| now.since(at) < HOUR)
+    }
+
+    /// Whether every phone has had to refresh since the watch began.
+    pub(super) fn has_waited(&self, now: Timestamp) -> bool {
+        self.since.is_none_or(|since| self.interval.unwrap_or(HOUR) <= now.since(since))
+    }
+
+    pub(super) fn knows_calls(&self, now: Timestamp) -> bool {
+        self.has_restarted || self.has_waited(now)
+    }
+}

@@ -1,0 +1,246 @@
+//! The host's half: keeps the phones, calls and trunks of all followed systems.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::codec::{decode_state, encode_state};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::activity::Activity;
+use super::calls::Tally;
+use super::reader::MAX_MEMBERS;
+use super::sight::HOUR;
+use super::system::System;
+use super::{Phone, Summary, ids};
+use crate::Coverage;
+
+/// The most phones and legs of calls of all systems together.
+const MAX_HELD: usize = 131_072;
+/// After a longer time without a sensor, the counts are unknown.
+pub(super) const MAX_GAP: Duration = Duration::from_secs(120);
+/// How often what has expired is removed.
+const SWEEP_EVERY: Duration = Duration::from_secs(10);
+/// Part of the checksum of a saved tracker. Change it with the saved types and with the ids.
+const FORMAT: &[u8] = b"phones 1";
+
+/// A virtual server of this host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Server {
+    /// What was seen at an address is forgotten when another server gets it.
+    pub id: VpsId,
+    /// All its addresses.
+    pub addresses: Vec<IpAddr>,
+    /// When it was created; `None` if it has been on another host.
+    pub created_here: Option<Timestamp>,
+}
+
+/// The service of the telephone systems that a host follows.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Tracker {
+    systems: BTreeMap<IpAddr, System>,
+    /// The named systems, each with the time since which it is watched.
+    named: Vec<(IpNet, Timestamp)>,
+    /// Since when sensors have reported without a long gap, and when one last did.
+    began_at: Timestamp,
+    heard_at: Timestamp,
+    swept_at: Timestamp,
+    is_interrupted: bool,
+    has_changed: bool,
+}
+
+impl Tracker {
+    /// A tracker that knows nothing yet.
+    pub fn new(now: Timestamp) -> Self {
+        Self { began_at: now, heard_at: now, ..Self::default() }
+    }
+
+    /// Follows these servers and named systems from now on, and forgets all others.
+    pub fn follow(&mut self, servers: &[Server], named: &[IpNet], now: Timestamp) {
+        let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
+        self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
+        let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
+        let (owners, count) = (BTreeMap::from_iter(owned), self.systems.len());
+        self.systems.retain(|address, system| match owners.get(address) {
+            Some(server) => system.owner == Some(server.id),
+            None => system.owner.is_none() && named.iter().any(|network| network.contains(address)),
+        });
+        self.has_changed |= self.systems.len() != count;
+        for (address, server) in owners {
+            let is_new = server.created_here.is_some_and(|at| self.began_at <= at && now.since(at) < MAX_GAP);
+            let new = || System::new(Some(server.id), (!is_new).then_some(now));
+            self.systems.entry(address).or_insert_with(new);
+        }
+    }
+
+    /// The system at this address. That of a named one is added when it is first heard.
+    fn enter(&mut self, address: IpAddr) -> Option<&mut System> {
+        if !self.systems.contains_key(&address) {
+            let around = || self.named.iter().filter(|(network, _)| network.contains(&address));
+            let since = around().map(|(_, since)| *since).min()?.max(self.began_at);
+            let is_single = around().any(|(network, _)| *network == IpNet::from(address));
+            let count = self.systems.values().filter(|system| system.owner.is_none()).count();
+            if !is_single && MAX_MEMBERS + self.named.len() <= count {
+                return None;
+            }
+            self.systems.insert(address, System::new(None, Some(since)));
+        }
+        self.systems.get_mut(&address)
+    }
+
+    /// Takes in a sensor's report. An empty one shows that the sensor watches.
+    pub fn hear(&mut self, activities: Vec<Activity>, now: Timestamp) {
+        self.resume(now);
+        let mut held: usize = self.systems.values().map(System::len).sum();
+        for activity in activities {
+            self.has_changed |= !activity.facts.is_empty();
+            let Some(system) = self.enter(activity.system) else { continue };
+            held -= system.len();
+            system.hear(activity, MAX_HELD.saturating_sub(held), now);
+            held += system.len();
+        }
+        self.systems.values_mut().for_each(|system| system.trunks.settle(now));
+        if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
+            self.sweep(now);
+        }
+    }
+
+    /// Deals with the time since the last report.
+    fn resume(&mut self, now: Timestamp) {
+        let (last, is_interrupted) = (self.heard_at, std::mem::take(&mut self.is_interrupted));
+        if !self.is_current(now) {
+            self.began_at = now;
+            self.systems.values_mut().for_each(|system| system.lose(now));
+        } else if is_interrupted {
+            self.systems.values_mut().for_each(|system| system.bridge(last, now));
+        }
+        self.heard_at = now;
+    }
+
+    /// Whether a sensor has reported lately, by a clock that has not been set far back.
+    fn is_current(&self, now: Timestamp) -> bool {
+        now.since(self.heard_at).max(self.heard_at.since(now)) <= MAX_GAP
+    }
+
+    fn sweep(&mut self, now: Timestamp) {
+        self.swept_at = now;
+        self.systems.values_mut().for_each(|system| system.sweep(now));
+        if MAX_MEMBERS <= self.systems.values().filter(|system| system.owner.is_none()).count() {
+            // Phones in a named network answer requests too, but have no phones of their own.
+            self.systems
+                .retain(|_, system| system.owner.is_some() || system.len() != 0 || !system.trunks.is_empty());
+        }
+    }
+
+    /// A sensor has ended, so messages are missed until the next report.
+    pub const fn interrupt(&mut self) {
+        self.is_interrupted = true;
+    }
+
+    /// Notes traffic that the sensors cannot read.
+    pub fn note_coverage(&mut self, clues: &[Coverage], now: Timestamp) {
+        for clue in clues.iter().take(Coverage::MOST) {
+            match *clue {
+                Coverage::Encrypted(port) => {
+                    self.enter(port.ip()).into_iter().for_each(|it| it.sight.encrypted(now))
+                }
+                Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
+                    self.enter(port.ip()).into_iter().for_each(|it| it.sight.unwatched(now));
+                }
+                Coverage::Reported(_) => {}
+            }
+        }
+    }
+
+    /// The system with these addresses has stopped or begun a new run, so its calls are over. Its
+    /// phones stay, since registrars store them.
+    pub fn restarted(&mut self, addresses: &[IpAddr], now: Timestamp) {
+        for address in addresses {
+            self.systems.get_mut(address).into_iter().for_each(|system| system.restarted(now));
+        }
+        self.has_changed = true;
+    }
+
+    fn systems_at<'a>(&'a self, addresses: &'a [IpAddr]) -> impl Iterator<Item = &'a System> {
+        addresses.iter().filter_map(|address| self.systems.get(address))
+    }
+
+    /// The registered and lapsed phones of the system with these addresses.
+    pub fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
+        self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).cloned().collect()
+    }
+
+    /// The service of the system with these addresses.
+    pub fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
+        let (mut summary, mut tally, mut live) = (Summary::default(), Tally::default(), Vec::new());
+        let all = || self.systems_at(addresses);
+        for system in all() {
+            for phone in system.phones.iter(now) {
+                summary.sources.push(phone.address);
+                if now < phone.until {
+                    live.push(phone.address.ip());
+                } else {
+                    summary.lapsed += 1;
+                    summary.lapsed_last_hour += u32::from(now.since(phone.until) < HOUR);
+                }
+            }
+            system.calls.add_to(&mut tally, now);
+            summary.trunks.extend(system.trunks.iter());
+        }
+        summary.sources.sort_unstable();
+        summary.sources.dedup();
+        summary.trunks.sort_by(|one, other| one.registrar.as_bytes().cmp(other.registrar.as_bytes()));
+        summary.served = all().filter_map(|system| system.served).max();
+        if !self.is_current(now) || all().any(|system| system.sight.is_partial(now)) {
+            return summary;
+        }
+        let sent_at = all().filter_map(|system| system.sent_at).max();
+        summary.unanswered_since =
+            all().filter_map(System::unanswered_since).filter(|since| sent_at < Some(*since)).min();
+        // An address that has never served has nothing to wait for.
+        let serving = || all().filter(|system| system.served.is_some());
+        if summary.served.is_some() && serving().all(|system| system.sight.has_waited(now)) {
+            summary.phones = u32::try_from(live.len()).ok();
+            live.sort_unstable();
+            live.dedup();
+            summary.addresses = u32::try_from(live.len()).ok();
+        }
+        if summary.served.is_some() && serving().all(|system| system.sight.knows_calls(now)) {
+            summary.calls = Some(tally.calls());
+        }
+        summary.failed_percent = tally.failed_percent();
+        summary
+    }
+
+    /// Whether phones, calls or trunks may have changed since the last [`Tracker::save`].
+    pub const fn has_changed(&self) -> bool {
+        self.has_changed
+    }
+
+    /// The bytes for [`Tracker::restore`]; `None` if there is nothing to keep.
+    pub fn save(&mut self) -> Option<Vec<u8>> {
+        self.has_changed = false;
+        if self.systems.is_empty() {
+            return None;
+        }
+        let mut bytes = encode_state(self).ok()?;
+        bytes.extend(ids::of(&[FORMAT, &bytes]).to_le_bytes());
+        Some(bytes)
+    }
+
+    /// The tracker that was saved; `None` if the bytes are damaged or of another format.
+    pub fn restore(bytes: &[u8], now: Timestamp) -> Option<Self> {
+        let (state, checksum) = bytes.split_last_chunk()?;
+        if ids::of(&[FORMAT, state]).to_le_bytes() != *checksum {
+            return None;
+        }
+        let mut tracker = Self { is_interrupted: true, ..decode_state(state).ok()? };
+        if !tracker.is_current(now) {
+            tracker.resume(now);
+        }
+        Some(tracker)
+    }
+}

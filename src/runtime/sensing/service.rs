@@ -1,0 +1,112 @@
+//! The host's tracker of phones, calls and trunks: which systems it follows, and the file in which
+//! it outlasts a restart. Accounts and addresses of phones are in that file only, never in the log.
+
+#![expect(clippy::disallowed_methods, reason = "this shell keeps a file")]
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::time::Timestamp;
+use sensors::service::{Server, Tracker};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+use crate::runtime::storage::data_dir::DataDirectory;
+
+/// The file in the data directory.
+const FILE: &str = "phones";
+/// The shortest time between two writes.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// The longest one, in looks. Even an unchanged file must say until when the host has watched.
+const MAX_LOOKS: usize = 12;
+/// A larger file waits for further looks, to spare the disk.
+const BYTES_PER_LOOK: usize = 50_000;
+
+/// What the sensors have seen of the service of telephone systems.
+#[derive(Default)]
+pub(crate) struct ServiceState {
+    tracker: Mutex<Tracker>,
+    /// Locked for a whole write, so that an older state never replaces a newer one.
+    file: Mutex<Option<File>>,
+}
+
+struct File {
+    directory: PathBuf,
+    /// The length that was last written or read; 0 if there is no file.
+    bytes: usize,
+    has_failed: bool,
+}
+
+impl ServiceState {
+    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        lock(&self.tracker)
+    }
+
+    /// Reads the file, and starts the thread that writes it.
+    pub(super) fn start(self: &Arc<Self>, directory: &Path, now: Timestamp) -> io::Result<()> {
+        let path = directory.join(FILE);
+        let bytes = std::fs::read(&path).unwrap_or_default();
+        let restored = Tracker::restore(&bytes, now);
+        if restored.is_none() && path.exists() {
+            tracing::warn!(path = %path.display(), "ignored a damaged file; phones and calls are unknown at first");
+        }
+        *self.tracker() = restored.unwrap_or_else(|| Tracker::new(now));
+        let file = File { directory: directory.to_owned(), bytes: bytes.len(), has_failed: false };
+        *lock(&self.file) = Some(file);
+        let state = Arc::downgrade(self);
+        std::thread::Builder::new().name("phones".to_owned()).spawn(move || keep_saving(&state))?;
+        Ok(())
+    }
+
+    /// Has the tracker follow this host's servers and the named systems. Returns their addresses.
+    pub(crate) fn follow(&self, host: &HostHandle) -> Vec<IpNet> {
+        let (servers, named) = {
+            let views = host.views();
+            let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
+            let servers = own.map(|vps| Server {
+                id: vps.id,
+                addresses: vps.profile.addresses().map(|own| own.address).collect(),
+                created_here: vps.former_place.is_none().then_some(vps.created_at),
+            });
+            (Vec::from_iter(servers), Vec::from_iter(views.endpoints.iter().map(|(network, _)| network)))
+        };
+        self.tracker().follow(&servers, &named, host.clocks.now().wall);
+        let addresses = servers.iter().flat_map(|server| &server.addresses);
+        addresses.map(|address| IpNet::from(*address)).chain(named).collect()
+    }
+
+    /// Writes the file, or removes it if there is nothing to keep.
+    pub(super) fn save(&self) {
+        let mut file = lock(&self.file);
+        let Some(file) = file.as_mut() else { return };
+        let (directory, bytes) = (DataDirectory::open(&file.directory), self.tracker().save());
+        let Some(bytes) = bytes else {
+            if std::mem::take(&mut file.bytes) != 0 {
+                directory.remove(FILE);
+            }
+            return;
+        };
+        let written = directory.replace_bytes(FILE, &bytes);
+        if let (Err(error), false) = (&written, file.has_failed) {
+            tracing::warn!(%error, "cannot save phones and calls; they will be unknown after a restart");
+        }
+        (file.bytes, file.has_failed) = (bytes.len(), written.is_err());
+    }
+}
+
+fn keep_saving(state: &Weak<ServiceState>) {
+    let mut looks = 0;
+    loop {
+        std::thread::park_timeout(LOOK_EVERY);
+        let Some(state) = state.upgrade() else { return };
+        let bytes = lock(&state.file).as_ref().map_or(0, |file| file.bytes);
+        looks += 1;
+        if MAX_LOOKS <= looks || (bytes <= looks * BYTES_PER_LOOK && state.tracker().has_changed()) {
+            looks = 0;
+            state.save();
+        }
+    }
+}
