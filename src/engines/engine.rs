@@ -151,6 +151,9 @@ pub(crate) trait Guest: Send + Sync {
     /// The CPU time that the server has used since its start.
     fn processor_time(&self) -> Option<Duration>;
 
+    /// The memory that the server uses now.
+    fn memory_bytes(&self) -> Option<u64>;
+
     /// Samples the server's memory use and processes. On a busy host that can take long.
     fn load(&self) -> Load;
 

@@ -305,6 +305,10 @@ impl Guest for Container {
         self.cgroups()?.processor_time()
     }
 
+    fn memory_bytes(&self) -> Option<u64> {
+        self.cgroups()?.memory_bytes()
+    }
+
     fn load(&self) -> Load {
         self.cgroups().map(|cgroups| cgroups.load()).unwrap_or_default()
     }

@@ -9,6 +9,7 @@ pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod ports;
 pub(crate) mod sip;
+pub(crate) mod traffic;
 
 use std::fs;
 use std::thread;

@@ -353,6 +353,10 @@ impl Guest for Machine {
         Some(Duration::from_millis(self.process.stat()?.cpu_ticks * TICK_MILLIS))
     }
 
+    fn memory_bytes(&self) -> Option<u64> {
+        self.process.resident_bytes()
+    }
+
     fn load(&self) -> Load {
         Load { memory_bytes: self.process.resident_bytes(), processes: Vec::new() }
     }

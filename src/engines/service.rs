@@ -5,9 +5,11 @@
 //!           one thread each                   leases <─ watchdog
 //! ```
 
+mod busiest;
 mod capacity;
 mod checks;
 mod connection;
+mod counters;
 mod exec;
 mod fences;
 mod files;
@@ -47,6 +49,8 @@ use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use self::busiest::Busiest;
+use self::counters::DiskCounts;
 use self::fences::Fences;
 use self::filters::Filters;
 use self::leases::Leases;
@@ -93,6 +97,8 @@ pub(crate) struct Service {
     leases: Arc<Leases>,
     locks: ServerLocks,
     meters: Meters,
+    disk_counts: DiskCounts,
+    busiest: Busiest,
     shares: Shares,
     nat: Nat,
     filters: Filters,
@@ -132,6 +138,8 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         pools: Pools::open(&directory)?,
         locks: ServerLocks::default(),
         meters: Meters::default(),
+        disk_counts: DiskCounts::default(),
+        busiest: Busiest::default(),
         shares: Shares::default(),
         sessions: OpenSessions::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),

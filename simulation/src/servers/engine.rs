@@ -150,6 +150,8 @@ impl Engine {
             | EngineRequest::Ask(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
+            | EngineRequest::Counters(_)
+            | EngineRequest::BusiestProcesses
             | EngineRequest::Points { .. }
             | EngineRequest::Measure { .. }
             | EngineRequest::Check(_)
@@ -179,6 +181,8 @@ impl Engine {
             | EngineRequest::Ask(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
+            | EngineRequest::Counters(_)
+            | EngineRequest::BusiestProcesses
             | EngineRequest::Points { .. }
             | EngineRequest::AddImage { .. }
             | EngineRequest::ChangePool(..)

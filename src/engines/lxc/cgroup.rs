@@ -134,14 +134,20 @@ impl<'a> Cgroups<'a> {
         v2().map(Duration::from_micros).or_else(|| v1().map(Duration::from_nanos))
     }
 
-    pub(super) fn load(&self) -> Load {
+    /// The cgroup that counts memory, and its file with that count.
+    fn memory_counter(&self) -> Option<(PathBuf, &'static str)> {
         let v1 = self.folder("memory").map(|folder| (folder, "memory.usage_in_bytes"));
-        let Some((folder, file)) = v1.or_else(|| Some((self.folder("")?, "memory.current"))) else {
-            return Load::default();
-        };
-        let memory_bytes =
-            fs::read_to_string(folder.join(file)).ok().and_then(|text| text.trim().parse().ok());
-        Load { memory_bytes, processes: self.busiest_processes(member_pids(&folder)) }
+        v1.or_else(|| Some((self.folder("")?, "memory.current")))
+    }
+
+    pub(super) fn memory_bytes(&self) -> Option<u64> {
+        let (folder, file) = self.memory_counter()?;
+        fs::read_to_string(folder.join(file)).ok()?.trim().parse().ok()
+    }
+
+    pub(super) fn load(&self) -> Load {
+        let Some((folder, _)) = self.memory_counter() else { return Load::default() };
+        Load { memory_bytes: self.memory_bytes(), processes: self.busiest_processes(member_pids(&folder)) }
     }
 
     fn busiest_processes(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {

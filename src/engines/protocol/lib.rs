@@ -4,6 +4,7 @@
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
 //! omitted while it has its default value, so that an older service keeps working.
 
+mod figures;
 mod isolation;
 pub mod session;
 mod setup;
@@ -18,6 +19,7 @@ use log_format::event::{
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
+pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
@@ -206,6 +208,12 @@ pub enum EngineRequest {
     /// Asks for a server's disk and memory use. Answered by [`EngineResponse::Usage`], within a
     /// second or two however busy the host is.
     Inspect(VpsId),
+    /// Reads the counters of these servers, without a wait for a guest or a disk. Answered by
+    /// [`EngineResponse::Counters`].
+    Counters(Vec<VpsId>),
+    /// Scans all processes of the machine. Answered by [`EngineResponse::BusiestProcesses`], within
+    /// a second or two however busy the host is.
+    BusiestProcesses,
     /// Lists a server's snapshots in a pool. Answered by [`EngineResponse::Points`]. A pool that
     /// cannot be used is an error, never an empty list.
     Points {
@@ -424,6 +432,10 @@ pub enum EngineResponse {
     Space(Vec<Space>),
     /// The disk space, memory and CPU that a virtual server uses.
     Usage(Usage),
+    /// The counters of each server that was asked for.
+    Counters(Vec<(VpsId, Counters)>),
+    /// The busiest processes of the machine.
+    BusiestProcesses(BusiestProcesses),
     /// What the host can give to virtual servers.
     Capacity(Capacity),
     /// The running servers whose filters have met something in the last hour.

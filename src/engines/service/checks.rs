@@ -50,6 +50,9 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Lease { renewed, .. } => {
             renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
         }
+        EngineRequest::Counters(servers) if servers.len() > MAX_QUESTIONS => {
+            Err(invalid(format!("a host asks about at most {MAX_QUESTIONS} servers at once")))
+        }
         EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
             Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
         }
@@ -60,6 +63,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Vitals
         | EngineRequest::Space
         | EngineRequest::Inspect(_)
+        | EngineRequest::Counters(_)
+        | EngineRequest::BusiestProcesses
         | EngineRequest::Points { .. }
         | EngineRequest::Measure { .. }
         | EngineRequest::MakePool { .. }

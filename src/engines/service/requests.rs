@@ -38,6 +38,8 @@ impl Service {
                 self.change_pool(&name, change, context).map(|()| EngineResponse::Survey(self.survey()))
             }
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
+            EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
+            EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => {
                 self.full_stream_bytes(vps, &pool, point, context).map(EngineResponse::Bytes)

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use engine_protocol::Usage;
-use log_format::event::{EngineKind, Problem};
+use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::VpsId;
 
 use super::{Service, guest, spawn_background};
@@ -47,6 +47,13 @@ impl Meters {
         Arc::clone(meters.entry(vps).or_default())
     }
 
+    /// When a server's volume was last counted, and the bytes of data that were found.
+    pub(super) fn last_size(&self, vps: VpsId) -> Option<(Instant, Option<u64>)> {
+        let meter = self.of(vps);
+        let size = held(&meter.size);
+        Some((size.measured?, size.value.as_ref().and_then(|size| size.as_ref().ok()?.referenced_bytes)))
+    }
+
     pub(super) fn forget(&self, vps: VpsId) {
         held(&self.0).remove(&vps);
     }
@@ -79,6 +86,16 @@ impl Service {
             processes: load.value.processes.clone(),
             stale_millis: stale.map(|measured| millis(measured.unwrap_or(start).elapsed())).max(),
         })
+    }
+
+    /// Counts a server's volume now. A volume that is not there yet is left for the next time.
+    pub(super) fn count_size(&self, vps: VpsId) {
+        let size = self.size(vps);
+        if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {
+            let meter = self.meters.of(vps);
+            let mut gauge = held(&meter.size);
+            (gauge.value, gauge.measured) = (Some(size), Some(Instant::now()));
+        }
     }
 
     fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {

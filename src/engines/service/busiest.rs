@@ -1,0 +1,103 @@
+//! Finds the busiest processes of the whole machine, and only when it is asked. A scan that misses
+//! its deadline runs on, and the answer has the last list.
+
+use std::cmp::Reverse;
+use std::fs;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::BusiestProcesses;
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::{Service, spawn_background};
+use crate::engine::InstanceDir;
+use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
+use crate::records::held;
+
+const TOP_PROCESSES: usize = 5;
+/// The most processes that one scan reads.
+const MAX_PROCESSES: usize = 131_072;
+/// The time over which the use of the processor is measured.
+const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);
+const SCAN_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A list this young is given again, so that many callers cost no more than one.
+const LIST_IS_FRESH: Duration = Duration::from_secs(2);
+/// How the topmost cgroup of a container begins; the container's name follows.
+const CONTAINER_CGROUP: &str = "/lxc.payload.";
+
+#[derive(Default)]
+pub(super) struct Busiest(Mutex<Scan>);
+
+#[derive(Default)]
+struct Scan {
+    processes: Vec<(engine_protocol::Process, Option<VpsId>)>,
+    finished: Option<Instant>,
+    is_running: bool,
+}
+
+impl Scan {
+    fn is_fresh(&self) -> bool {
+        self.finished.is_some_and(|at| at.elapsed() < LIST_IS_FRESH)
+    }
+}
+
+impl Service {
+    pub(super) fn busiest_processes(self: &Arc<Self>) -> Result<BusiestProcesses, Problem> {
+        let mut last = held(&self.busiest.0);
+        if !last.is_fresh() && !last.is_running {
+            spawn_background(self, |service| {
+                let processes = scan(&service.places.all());
+                *held(&service.busiest.0) =
+                    Scan { processes, finished: Some(Instant::now()), is_running: false };
+            })?;
+            last.is_running = true;
+        }
+        drop(last);
+        let is_in_time = wait_for(SCAN_TIMEOUT, || !held(&self.busiest.0).is_running);
+        let last = held(&self.busiest.0);
+        let stale_millis = last.finished.filter(|_| !is_in_time).map(|at| millis(at.elapsed()));
+        Ok(BusiestProcesses { processes: last.processes.clone(), stale_millis })
+    }
+}
+
+fn scan(places: &[InstanceDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)> {
+    let stat = |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
+    let before =
+        Vec::from_iter(ids.take(MAX_PROCESSES).filter_map(|id| Some((id, stat(id)?, Instant::now()))));
+    thread::sleep(CPU_SAMPLE_TIME);
+    let mut busy = Vec::from_iter(before.into_iter().filter_map(|(id, earlier, since)| {
+        let later = stat(id).filter(|later| later.started_ticks == earlier.started_ticks)?;
+        let busy_millis = later.cpu_ticks.saturating_sub(earlier.cpu_ticks) * TICK_MILLIS;
+        Some((u32::try_from(busy_millis * 1_000 / millis(since.elapsed()).max(1)).ok()?, id, later))
+    }));
+    // Among idle processes, those come first that have worked most since their start.
+    busy.sort_by_key(|(cpu_permille, _, stat)| Reverse((*cpu_permille, stat.cpu_ticks)));
+    let describe = |(cpu_permille, id, stat): (u32, u32, Stat)| {
+        let process = Process::open(id)?;
+        let memory_bytes = process.resident_bytes().unwrap_or(0);
+        let shown = engine_protocol::Process { id, name: stat.name, cpu_permille, memory_bytes };
+        Some((shown, server_of(&process, places)))
+    };
+    busy.into_iter().filter_map(describe).take(TOP_PROCESSES).collect()
+}
+
+/// A process in a container is known by its cgroup, since it chooses its own command line. QEMU and
+/// the monitor of LXC have the server's name in theirs.
+fn server_of(process: &Process, places: &[InstanceDir]) -> Option<VpsId> {
+    let cgroups = process.read("cgroup")?;
+    let found = match cgroups.split_once(&format!("{CONTAINER_CGROUP}palisade-")) {
+        Some((_, rest)) => {
+            let name = format!("palisade-{rest}");
+            places.iter().find(|place| name.starts_with(&place.name))
+        }
+        None => {
+            let command_line = process.read("cmdline")?;
+            places.iter().find(|place| command_line.contains(&place.name))
+        }
+    };
+    found.map(|place| place.vps)
+}
