@@ -24,6 +24,7 @@ mod cluster_view;
 mod compute;
 pub(crate) mod confinement;
 mod driver;
+mod figures;
 mod firewall;
 mod handle;
 mod hangups;

@@ -4,6 +4,7 @@
 //! series is bounded. Counters start with the process, as Prometheus expects.
 
 mod alerts;
+mod servers;
 
 use std::fmt::{Display, Write};
 use std::sync::atomic::Ordering;
@@ -28,6 +29,7 @@ pub(crate) fn show(app: &App) -> Response {
     let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now()))
         + &access(app)
         + &alerts::exposition(app)
+        + &servers::exposition(app)
         + &capacity(app);
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, TEXT_FORMAT);

@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod delivery;
 mod engines;
+mod figures;
 mod health;
 mod license;
 mod machine;
@@ -42,6 +43,7 @@ pub use self::cluster::{
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD};
+pub use self::figures::{Figures, HistoryStep, LatestFigures};
 pub use self::health::{Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth};
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
@@ -189,6 +191,8 @@ pub struct Ports {
     pub engines: Arc<dyn Engines>,
     /// Whether servers answer, and their phones.
     pub health: Arc<dyn Health>,
+    /// The histories of servers, and the load of hosts.
+    pub figures: Arc<dyn Figures>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

@@ -20,6 +20,7 @@ use projections::read::moment;
 use serde_json::Value;
 
 pub(super) use self::membership::enrol;
+use super::compute::figures;
 use super::print::{number, text};
 use super::{Failure, Format, Host, ask, selftest};
 use crate::provision::{self, FirewallSwitch, NewCluster, NewHost};
@@ -30,6 +31,8 @@ pub(super) enum Command {
     Init(Init),
     /// Show the hosts: role, progress, clock, firewall, sensor
     Status(Status),
+    /// Show a host's processors, its memory and its five busiest processes
+    Load(figures::Load),
     /// Manage the tokens with which new hosts join
     #[command(subcommand)]
     Token(membership::Token),
@@ -82,6 +85,7 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Status(arguments) => status(&arguments),
+        Command::Load(arguments) => figures::load(&arguments),
         Command::Token(command) => membership::token(&command),
         Command::Join(arguments) => membership::join(&arguments),
         Command::Transfer(arguments) => membership::transfer(&arguments),

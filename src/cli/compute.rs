@@ -9,6 +9,7 @@ mod addresses;
 pub(super) mod backup;
 mod copy;
 mod exec;
+pub(super) mod figures;
 pub(super) mod image;
 mod limits;
 mod logs;

@@ -25,6 +25,7 @@ use projections::read::{PanicOpened, ReadModels};
 use tokio::sync::watch;
 
 use super::compute::host::EngineHost;
+use super::figures::reports::FigureReports;
 use super::handle::HostHandle;
 use super::health::reports::HealthReports;
 use super::license_server::LicenseServer;
@@ -64,6 +65,7 @@ pub(crate) struct ApiBackend {
     pub(crate) post: Arc<Notifier>,
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) health: Arc<HealthReports>,
+    pub(crate) figures: Arc<FigureReports>,
 }
 
 impl Submit for ApiBackend {

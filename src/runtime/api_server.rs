@@ -49,6 +49,7 @@ pub(crate) fn start(
         post: backend.post.clone(),
         engines: backend.engines.clone(),
         health: backend.health.clone(),
+        figures: backend.figures.clone(),
         secrets,
         audit,
         reads: backend,

@@ -32,6 +32,9 @@ use super::compute::reconciler::Reconciler;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
+use super::figures::handover::HandoverTask;
+use super::figures::reports::FigureReports;
+use super::figures::sampler::SamplerTask;
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
 use super::firewall::exemptions::Exemptions;
@@ -171,6 +174,8 @@ impl Host {
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
         startup.start_task(SipReportTask::new(&services.engines, &sensors));
         startup.start_task(ServiceMonitor::new(config, Arc::clone(&services.health), Arc::clone(&sensors)));
+        startup.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
+        startup.start_task(HandoverTask::new(Arc::clone(&services.figures)));
         startup.start_reports(firewall, services, &sensors, &server)?;
         let (handle, firewall) = (host, firewall_thread);
         Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals, spared })
@@ -206,6 +211,7 @@ struct HostServices {
     post: Arc<Notifier>,
     engines: Arc<EngineHost>,
     health: Arc<HealthReports>,
+    figures: Arc<FigureReports>,
 }
 
 impl Startup<'_> {
@@ -248,6 +254,7 @@ impl Startup<'_> {
             geo,
             selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
             health: Arc::new(HealthReports::new(host())),
+            figures: Arc::new(FigureReports::new(self.config, host())),
             post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
@@ -273,6 +280,7 @@ impl Startup<'_> {
             vault: services.vault.clone(),
             engines: Arc::clone(&services.engines),
             health: Arc::clone(&services.health),
+            figures: Arc::clone(&services.figures),
             tokio: self.tokio.handle().clone(),
         };
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
@@ -323,6 +331,7 @@ impl Startup<'_> {
             post: Arc::clone(&services.post),
             engines: Arc::clone(&services.engines),
             health: Arc::clone(&services.health),
+            figures: Arc::clone(&services.figures),
         }))
     }
 

@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "a member whose name says all has no description")]
 
+mod figures;
 mod filter;
 mod image;
 mod network;
@@ -17,6 +18,7 @@ mod storage;
 mod task;
 mod vps;
 
+pub use self::figures::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 pub use self::filter::FilteredPackets;
 pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};

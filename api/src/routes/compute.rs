@@ -5,6 +5,7 @@ pub(super) mod addresses;
 pub(super) mod backups;
 mod entering;
 pub(super) mod exec;
+pub(super) mod figures;
 pub(super) mod files;
 pub(super) mod images;
 pub(super) mod networks;

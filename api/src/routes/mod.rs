@@ -76,7 +76,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 51] = [
+const RESOURCES: [&[Route]; 52] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -100,6 +100,7 @@ const RESOURCES: [&[Route]; 51] = [
     compute::vps::ROUTES,
     compute::addresses::ROUTES,
     compute::phones::ROUTES,
+    compute::figures::ROUTES,
     compute::exec::ROUTES,
     compute::files::ROUTES,
     compute::snapshots::ROUTES,

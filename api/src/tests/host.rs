@@ -65,6 +65,7 @@ impl Host {
             secrets: Arc::new(super::people::Drawer::default()),
             post: Arc::new(super::mail::Offline),
             engines: Arc::new(super::compute::Figures),
+            figures: Arc::new(super::figures::Meters(Arc::clone(&world))),
             health: Arc::new(super::alerts::Lookout(Arc::clone(&world))),
             random,
         };

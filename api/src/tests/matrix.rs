@@ -113,6 +113,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
             || of_servers.iter().any(|name| path.contains(name))
             || (route.method == Method::DELETE && removed.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
+            || path == "/hosts/{host}/load"
             || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
         .then_some(404)
     }

@@ -11,6 +11,7 @@ mod contract;
 mod endpoints;
 mod explain;
 mod feeds;
+mod figures;
 mod files;
 mod geo;
 mod guests;

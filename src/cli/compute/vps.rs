@@ -12,8 +12,8 @@ use super::limits::{self, Limits};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, copy, exec, get, image, logs, parse_response, parse_size, resource_path,
-    send, shown, snapshots, switch,
+    List, NameArguments, addresses, copy, exec, figures, get, image, logs, parse_response, parse_size,
+    resource_path, send, shown, snapshots, switch,
 };
 use crate::cli::address::seconds;
 use crate::cli::client::named;
@@ -76,6 +76,8 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_enum, default_value = "text")]
         format: Format,
     },
+    /// Show processor, memory, disk, traffic, phones and calls of a server over time
+    History(figures::History),
     /// Copy a file or a folder into a container, or out of it or of one of its snapshots or backups
     Cp(copy::Arguments),
     #[command(flatten)]
@@ -330,6 +332,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Shell(target) => exec::run(target, &[]),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
         Command::Phones { vps, format } => service::list_phones(vps, *format),
+        Command::History(arguments) => figures::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
         Command::Delete { yes, target } => delete(target, *yes),

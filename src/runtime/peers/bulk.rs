@@ -21,6 +21,7 @@ use tokio::runtime::Handle;
 use super::enrolment::EnrolmentService;
 use super::file_sync;
 use crate::runtime::compute::host::EngineHost;
+use crate::runtime::figures::reports::FigureReports;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::secrets::vault::Vault;
@@ -45,6 +46,7 @@ pub(crate) struct Source {
     pub(crate) vault: Vault,
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) health: Arc<HealthReports>,
+    pub(crate) figures: Arc<FigureReports>,
     pub(crate) tokio: Handle,
 }
 
@@ -89,6 +91,9 @@ impl BulkSource for Source {
             return answer;
         }
         if let Some(answer) = self.health.answer(from, &request) {
+            return answer;
+        }
+        if let Some(answer) = self.tokio.block_on(self.figures.answer(from, &request)) {
             return answer;
         }
         if request != WANTS_CA_KEY {

@@ -33,7 +33,7 @@ const MAX_PHONES_OF_A_HOST: usize = 2_000;
 const MAX_SEARCH_BYTES: usize = 256;
 
 /// The hosts that this one hears, and that the log calls active.
-fn answering_hosts(app: &App) -> Vec<HostId> {
+pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
     let cluster = app.ports.reads.cluster();
     let views = app.ports.reads.views();
     let is_active = |host| views.hosts.get(host).is_some_and(|row| row.state == HostState::Active);

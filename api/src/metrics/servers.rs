@@ -1,0 +1,147 @@
+//! The metrics of this host's servers and of its machine. An unknown value has no series.
+
+use log_format::time::Timestamp;
+
+use super::{Exposition, Kind, escaped};
+use crate::app::App;
+use crate::dto::compute::{ComputeView, HostLoad, Service, VpsFigures};
+use crate::ports::ServerHealth;
+
+/// What is known of one server.
+struct Server<'a> {
+    labels: String,
+    state: &'static str,
+    is_wanted: bool,
+    memory_limit: u64,
+    health: Option<&'a ServerHealth>,
+    figures: Option<&'a VpsFigures>,
+    /// The ages in seconds of its newest copy and its newest backup.
+    copy_age: Option<u64>,
+    backup_age: Option<u64>,
+    is_copy_late: Option<bool>,
+}
+
+impl Server<'_> {
+    fn service(&self) -> Option<&Service> {
+        self.health.map(|health| &health.service)
+    }
+}
+
+/// The name of a gauge, its help, and its value for a server.
+type Gauge = (&'static str, &'static str, fn(&Server<'_>) -> Option<f64>);
+
+const GAUGES: &[Gauge] = &[
+    ("palisade_vps_wanted", "Whether a server is to run.", |of| Some(of.is_wanted.into())),
+    ("palisade_vps_answering", "Whether a server answers; no series if that is unknown.", |of| {
+        let state = &of.service()?.state;
+        (state != "unknown").then(|| (state == "answering").into())
+    }),
+    ("palisade_vps_phones", "The phones that are registered at a server.", |of| {
+        of.service()?.phones.map(f64::from)
+    }),
+    ("palisade_vps_calls", "The calls in progress at a server.", |of| of.service()?.calls.map(f64::from)),
+    ("palisade_vps_failed_calls_ratio", "The share of the last 15 minutes' calls that failed.", |of| {
+        Some(f64::from(of.service()?.failed_percent?) / 100.0)
+    }),
+    ("palisade_vps_blocked_addresses", "The blocked addresses from which its phones work.", |of| {
+        of.service()?.blocked_addresses.map(f64::from)
+    }),
+    ("palisade_vps_unregistered_trunks", "Its trunks that are refused or get no answer.", |of| {
+        let trunks = &of.service()?.trunks;
+        (!trunks.is_empty()).then(|| trunks.iter().filter(|trunk| trunk.state != "registered").count() as f64)
+    }),
+    ("palisade_vps_endings", "How often a server has ended by itself since it was last stopped.", |of| {
+        let health = of.health.filter(|health| health.condition.is_some())?;
+        Some(health.endings.as_ref().map_or(0, |endings| endings.count).into())
+    }),
+    ("palisade_vps_cpu_ratio", "Its use of processors in the last minute; 1 is one processor.", |of| {
+        of.figures?.cpu_percent.map(ratio)
+    }),
+    ("palisade_vps_memory_bytes", "The memory that a server uses.", |of| {
+        Some(of.figures?.memory_bytes? as f64)
+    }),
+    ("palisade_vps_memory_limit_bytes", "The memory that a server may use.", |of| {
+        Some(of.memory_limit as f64)
+    }),
+    ("palisade_vps_disk_bytes", "The data in a server's volume.", |of| Some(of.figures?.disk_bytes? as f64)),
+    ("palisade_vps_received_bytes_per_second", "The traffic to a server in the last minute.", |of| {
+        Some(of.figures?.received_bits_per_second? as f64 / 8.0)
+    }),
+    ("palisade_vps_sent_bytes_per_second", "The traffic from a server in the last minute.", |of| {
+        Some(of.figures?.sent_bits_per_second? as f64 / 8.0)
+    }),
+    ("palisade_vps_copy_age_seconds", "The age of a server's newest copy on another host.", |of| {
+        Some(of.copy_age? as f64)
+    }),
+    ("palisade_vps_copy_late", "Whether that copy is older than its job allows.", |of| {
+        of.is_copy_late.map(f64::from)
+    }),
+    ("palisade_vps_backup_age_seconds", "The age of a server's newest backup.", |of| {
+        Some(of.backup_age? as f64)
+    }),
+];
+
+pub(super) fn exposition(app: &App) -> String {
+    let (reads, mut to) = (&app.ports.reads, Exposition::default());
+    let (this, now, latest) = (reads.cluster().this, reads.now(), app.ports.figures.latest());
+    let (health, views) = ([(this, app.ports.health.own_report())], reads.views());
+    let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
+    let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
+    let own = Vec::from_iter(views.compute.servers().filter(|vps| vps.place.host == this).map(|vps| {
+        let [name, partition] = [&vps.profile.name, &vps.profile.partition].map(|label| escaped(label));
+        let copy = shown.recovery_status(vps).filter(|copy| copy.age_seconds.is_some());
+        Server {
+            labels: format!(r#"server="{name}",partition="{partition}""#),
+            state: shown.true_state(vps),
+            is_wanted: vps.is_on,
+            memory_limit: vps.profile.memory_bytes,
+            health: shown.health_of(vps).filter(|_| vps.is_on),
+            figures: latest.servers.get(&vps.id),
+            copy_age: copy.as_ref().and_then(|copy| copy.age_seconds),
+            backup_age: shown.backups(vps).next_back().map(|newest| age(newest.taken_at)),
+            is_copy_late: copy.map(|copy| copy.late),
+        }
+    }));
+    to.family(Kind::Gauge, "palisade_vps_state", "The state of a server of this host; always 1.");
+    for Server { labels, state, .. } in &own {
+        to.line(format_args!(r#"palisade_vps_state{{{labels},state="{state}"}} 1"#));
+    }
+    for (name, help, value_of) in GAUGES {
+        to.family(Kind::Gauge, name, help);
+        for (labels, value) in own.iter().filter_map(|server| Some((&server.labels, value_of(server)?))) {
+            to.line(format_args!("{name}{{{labels}}} {value}"));
+        }
+    }
+    machine(&mut to, &latest.host);
+    to.text
+}
+
+fn machine(to: &mut Exposition, load: &HostLoad) {
+    let bytes = |count: Option<u64>| count.map(|count| count as f64);
+    for (name, help, value) in [
+        ("palisade_host_processors", "The processors of this host.", load.processors.map(f64::from)),
+        (
+            "palisade_host_cpu_ratio",
+            "Their use in the last minute; 1 is all of them.",
+            load.cpu_percent.map(ratio),
+        ),
+        ("palisade_host_memory_bytes", "The memory of this host.", bytes(load.memory_bytes)),
+        (
+            "palisade_host_memory_used_bytes",
+            "Its memory that is not available to new programs.",
+            bytes(load.memory_used_bytes),
+        ),
+    ] {
+        let mut series = to.family(Kind::Gauge, name, help);
+        if let Some(value) = value {
+            series.value(value);
+        }
+    }
+    to.family(Kind::Gauge, "palisade_host_load_average", "The load average of this host.")
+        .each("over", ["1m", "5m", "15m"].into_iter().zip(load.load_average.into_iter().flatten()));
+}
+
+/// A percentage with two decimals at most, as a share of 1.
+fn ratio(percent: f64) -> f64 {
+    (percent * 100.0).round() / 10_000.0
+}

@@ -1,0 +1,52 @@
+//! What hosts measure of themselves and of their servers. None of it is in the log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::dto::compute::{HostLoad, VpsFigures};
+
+/// The resolution of a history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum HistoryStep {
+    /// A day by the minute.
+    #[default]
+    Minute,
+    /// 90 days by the hour.
+    Hour,
+}
+
+impl HistoryStep {
+    /// The length of one step.
+    pub const fn seconds(self) -> u32 {
+        match self {
+            Self::Minute => 60,
+            Self::Hour => 3_600,
+        }
+    }
+}
+
+/// What a host has measured in the last minute.
+#[derive(Debug, Clone, Default)]
+pub struct LatestFigures {
+    /// Its machine, without processes.
+    pub host: HostLoad,
+    /// Its own servers.
+    pub servers: BTreeMap<VpsId, VpsFigures>,
+}
+
+/// Asks the cluster's hosts. The implementation limits the time.
+pub trait Figures: Send + Sync + 'static {
+    /// What this host has last measured; nothing if that was minutes ago.
+    fn latest(&self) -> Arc<LatestFigures>;
+
+    /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
+    fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
+
+    /// A host's load now, or else as it was last known.
+    fn load(&self, host: HostId) -> BoxFuture<'_, HostLoad>;
+}

@@ -1,0 +1,50 @@
+//! Routes that show the history of a virtual server and the load of a host.
+
+use log_format::event::Privilege;
+use projections::decide::Refused;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::phones::answering_hosts;
+use super::{find_host, find_vps};
+use crate::dto::compute::VpsHistory;
+use crate::error::ApiError;
+use crate::ports::HistoryStep;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call))).may(Privilege::VpsRead),
+    Route::get("/hosts/{host}/load", |call| Box::pin(show_load(call))).may(Privilege::HostRead),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HistoryQuery {
+    #[serde(default)]
+    step: HistoryStep,
+}
+
+async fn show_history(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (rights, HistoryQuery { step }) = (call.rights()?, call.query()?);
+    let (id, host) = context.view(|views| {
+        let id = find_vps(views, rights, call.path_value("vps"))?;
+        Ok::<_, ApiError>((id, views.compute.vps(id).map(|vps| vps.place.host)))
+    })?;
+    let items = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
+        Some(host) => call.app.ports.figures.history(host, id, step).await,
+        None => None,
+    };
+    let complete = items.is_some();
+    context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
+}
+
+async fn show_load(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let typed = call.path_value("host");
+    let host =
+        find_host(&call.app, "host", typed).map_err(|_| Refused::NotFound("host", typed.to_owned()))?;
+    context.json(&call.app.ports.figures.load(host).await)
+}

@@ -1,0 +1,120 @@
+//! `vps history` and `cluster load`: what hosts measure of their servers and of themselves.
+
+use api::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
+use clap::Args;
+use engine_protocol::bytes_in_words;
+
+use super::rows::TableLayout;
+use super::{NameArguments, format_time, parse_response, print_name_value_rows, resource_path};
+use crate::cli::client::named;
+use crate::cli::print::plain;
+use crate::cli::{DocumentFormat, Failure, Format, Host, ask};
+
+const HISTORY_TABLE: TableLayout<VpsFigures, 8> = TableLayout {
+    headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
+    row: |figures| {
+        [
+            Some(format_time(&figures.at)),
+            figures.cpu_percent.map(format_percent),
+            figures.memory_bytes.map(bytes_in_words),
+            figures.disk_bytes.map(bytes_in_words),
+            figures.received_bits_per_second.map(format_rate),
+            figures.sent_bits_per_second.map(format_rate),
+            figures.phones.map(|count| count.to_string()),
+            figures.calls.map(|count| count.to_string()),
+        ]
+        .map(or_unknown)
+    },
+    empty: "nothing is measured yet",
+};
+
+const PROCESS_TABLE: TableLayout<HostProcess, 5> = TableLayout {
+    headings: ["PID", "CPU", "MEMORY", "SERVER", "PROCESS"],
+    row: |process| {
+        let server = process.server.as_ref().map(|server| plain(&server.name)).unwrap_or_default();
+        let (cpu, memory) = (format_percent(process.cpu_percent), bytes_in_words(process.memory_bytes));
+        [process.id.to_string(), cpu, memory, server, plain(&process.name)]
+    },
+    empty: "the processes are unknown: they come from the host's engine service",
+};
+
+#[derive(Args)]
+pub(in crate::cli) struct History {
+    #[command(flatten)]
+    vps: NameArguments,
+    /// The last day by the minute, or the last 90 days by the hour
+    #[arg(long, value_parser = ["minute", "hour"], default_value = "minute")]
+    step: String,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Load {
+    /// The name of the host
+    #[arg(value_name = "HOST", value_parser = named)]
+    name: String,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: DocumentFormat,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Failure> {
+    let answer =
+        ask(&vps.host, "GET", &format!("{}/history?step={step}", resource_path("vps", &vps.name)), None)?;
+    if !parse_response::<VpsHistory>(&answer)?.complete {
+        let why = "the history is unknown: the server's host does not answer, or has an older version";
+        return Err(anyhow::anyhow!(why).into());
+    }
+    HISTORY_TABLE.print(answer["items"].as_array().map_or(&[], Vec::as_slice), *format)
+}
+
+pub(in crate::cli) fn load(Load { name, format, host }: &Load) -> Result<(), Failure> {
+    let answer = ask(host, "GET", &format!("{}/load", resource_path("hosts", name)), None)?;
+    let load: HostLoad = parse_response(&answer)?;
+    if load == HostLoad::default() {
+        return Err(anyhow::anyhow!(
+            "the load is unknown: the host does not answer, or has an older version"
+        )
+        .into());
+    }
+    match format {
+        DocumentFormat::Json => println!("{answer:#}"),
+        DocumentFormat::Text => print_load(&load),
+    }
+    Ok(())
+}
+
+fn print_load(load: &HostLoad) {
+    let memory = load.memory_used_bytes.zip(load.memory_bytes);
+    let averages =
+        load.load_average.map(|averages| averages.map(|average| format!("{average:.2}")).join(" "));
+    print_name_value_rows(&[
+        ("stale since", load.stale_since.as_ref().map(format_time).unwrap_or_default()),
+        ("processors", or_unknown(load.processors.map(|count| count.to_string()))),
+        ("in use", or_unknown(load.cpu_percent.map(format_percent))),
+        ("load average", or_unknown(averages)),
+        ("memory", or_unknown(memory.map(|(used, all)| [used, all].map(bytes_in_words).join(" of ")))),
+    ]);
+    println!("");
+    PROCESS_TABLE.print_text(&load.processes);
+}
+
+fn or_unknown(figure: Option<String>) -> String {
+    figure.unwrap_or_else(|| "unknown".to_owned())
+}
+
+fn format_percent(percent: f64) -> String {
+    format!("{percent:.1} %")
+}
+
+fn format_rate(bits_per_second: u64) -> String {
+    match bits_per_second {
+        ..1_000 => format!("{bits_per_second} bit/s"),
+        1_000..1_000_000 => format!("{:.1} kbit/s", bits_per_second as f64 / 1e3),
+        _ => format!("{:.1} Mbit/s", bits_per_second as f64 / 1e6),
+    }
+}

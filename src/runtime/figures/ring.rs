@@ -1,0 +1,295 @@
+//! The history of one server as bytes: a ring of a day's minutes, then one of 90 days' hours.
+//!
+//! A step has a fixed slot of 64 bytes, so a sample changes two slots and the size never grows. A
+//! slot holds seven values (`u64`, all ones if unknown), the number of its step since 1970 and a
+//! CRC-32, all little-endian. A slot that is damaged, never written or outdated is a gap.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use api::compute::VpsFigures;
+use api::ports::HistoryStep;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+const SLOT_BYTES: usize = 64;
+const MINUTES: u32 = 24 * 60;
+const HOURS: u32 = 90 * 24;
+const MINUTES_OF_AN_HOUR: u32 = 60;
+/// The size of both rings together.
+pub(super) const RING_BYTES: usize = (MINUTES + HOURS) as usize * SLOT_BYTES;
+const UNKNOWN: u64 = u64::MAX;
+
+/// What was measured in one step. Hosts of other versions read it as JSON.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Values {
+    /// In ten-thousandths of one processor.
+    pub(super) cpu: Option<u64>,
+    pub(super) memory_bytes: Option<u64>,
+    pub(super) disk_bytes: Option<u64>,
+    /// In bits a second.
+    pub(super) received: Option<u64>,
+    pub(super) sent: Option<u64>,
+    pub(super) phones: Option<u64>,
+    pub(super) calls: Option<u64>,
+}
+
+/// The values of the minute or hour with this number since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Point {
+    pub(super) number: u32,
+    pub(super) values: Values,
+}
+
+/// A whole history, as one host hands it to another.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    minutes: Vec<Point>,
+    hours: Vec<Point>,
+}
+
+impl Values {
+    const fn to_array(self) -> [Option<u64>; 7] {
+        [self.cpu, self.memory_bytes, self.disk_bytes, self.received, self.sent, self.phones, self.calls]
+    }
+
+    fn from_fn(value: impl FnMut(usize) -> Option<u64>) -> Self {
+        let [cpu, memory_bytes, disk_bytes, received, sent, phones, calls] = std::array::from_fn(value);
+        Self { cpu, memory_bytes, disk_bytes, received, sent, phones, calls }
+    }
+
+    fn get(self, place: usize) -> Option<u64> {
+        self.to_array().get(place).copied().flatten()
+    }
+
+    /// These values, and those of `other` where they are unknown.
+    fn or(self, other: Self) -> Self {
+        Self::from_fn(|place| self.get(place).or(other.get(place)))
+    }
+
+    /// The mean of what is known of some minutes. Calls come and go, so their peak is kept.
+    fn of_hour(minutes: &[Self]) -> Self {
+        let means = Self::from_fn(|place| {
+            let known = || minutes.iter().filter_map(move |minute| minute.get(place)).map(u128::from);
+            let count = known().count() as u128;
+            (known().sum::<u128>() + count / 2).checked_div(count)?.try_into().ok()
+        });
+        Self { calls: minutes.iter().filter_map(|minute| minute.calls).max(), ..means }
+    }
+}
+
+impl Point {
+    pub(super) fn shown(self, step: HistoryStep) -> VpsFigures {
+        let Values { cpu, memory_bytes, disk_bytes, received, sent, phones, calls } = self.values;
+        VpsFigures {
+            at: Timestamp::from_seconds(u64::from(self.number) * u64::from(step.seconds())).into(),
+            cpu_percent: cpu.map(|cpu| cpu as f64 / 100.0),
+            memory_bytes,
+            disk_bytes,
+            received_bits_per_second: received,
+            sent_bits_per_second: sent,
+            phones,
+            calls,
+        }
+    }
+
+    fn encode(self) -> Vec<u8> {
+        let mut slot = self.values.to_array().map(|value| value.unwrap_or(UNKNOWN).to_le_bytes()).concat();
+        slot.extend(self.number.to_le_bytes());
+        slot.extend(checksum(&slot));
+        slot
+    }
+
+    /// `None` unless the slot is whole, and of the step with this number.
+    fn decode(slot: &[u8], number: u32) -> Option<Self> {
+        let (checked, sum) = slot.split_last_chunk()?;
+        let (values, stored_number) = checked.split_last_chunk()?;
+        let value = |place: usize| Some(u64::from_le_bytes(*values.get(place * 8..)?.first_chunk()?));
+        (u32::from_le_bytes(*stored_number) == number && *sum == checksum(checked)).then(|| Self {
+            number,
+            values: Values::from_fn(|place| value(place).filter(|value| *value != UNKNOWN)),
+        })
+    }
+}
+
+fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let mut crc = flate2::Crc::new();
+    crc.update(bytes);
+    crc.sum().to_le_bytes()
+}
+
+/// The number of the step in which a time lies.
+pub(super) fn number_at(time: Timestamp, step: HistoryStep) -> u32 {
+    (time.nanos() / 1_000_000_000 / u64::from(step.seconds())).try_into().unwrap_or(u32::MAX)
+}
+
+/// The numbers of the steps that a ring holds at this time.
+fn window(now: Timestamp, step: HistoryStep) -> Range<u32> {
+    let end = number_at(now, step).saturating_add(1);
+    end.saturating_sub(if step == HistoryStep::Minute { MINUTES } else { HOURS })..end
+}
+
+fn slot(step: HistoryStep, number: u32) -> Range<usize> {
+    let place = if step == HistoryStep::Minute { number % MINUTES } else { MINUTES + number % HOURS };
+    place as usize * SLOT_BYTES..(place as usize + 1) * SLOT_BYTES
+}
+
+fn minutes_of(hour: u32) -> Range<u32> {
+    hour.saturating_mul(MINUTES_OF_AN_HOUR)..hour.saturating_add(1).saturating_mul(MINUTES_OF_AN_HOUR)
+}
+
+/// The bytes that [`Ring::record`] reads for this minute: the slots of all minutes of its hour.
+pub(super) fn read_for(minute: u32) -> Range<usize> {
+    let start = slot(HistoryStep::Minute, minute - minute % MINUTES_OF_AN_HOUR).start;
+    start..start + MINUTES_OF_AN_HOUR as usize * SLOT_BYTES
+}
+
+/// The bytes that it writes: the slots of the minute and of its hour.
+pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
+    [slot(HistoryStep::Minute, minute), slot(HistoryStep::Hour, minute / MINUTES_OF_AN_HOUR)]
+}
+
+/// The bytes of both rings.
+pub(super) struct Ring(pub(super) Vec<u8>);
+
+impl Ring {
+    pub(super) fn empty() -> Self {
+        Self(vec![0; RING_BYTES])
+    }
+
+    fn get(&self, step: HistoryStep, number: u32) -> Option<Point> {
+        Point::decode(self.0.get(slot(step, number))?, number)
+    }
+
+    fn put(&mut self, step: HistoryStep, point: Point) {
+        if let Some(slot) = self.0.get_mut(slot(step, point.number)) {
+            slot.copy_from_slice(&point.encode());
+        }
+    }
+
+    /// Adds a sample to its minute, where it replaces what an earlier one knew, and to its hour.
+    pub(super) fn record(&mut self, Point { number, values }: Point) {
+        let earlier = self.get(HistoryStep::Minute, number).map(|point| point.values);
+        self.put(HistoryStep::Minute, Point { number, values: values.or(earlier.unwrap_or_default()) });
+        self.sum_up(number / MINUTES_OF_AN_HOUR);
+    }
+
+    fn sum_up(&mut self, hour: u32) {
+        let minutes = minutes_of(hour).filter_map(|minute| self.get(HistoryStep::Minute, minute));
+        let values = Values::of_hour(&Vec::from_iter(minutes.map(|point| point.values)));
+        self.put(HistoryStep::Hour, Point { number: hour, values });
+    }
+
+    /// The last day or the last 90 days, the oldest first.
+    pub(super) fn points(&self, step: HistoryStep, now: Timestamp) -> Vec<Point> {
+        window(now, step).filter_map(|number| self.get(step, number)).collect()
+    }
+
+    pub(super) fn history(&self, now: Timestamp) -> History {
+        History { minutes: self.points(HistoryStep::Minute, now), hours: self.points(HistoryStep::Hour, now) }
+    }
+
+    /// Fills the gaps from another host's history. To merge it a second time changes nothing.
+    pub(super) fn merge(&mut self, other: &History, now: Timestamp) {
+        for (step, points) in [(HistoryStep::Minute, &other.minutes), (HistoryStep::Hour, &other.hours)] {
+            for point in points.iter().filter(|point| window(now, step).contains(&point.number)) {
+                let own = self.get(step, point.number).map(|own| own.values).unwrap_or_default();
+                self.put(step, Point { values: own.or(point.values), ..*point });
+            }
+        }
+        // The hour of the move has minutes of both hosts. The oldest hour has lost some of its own.
+        let day = window(now, HistoryStep::Minute);
+        let minutes = other.minutes.iter().filter(|point| day.contains(&point.number));
+        let hours = BTreeSet::from_iter(minutes.map(|point| point.number / MINUTES_OF_AN_HOUR));
+        for hour in hours.into_iter().filter(|hour| day.contains(&minutes_of(*hour).start)) {
+            self.sum_up(hour);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use HistoryStep::{Hour, Minute};
+
+    use super::*;
+
+    /// The first minute of an hour.
+    const START: u32 = 29_000_040;
+
+    fn at(minute: u32) -> Timestamp {
+        Timestamp::from_seconds(u64::from(minute) * 60 + 30)
+    }
+
+    fn sample(number: u32, value: u64) -> Point {
+        Point { number, values: Values { cpu: Some(value), calls: Some(value), ..Values::default() } }
+    }
+
+    fn ring_of(samples: impl IntoIterator<Item = Point>) -> Ring {
+        let mut ring = Ring::empty();
+        samples.into_iter().for_each(|sample| ring.record(sample));
+        ring
+    }
+
+    #[test]
+    fn a_ring_keeps_a_day_by_the_minute_and_90_days_by_the_hour() {
+        let end = START + 100 * MINUTES;
+        let hourly = (START..end - 2 * MINUTES).step_by(60);
+        let ring = ring_of(hourly.chain(end - 2 * MINUTES..end).map(|minute| sample(minute, 1)));
+        let numbers = |step, now| Vec::from_iter(ring.points(step, at(now)).iter().map(|point| point.number));
+        assert_eq!(numbers(Minute, end - 1), Vec::from_iter(end - MINUTES..end));
+        assert_eq!(numbers(Hour, end - 1), Vec::from_iter(end / 60 - HOURS..end / 60));
+        assert_eq!((numbers(Minute, end + MINUTES), ring.0.len()), (Vec::new(), RING_BYTES));
+        assert_eq!(numbers(Minute, end - 11).last(), Some(&(end - 11)), "a clock that was set back");
+    }
+
+    #[test]
+    fn an_hour_has_the_mean_of_what_is_known_and_the_most_calls() {
+        let unknown = Point { number: START + 2, values: Values { phones: Some(0), ..Values::default() } };
+        let ring = ring_of([sample(START, 10), sample(START + 59, 31), unknown, sample(START + 60, 500)]);
+        let values = Values { cpu: Some(21), calls: Some(31), phones: Some(0), ..Values::default() };
+        assert_eq!(
+            ring.points(Hour, at(START + 60)),
+            [Point { number: START / 60, values }, sample(START / 60 + 1, 500)]
+        );
+    }
+
+    #[test]
+    fn a_later_sample_of_a_minute_replaces_only_what_it_knows() {
+        let later = Point { number: START, values: Values { cpu: Some(2), ..Values::default() } };
+        let values = ring_of([sample(START, 1), later]).points(Minute, at(START))[0].values;
+        assert_eq!((values.cpu, values.calls), (Some(2), Some(1)));
+    }
+
+    #[test]
+    fn any_damaged_byte_costs_only_its_slot() {
+        let mut ring = ring_of([sample(START, 1), sample(START + 1, 2)]);
+        for place in slot(Minute, START) {
+            ring.0[place] ^= 1;
+            assert_eq!(ring.points(Minute, at(START + 1)), [sample(START + 1, 2)]);
+            ring.0[place] ^= 1;
+        }
+        assert_eq!(Ring::empty().history(Timestamp::ZERO), History::default());
+        assert_eq!(Ring(vec![0xff; 100]).history(Timestamp::MAX), History::default());
+    }
+
+    #[test]
+    fn a_merged_history_is_that_of_a_server_that_never_moved() {
+        let samples = |minutes: Range<u32>| minutes.map(|minute| sample(minute, u64::from(minute % 97)));
+        let (moved, end) = (START + MINUTES + 100, START + MINUTES + 130);
+        let (old, mut new) = (ring_of(samples(START..moved)), ring_of(samples(moved..end)));
+        let whole = ring_of(samples(START..end)).history(at(end));
+        for _ in 0..2 {
+            new.merge(&old.history(at(end)), at(end));
+            assert_eq!(new.history(at(end)), whole);
+        }
+    }
+
+    #[test]
+    fn steps_of_another_time_replace_nothing_in_a_merge() {
+        let mut ring = ring_of([sample(START, 1)]);
+        let minutes = [START - MINUTES, START + MINUTES, u32::MAX].map(|number| sample(number, 9)).into();
+        ring.merge(&History { minutes, hours: vec![sample(u32::MAX, 9)] }, at(START));
+        assert_eq!(ring.0, ring_of([sample(START, 1)]).0);
+    }
+}

@@ -1,0 +1,139 @@
+//! The background task `figures`: samples this host and its servers at the turn of each minute.
+//!
+//! A server whose state has changed is also sampled at once and a little later, so that its figures
+//! do not wait for the minute's end.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::{Health, HistoryStep, LatestFigures};
+use engine_protocol::{Counters, EngineRequest, EngineResponse};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use tokio::time::timeout;
+
+use super::machine::Machine;
+use super::rates::{Rates, Reading};
+use super::reports::FigureReports;
+use super::ring::{Point, Values, number_at};
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// The time between the two samples that follow a change of state.
+const SECOND_SAMPLE_AFTER: Duration = Duration::from_secs(3);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
+
+struct Sampled {
+    /// Since when the log has the server's state.
+    since: Timestamp,
+    rates: Rates,
+    /// The samples that are still to follow its change of state, and when the next one is due.
+    early: (u8, Duration),
+}
+
+pub(crate) struct SamplerTask {
+    shared: Arc<FigureReports>,
+    health: Arc<dyn Health>,
+    servers: BTreeMap<VpsId, Sampled>,
+    /// The minute of the last sample of all servers, and the machine at that time.
+    last: (Option<u32>, Machine),
+    latest: LatestFigures,
+    /// Why the last samples were not stored.
+    problem: Option<String>,
+}
+
+impl BackgroundTask for SamplerTask {
+    const NAME: &'static str = "figures";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        self.follow_servers();
+        let now = self.shared.host.clocks.now();
+        let minute = number_at(now.wall, HistoryStep::Minute);
+        let is_new_minute = self.last.0 != Some(minute);
+        if is_new_minute {
+            let machine = Machine::read();
+            self.latest.host = machine.load_since(&self.last.1);
+            self.last = (Some(minute), machine);
+        }
+        let is_due =
+            |server: &Sampled| is_new_minute || (0 < server.early.0 && server.early.1 <= now.monotonic);
+        let due = Vec::from_iter(self.servers.iter().filter(|(_, server)| is_due(server)).map(|(id, _)| *id));
+        if is_new_minute || !due.is_empty() {
+            let samples = self.sample(due).await;
+            self.shared.publish(self.latest.clone());
+            self.store(samples).await;
+        }
+        let next = Next::OnLogOrAfter(self.time_to_next_sample());
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl SamplerTask {
+    pub(crate) fn new(shared: Arc<FigureReports>, health: Arc<dyn Health>) -> Self {
+        let (last, latest) = Default::default();
+        Self { shared, health, servers: BTreeMap::new(), last, latest, problem: None }
+    }
+
+    fn follow_servers(&mut self) {
+        let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
+        let mut former = std::mem::take(&mut self.servers);
+        for vps in views.compute.servers().filter(|vps| vps.place.host == this) {
+            let since = vps.condition.1;
+            let same = former.remove(&vps.id).filter(|server| server.since == since);
+            let changed = || Sampled { since, rates: Rates::default(), early: (2, Duration::ZERO) };
+            self.servers.insert(vps.id, same.unwrap_or_else(changed));
+        }
+        self.latest.servers.retain(|id, _| self.servers.contains_key(id));
+    }
+
+    /// Nothing if the engine service does not answer, or is too old to know the request.
+    async fn counters(&self, servers: Vec<VpsId>) -> BTreeMap<VpsId, Counters> {
+        if servers.is_empty() {
+            return BTreeMap::new();
+        }
+        match timeout(ENGINE_TIMEOUT, self.shared.engines.order(EngineRequest::Counters(servers))).await {
+            Ok(Ok(EngineResponse::Counters(counters))) => counters.into_iter().collect(),
+            _ => BTreeMap::new(),
+        }
+    }
+
+    async fn sample(&mut self, due: Vec<VpsId>) -> Vec<(VpsId, Point)> {
+        let counters = self.counters(due.clone()).await;
+        let (monotonic, health) = (self.shared.host.clocks.now().monotonic, self.health.own_report());
+        let (minute, mut samples) = (self.last.0.unwrap_or_default(), Vec::new());
+        for id in due {
+            let Some(server) = self.servers.get_mut(&id) else { continue };
+            let counters = counters.get(&id).copied().unwrap_or_default();
+            let mut sample = server.rates.advance(Reading { minute, monotonic, counters });
+            // A new minute that comes between the two early samples puts the second one off.
+            let left = server.early.0.saturating_sub((server.early.1 <= monotonic).into());
+            server.early = (left, monotonic + SECOND_SAMPLE_AFTER);
+            if let Some(seen) = health.servers.get(&id.to_string()) {
+                sample.values.phones = seen.service.phones.map(u64::from);
+                sample.values.calls = seen.service.calls.map(u64::from);
+            }
+            self.latest.servers.insert(id, sample.shown(HistoryStep::Minute));
+            samples.extend((sample.values != Values::default()).then_some((id, sample)));
+        }
+        samples
+    }
+
+    async fn store(&mut self, samples: Vec<(VpsId, Point)>) {
+        // One file that cannot be written does not keep the others from being written.
+        let writing = self.shared.with_store(move |store| {
+            samples.into_iter().fold(None, |failed, (id, sample)| store.record(id, sample).err().or(failed))
+        });
+        let failed = writing.await.flatten();
+        self.problem =
+            failed.map(|error| format!("write a history into the data directory's `figures`: {error}"));
+    }
+
+    fn time_to_next_sample(&self) -> Duration {
+        let now = self.shared.host.clocks.now();
+        let began = Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
+        let early = self.servers.values().filter(|server| 0 < server.early.0);
+        let early = early.map(|server| server.early.1.saturating_sub(now.monotonic));
+        early.fold(began.after(MINUTE).since(now.wall).min(MINUTE), Duration::min)
+    }
+}

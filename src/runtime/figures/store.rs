@@ -1,0 +1,125 @@
+//! The files of the histories: one ring for each server, in the folder `figures` of the data
+//! directory. Samples are not synced, since a power failure may cost the last ones.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, ErrorKind, Read};
+use std::ops::Range;
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use log_format::disk::{NO_LINK, leave_to_owner};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use super::ring::{self, History, Point, RING_BYTES, Ring};
+
+const FOLDER: &str = "figures";
+/// The most files that are listed.
+const MAX_FILES: usize = 65_536;
+
+pub(super) struct Store {
+    folder: PathBuf,
+    /// The buffer for samples, of which each uses a few slots.
+    scratch: Ring,
+}
+
+impl Store {
+    pub(super) fn new(data: &Path) -> Self {
+        Self { folder: data.join(FOLDER), scratch: Ring::empty() }
+    }
+
+    fn path(&self, vps: VpsId) -> PathBuf {
+        self.folder.join(vps.to_string())
+    }
+
+    /// The servers that have a file.
+    pub(super) fn servers(&self) -> Vec<VpsId> {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten().take(MAX_FILES);
+        entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect()
+    }
+
+    /// A server's ring. What cannot be read of it is a gap.
+    pub(super) fn read(&self, vps: VpsId) -> Ring {
+        let mut bytes = Vec::with_capacity(RING_BYTES);
+        if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(vps)) {
+            let _as_far_as_it_goes = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
+        }
+        bytes.resize(RING_BYTES, 0);
+        Ring(bytes)
+    }
+
+    /// Opens a server's file for writing, and makes it if there is none.
+    fn open(&self, vps: VpsId) -> io::Result<File> {
+        let (path, mut options) = (self.path(vps), OpenOptions::new());
+        options.read(true).write(true).mode(0o600).custom_flags(NO_LINK);
+        let file = match options.open(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
+                let folder = OpenOptions::new().read(true).custom_flags(NO_LINK).open(&self.folder)?;
+                leave_to_owner(&folder, &self.folder)?;
+                let file = options.create(true).open(&path)?;
+                leave_to_owner(&file, &path)?;
+                file
+            }
+            opened => opened?,
+        };
+        if file.metadata()?.len() != RING_BYTES as u64 {
+            file.set_len(RING_BYTES as u64)?;
+        }
+        Ok(file)
+    }
+
+    pub(super) fn record(&mut self, vps: VpsId, sample: Point) -> io::Result<()> {
+        let (file, hour) = (self.open(vps)?, ring::read_for(sample.number));
+        file.read_exact_at(self.scratch.0.get_mut(hour.clone()).unwrap_or_default(), hour.start as u64)?;
+        self.scratch.record(sample);
+        let write = |slot: Range<usize>| {
+            file.write_all_at(self.scratch.0.get(slot.clone()).unwrap_or_default(), slot.start as u64)
+        };
+        ring::written_for(sample.number).into_iter().try_for_each(write)
+    }
+
+    /// Adds another host's history durably, since that host then removes its own.
+    pub(super) fn merge(&mut self, vps: VpsId, other: &History, now: Timestamp) -> io::Result<()> {
+        let (file, mut ring) = (self.open(vps)?, Ring::empty());
+        file.read_exact_at(&mut ring.0, 0)?;
+        ring.merge(other, now);
+        file.write_all_at(&ring.0, 0)?;
+        file.sync_all()
+    }
+
+    pub(super) fn remove(&mut self, vps: VpsId) -> io::Result<()> {
+        fs::remove_file(self.path(vps))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::ports::HistoryStep;
+
+    use super::super::ring::Values;
+    use super::*;
+
+    #[test]
+    fn servers_keep_their_own_samples_and_a_damaged_file_begins_again() {
+        let data = std::env::temp_dir().join(format!("palisade-figures-{}", std::process::id()));
+        let [one, other] = ["1", "2"].map(|digit| VpsId::parse(&digit.repeat(32)).unwrap());
+        let sample = |number, cpu| Point { number, values: Values { cpu: Some(cpu), ..Values::default() } };
+        let hours =
+            |vps| Store::new(&data).read(vps).points(HistoryStep::Hour, Timestamp::from_seconds(7_000));
+        let mut store = Store::new(&data);
+        for (vps, minute, cpu) in [(one, 60, 10), (other, 61, 500), (one, 62, 20)] {
+            store.record(vps, sample(minute, cpu)).unwrap();
+        }
+        assert_eq!([hours(one), hours(other)], [[sample(1, 15)], [sample(1, 500)]]);
+        for length in [5_000, 2 * RING_BYTES] {
+            fs::write(store.path(one), vec![7; length]).unwrap();
+            assert_eq!(hours(one), []);
+            store.record(one, sample(63, 40)).unwrap();
+            assert_eq!(hours(one), [sample(1, 40)]);
+        }
+        store.remove(one).unwrap();
+        assert_eq!(store.servers(), [other]);
+        fs::remove_dir_all(&data).unwrap();
+    }
+}
