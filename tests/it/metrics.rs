@@ -16,6 +16,7 @@ use crate::support::{may_make_namespaces, not_run, thread_in, wait_until};
 use crate::wire_cluster::WireCluster;
 
 const TEST: &str = "prometheus_accepts_the_metrics_of_an_attack";
+const RULES: &str = include_str!("../../docs/integrations/prometheus-rules.yml");
 const VERDICTS: &str = "palisade_rule_verdicts_total{rule=\"bad-registrations\"}";
 
 #[test]
@@ -45,6 +46,22 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     check(&text);
 }
 
+#[test]
+fn each_rule_for_prometheus_fires_for_its_cause() {
+    const CASES: &str = include_str!("../prometheus/rules-test.yml");
+    for name in RULES.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+        assert!(CASES.contains(name), "{name} has no test");
+    }
+    let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus/rules-test.yml");
+    let Ok(output) = Command::new("promtool").args(["test", "rules", cases]).output() else {
+        return not_run(
+            "each_rule_for_prometheus_fires_for_its_cause",
+            "the package prometheus is not installed",
+        );
+    };
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
 /// How often the sensor of the first host has found a password guesser.
 pub(crate) fn verdicts_on_guesses(cluster: &WireCluster) -> f64 {
     sum(&of_first_host(cluster), VERDICTS)
@@ -53,6 +70,18 @@ pub(crate) fn verdicts_on_guesses(cluster: &WireCluster) -> f64 {
 /// The sum of a metric of the first host.
 pub(crate) fn of_host(cluster: &WireCluster, name: &str) -> f64 {
     sum(&of_first_host(cluster), name)
+}
+
+/// The metrics of the first host, which `promtool` has accepted, and among which are all that the
+/// rules for Prometheus use.
+pub(crate) fn checked(cluster: &WireCluster) -> String {
+    let text = of_first_host(cluster);
+    check(&text);
+    let words = RULES.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    for name in words.filter(|word| word.starts_with("palisade_")) {
+        assert!(text.contains(&format!("# TYPE {} ", name.trim_end_matches("_bucket"))), "no metric {name}");
+    }
+    text
 }
 
 /// All metrics of the first host.

@@ -6,6 +6,7 @@
 
 mod alerts;
 mod copies;
+mod figures;
 mod inside;
 mod kills;
 mod lab;

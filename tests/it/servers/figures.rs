@@ -1,0 +1,79 @@
+//! What hosts measure of a real container and of themselves, and where its history stays.
+
+use std::fs;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+
+use super::Lab;
+use crate::support::wait_until;
+
+const TEST: &str = "a_history_fills_survives_a_restart_and_follows_its_server";
+const MEASURED: [&str; 5] =
+    ["cpu_percent", "memory_bytes", "disk_bytes", "received_bits_per_second", "sent_bits_per_second"];
+
+/// The history of the server, asked at the host that never has it; empty if it is unknown.
+fn history(lab: &Lab, step: &str) -> Vec<Value> {
+    let (_, said) = lab.attempt(Host3, &format!("vps history pbx --step {step} --format jsonl"));
+    said.lines().filter_map(|row| serde_json::from_str(row).ok()).collect()
+}
+
+fn files(lab: &Lab, place: Place) -> usize {
+    fs::read_dir(lab.cluster.data(place).join("figures")).map_or(0, Iterator::count)
+}
+
+fn load(lab: &Lab) -> Value {
+    let (_, said) = lab.attempt(Host3, "cluster load host1 --format json");
+    serde_json::from_str(&said).unwrap_or_default()
+}
+
+#[test]
+fn a_history_fills_survives_a_restart_and_follows_its_server() {
+    let Some(mut lab) = Lab::start(TEST) else { return };
+    lab.run("vps create pbx --template registrar --memory 64M --address 10.77.0.20");
+    let is_full = |row: &Value| MEASURED.iter().all(|key| row[key].is_number());
+    wait_until("all figures are measured", || history(&lab, "minute").iter().any(is_full));
+    assert!(history(&lab, "hour").iter().any(is_full));
+    assert!(lab.run("vps history pbx").contains("bit/s"));
+    let metrics = crate::metrics::checked(&lab.cluster);
+    for series in [r#"palisade_vps_memory_bytes{server="pbx","#, "\npalisade_host_memory_used_bytes "] {
+        assert!(metrics.contains(series), "{series} is not in\n{metrics}");
+    }
+    a_busy_process_is_shown_with_its_server(&lab);
+
+    // A server that stands still has no new processor time, so these can only be the old figures.
+    lab.run("vps stop pbx");
+    let used = |lab: &Lab| {
+        let rows = history(lab, "minute").into_iter().filter(|row| row["cpu_percent"].is_number());
+        Vec::from_iter(rows.map(|row| (row["at"].clone(), row["cpu_percent"].clone())))
+    };
+    let before = used(&lab);
+    assert!(!before.is_empty());
+    lab.kill(Host1);
+    assert_eq!(lab.attempt(Host3, "vps history pbx").0, 1);
+    let last = load(&lab);
+    assert!(last["stale_since"].is_string() && last["processes"][0].is_object(), "{last}");
+    lab.revive(Host1);
+    wait_until("the history is back", || used(&lab) == before);
+
+    lab.run("vps move pbx --to host2");
+    wait_until("the history has moved", || [files(&lab, Host1), files(&lab, Host2)] == [0, 1]);
+    wait_until("the new host shows it", || used(&lab) == before);
+    lab.run("vps delete pbx");
+    wait_until("the history is removed", || files(&lab, Host2) == 0);
+}
+
+fn a_busy_process_is_shown_with_its_server(lab: &Lab) {
+    let spin = ["vps", "exec", "pbx", "--", "sh", "-c", "while :; do :; done"];
+    let mut busy = lab.cluster.palisade(Host1, &spin).stdin(std::process::Stdio::null()).spawn().unwrap();
+    let mut shown = Value::Null;
+    wait_until("the process is among the busiest", || {
+        shown = load(lab);
+        let is_ours = |process: &Value| process["server"]["name"] == "pbx" && process["name"] == "sh";
+        shown["processes"].as_array().is_some_and(|all| all.len() == 5 && all.iter().any(is_ours))
+    });
+    assert!(shown["cpu_percent"].as_f64() > Some(0.0) && shown["processors"].as_u64() > Some(0), "{shown}");
+    assert!(lab.run("cluster load host1").contains("load average"));
+    busy.kill().unwrap();
+    busy.wait().unwrap();
+}
