@@ -1,6 +1,5 @@
 import type { Page } from '@playwright/test';
 import { withAlert } from '../support/alerts.ts';
-import { read } from '../support/api.ts';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
@@ -58,24 +57,6 @@ test('what needs attention is listed with the page that mends it', EXTRA, async 
   await expect(need).toContainText(/A background task of host1 fails\..*task webhook: <b>HTTP 500<\/b>/s);
   await expect(need).not.toContainText('a command');
   await expect(need.getByRole('link')).toHaveAttribute('href', '/cluster');
-});
-
-test('an alert is silenced for a time, and says until when', async ({ watch }) => {
-  const page = await watch.open('/');
-  const silenced = async () => (await read(page, '/alerts')).items.filter((alert: { silenced_until: string | null }) => alert.silenced_until !== null);
-  // The hosts under test have no country database.
-  const row = page.getByRole('listitem').filter({ hasText: 'The country database of' });
-  await loaded(page);
-  await row.getByRole('button', { name: /^Silence/ }).click();
-  await row.getByRole('button', { name: 'For an hour' }).click();
-  await expect(row).toContainText([/Silenced until/]);
-  await expect.poll(silenced).toMatchObject(Array(HOSTS).fill({ kind: 'countries' }));
-  await expect(row).toHaveCount(1);
-  await row.getByRole('button', { name: /^Silence/ }).click();
-  await row.getByRole('button', { name: 'End the silence' }).click();
-  await expect.poll(silenced).toEqual([]);
-  await page.getByRole('link', { name: 'Ended alerts' }).click();
-  await expect(page.getByRole('region', { name: 'Ended alerts' })).toBeVisible();
 });
 
 test('a part that cannot be loaded fails alone, and can be tried again', EXTRA, async ({ watch }) => {

@@ -1,8 +1,8 @@
 /** Mail and the webhook. No host connects anywhere: tests are answered here, and a server never meets a recipient. */
 
-import { withAlert } from '../support/alerts.ts';
 import { readFileSync } from 'node:fs';
 import type { APIRequestContext, Locator, Page } from '@playwright/test';
+import { withAlert } from '../support/alerts.ts';
 import { get, ONCE } from '../support/api.ts';
 import { SESSION_FILE } from '../support/environment.ts';
 import { checkLooks } from '../support/looks.ts';

@@ -136,7 +136,7 @@ test('the search finds a customer, whose ticked servers are stopped and started 
   await expect(row).toContainText('Stopped');
   await page.getByLabel('Select all on this page').check();
   await checkLooks(page, 'selection');
-  await several.getByRole('button', { name: 'Start (1)' }).click();
+  await several.getByRole('button', { name: 'Start (1)', exact: true }).click();
   await expect(row).toContainText('Running');
 });
 

@@ -14,7 +14,7 @@
   const deadline = $derived(forms.deadlines[vps.id]);
 </script>
 
-<State {...lampOf(vps, alerts)} />
-{#if vps.state === 'stopping' && deadline !== undefined && deadline > clock.now}
+<!-- No space follows the state: it may end a sentence. -->
+<State {...lampOf(vps, alerts)} />{#if vps.state === 'stopping' && deadline !== undefined && deadline > clock.now}
   <div class="dim small figures nowrap" role="timer">{words.vps.forcedIn(duration(deadline - clock.now))}</div>
 {/if}
