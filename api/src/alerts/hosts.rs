@@ -1,6 +1,6 @@
 //! The troubles of hosts: those that do not answer, and what the others report of themselves.
 
-use log_format::event::{Alert, SubjectKind, TestOutcome};
+use log_format::event::{Alert, EnforcementMode, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::alerts::{About, AlertKind, Findings, with_servers};
@@ -33,6 +33,9 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
             findings.undecided.extend(own_alerts(shown, host.id));
             continue;
         };
+        if shown.views.settings.current().mode == EnforcementMode::Watch {
+            findings.explained.insert(about.id(AlertKind::NotDropping));
+        }
         let troubles =
             [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
         findings.found.extend(troubles.into_iter().flatten().chain(tests(&about, host, shown.now)));

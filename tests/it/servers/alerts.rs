@@ -17,15 +17,12 @@ use traffic::namespaces::Place::{self, Attacker, Host1};
 
 use super::Lab;
 use crate::cluster::mail::server::SmtpServer;
-use crate::support::{output_of, thread_in, wait_for};
+use crate::support::{Scratch, output_of, thread_in, wait_for};
 use crate::{metrics, webhook};
 
 /// The operator's mail server and webhook are on a machine of the wire that nothing blocks.
 const OPERATOR: (Place, &str) = (Attacker, "10.77.0.66");
 const ALLOW_OPERATOR: &str = "allow = [\"10.77.0.66\"]\n";
-/// No lease ends during a test, and no country database of this machine counts.
-const SECTIONS: &str =
-    "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = 2\n[geo]\ndatabase = \"missing.mmdb\"\n";
 const RECIPIENT: &str = "noc@example.net";
 /// How many deadlines an alert may take.
 const DEADLINES: u32 = 3;
@@ -38,12 +35,18 @@ struct Site {
     lab: Lab,
     mail: SmtpServer,
     webhook: webhook::Server,
+    folder: Scratch,
 }
 
 impl Site {
     /// Hosts without an engine service; `None` without root.
     fn bare(test: &str) -> Option<Self> {
-        let sections = format!("{SECTIONS}[outside]\n{ALLOW_OPERATOR}");
+        let folder = Scratch::new("alerts");
+        // No lease ends during a test, and no country database of this machine counts.
+        let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
+        let sections = format!(
+            "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = 2\n{geo}[outside]\n{ALLOW_OPERATOR}"
+        );
         let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
         let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
@@ -51,7 +54,7 @@ impl Site {
         lab.run(&format!("mail set --host {address} --port {port} --encryption none --from pbx@example.net"));
         lab.run(&format!("notifications set --recipients {RECIPIENT} --daily off"));
         lab.run(&format!("settings webhook {}", webhook.url()));
-        Some(Self { lab, mail, webhook })
+        Some(Self { lab, mail, webhook, folder })
     }
 
     fn with_pools(test: &str, size: &str) -> Option<Self> {
@@ -67,6 +70,21 @@ impl Site {
     /// Runs a line of the shell in a host's namespace.
     fn shell(&self, place: Place, line: &str) -> String {
         output_of(self.lab.cluster.network.run_in(place, "/bin/sh").args(["-c", line]))
+    }
+
+    /// Fills a host's pool with the file `big`, beside the volumes of its servers.
+    fn fill_pool(&self, place: Place) {
+        let big = self.lab.pool(place).join("big").display().to_string();
+        let grow = format!("fallocate -l $((n * 4))M {big} 2>/dev/null || break");
+        self.shell(
+            place,
+            &format!("for n in $(seq 256); do {grow}; done; truncate -s -8M {big}; sync -f {big}"),
+        );
+    }
+
+    fn empty_pool(&self, place: Place) {
+        let pool = self.lab.pool(place).display().to_string();
+        self.shell(place, &format!("rm {pool}/big; sync -f {pool}"));
     }
 
     fn wait_for_state(&self, name: &str, state: &str) {

@@ -54,14 +54,11 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     site.lab.settle();
     site.run("replication run offsite");
 
-    let big = site.lab.pool(Host2).join("big");
-    let free = format!("$(df -B1 --output=avail {} | tail -1)", site.lab.pool(Host2).display());
-    site.shell(Host2, &format!("fallocate -l $(({free} - 10000000)) {}", big.display()));
+    site.fill_pool(Host2);
     write_noise(&site, "pbx1", 40);
     site.lab.attempt(Host1, "replication run offsite");
     site.tells_of(&[("run-failed", "offsite")]);
-    fs::remove_file(big).unwrap();
-    site.shell(Host2, &format!("btrfs filesystem sync {}", site.lab.pool(Host2).display()));
+    site.empty_pool(Host2);
     limit_link(&site, "15mbit");
     site.run("replication run offsite");
     site.ends(&[("run-failed", "offsite")]);

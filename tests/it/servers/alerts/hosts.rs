@@ -59,6 +59,7 @@ fn a_host_that_does_not_protect_is_told_of() {
         ("no-sensor", sensor, "[sensor]\ndevices = []"),
         ("not-dropping", "[firewall]\n", "[firewall]\nenabled = false\n"),
         ("reports", "[sensor]\n", "[sensor]\nhep = \"10.77.0.99:9060\"\nhep_key = \"kV3-tq9x-Lw7p\"\n"),
+        ("countries", "countries.mmdb", "missing.mmdb"),
         ("webhook", ALLOW_OPERATOR, "allow = []\n"),
         ("task-failing", "[vps]", "[syslog]\nserver = \"10.77.0.66\"\nca = \"ca.pem\"\n[vps]"),
     ];

@@ -1,6 +1,5 @@
 //! Pools that fill, turn read-only or go, and the servers in them.
 
-use std::fs;
 use std::process::Command;
 
 use traffic::namespaces::Place::Host1;
@@ -19,12 +18,9 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     };
 
     let full = [("pool-nearly-full", "")];
-    in_service(&format!(
-        "fallocate -l $(($(df -B1 --output=avail {mount} | tail -1) - 30000000)) {mount}/big"
-    ));
+    site.fill_pool(Host1);
     assert!(site.tells_of(&full)["text"].as_str().unwrap().contains("pbx1"));
-    fs::remove_file(site.lab.pool(Host1).join("big")).unwrap();
-    in_service(&format!("btrfs filesystem sync {mount}"));
+    site.empty_pool(Host1);
     site.ends(&full);
 
     site.run("vps stop pbx1");

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::SystemTime;
 
@@ -22,7 +23,8 @@ fn in_days(days: u64) -> Timestamp {
 }
 
 /// Issues a licence, and applies it.
-fn apply_license(site: &Site, folder: &Scratch, days: u64) {
+fn apply_license(site: &Site, days: u64) {
+    let folder = &site.folder;
     let line = format!(
         "license issue --customer Acme --key D14D7D0E --hosts 3 --expires {:.10}",
         in_days(days).to_string()
@@ -31,25 +33,24 @@ fn apply_license(site: &Site, folder: &Scratch, days: u64) {
     site.run(&format!("update-license --file {}/licenses/D14D7D0E.license", folder.path().display()));
 }
 
-/// Installs a country database in which this machine is in DE.
-fn install_countries(site: &Site, folder: &Scratch) {
+/// Writes a country database of today, in which this machine is in DE.
+pub(super) fn write_countries(folder: &Scratch) -> PathBuf {
     let codes = Vec::from_iter((0..26).map(|letter| format!("A{}", char::from(b'A' + letter))));
     let country = |first: usize| if first == 127 { "DE" } else { &codes[first % codes.len()] };
     let networks: Vec<(IpNet, &str)> =
         (1..224).map(|first| (format!("{first}.0.0.0/8").parse().unwrap(), country(first))).collect();
     let file = folder.path().join("countries.mmdb");
     fs::write(&file, sensors::fuzzing::sample_countries(&networks, in_days(0))).unwrap();
-    site.run(&format!("geo update --confirm --file {}", file.display()));
+    file
 }
 
 #[test]
 fn matters_of_set_up_are_told_of() {
     let Some(site) = Site::bare("matters_of_set_up_are_told_of") else { return };
-    let folder = Scratch::new("alerts");
     site.run(&format!("notifications set --recipients {RECIPIENT},gone@example.net"));
     site.run("settings mode watch");
     site.run("feeds add lost http://10.77.0.66:1/list.txt");
-    apply_license(&site, &folder, 3);
+    apply_license(&site, 3);
     let key = site.lab.cluster.data(Host2).with_file_name("host.key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
     let all = [
@@ -57,7 +58,6 @@ fn matters_of_set_up_are_told_of() {
         ("feed-failing", "lost"),
         ("license", ""),
         ("secrets", "host2"),
-        ("countries", "host1"),
         ("messages-failed", ""),
     ];
     site.tells_of(&all);
@@ -66,10 +66,10 @@ fn matters_of_set_up_are_told_of() {
     site.run("mail retry");
     site.run("settings mode block");
     site.run("feeds remove lost");
-    apply_license(&site, &folder, 400);
+    apply_license(&site, 400);
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    install_countries(&site, &folder);
     site.ends(&all);
+    assert!(site.kinds_about("host1").is_empty(), "the setting explains that no host drops");
 
     site.run("settings geo deny DE --confirm");
     site.tells_of(&[("countries-on-trial", "")]);
@@ -93,6 +93,8 @@ fn traffic_that_is_not_protected_is_told_of() {
     site.reconfigure(Host3, "[sensor]\n", reports);
     wait_until("the host is back", || site.lab.cluster.is_whole());
 
+    site.reconfigure(Host1, "[sensor]\n", "[sensor]\nprotects = [\"10.77.0.11\"]\n");
+    wait_until("the host is back", || site.lab.cluster.is_whole());
     site.lab.attempt(Host1, "selftest");
     site.tells_of(&[("untested", "host1")]);
     let _system = registrar(&site);
