@@ -90,7 +90,11 @@ pub(super) enum CallStep {
     Connected {
         timer: Option<u32>,
     },
-    /// An INVITE or UPDATE was accepted, whose call may be known.
+    /// The system has accepted an INVITE that is in a dialog, or that waited for too long.
+    Accepted {
+        timer: Option<u32>,
+    },
+    /// An UPDATE was accepted, or the system's INVITE in a dialog. The call may still ring.
     Refreshed {
         timer: Option<u32>,
     },

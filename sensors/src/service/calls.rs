@@ -12,11 +12,11 @@ use super::ids::Id;
 /// How long a call may ring without a further response (Timer C, RFC 3261, 16.6).
 const RINGS: Duration = Duration::from_secs(200);
 /// How long a call without a session timer counts after its last INVITE or UPDATE.
-pub(super) const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
+const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 /// The same after a time in which nobody watched, since its BYE may have passed then.
-pub(super) const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
+const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
 /// How long a response may be repeated (64 x T1). An ended call is remembered for so long.
-pub(super) const REPEATS: Duration = Duration::from_secs(32);
+const REPEATS: Duration = Duration::from_secs(32);
 /// The minutes over which the share of failures is taken.
 const MINUTES: u64 = 15;
 
@@ -95,11 +95,15 @@ impl Calls {
             (_, Some(Stage::Ended)) => return true,
             // A proxy's outgoing leg has the dialog of the incoming call.
             (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, RINGS),
-            (CallStep::Answered { timer }, _) | (CallStep::Refreshed { timer }, Some(Stage::Ringing)) => {
+            (CallStep::Answered { timer }, _) | (CallStep::Accepted { timer }, Some(Stage::Ringing)) => {
                 (Stage::Incoming, lasts(timer))
             }
             (CallStep::Connected { timer }, None) => (Stage::Outgoing, lasts(timer)),
-            (CallStep::Refreshed { timer }, Some(stage)) => (stage, lasts(timer)),
+            (CallStep::Accepted { timer } | CallStep::Refreshed { timer }, Some(stage))
+                if stage != Stage::Ringing =>
+            {
+                (stage, lasts(timer))
+            }
             (CallStep::Refused { status, .. }, Some(Stage::Ringing))
             | (CallStep::Refused { status, is_known: true }, None) => {
                 // These ask the caller to try again in the same dialog.

@@ -252,9 +252,8 @@ impl Reader {
             (200..=299, b"INVITE") if self.invites.remove(&key()).is_some() => {
                 (CallStep::Answered { timer: message.session_expires() }, false)
             }
-            (200..=299, b"INVITE" | b"UPDATE") => {
-                (CallStep::Refreshed { timer: message.session_expires() }, false)
-            }
+            (200..=299, b"INVITE") => (CallStep::Accepted { timer: message.session_expires() }, false),
+            (200..=299, b"UPDATE") => (CallStep::Refreshed { timer: message.session_expires() }, false),
             (200..=299, b"BYE") => (CallStep::Ended, false),
             (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
             (300.., b"INVITE") => {

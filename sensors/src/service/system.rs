@@ -14,8 +14,8 @@ use super::sight::Sight;
 use super::trunks::Trunks;
 
 /// The most phones, and the most legs of calls, of one address.
-pub(super) const MAX_PHONES: usize = 16_384;
-pub(super) const MAX_LEGS: usize = 16_384;
+const MAX_PHONES: usize = 16_384;
+const MAX_LEGS: usize = 16_384;
 /// How soon a request must be followed by another to show that there is no answer.
 const REPEATED_WITHIN: Duration = Duration::from_secs(32);
 

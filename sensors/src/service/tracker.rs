@@ -21,7 +21,7 @@ use crate::Coverage;
 /// The most phones and legs of calls of all systems together.
 const MAX_HELD: usize = 131_072;
 /// After a longer time without a sensor, the counts are unknown.
-pub(super) const MAX_GAP: Duration = Duration::from_secs(120);
+const MAX_GAP: Duration = Duration::from_secs(120);
 /// How often what has expired is removed.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 /// Part of the checksum of a saved tracker. Change it with the saved types and with the ids.

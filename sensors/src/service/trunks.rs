@@ -12,15 +12,15 @@ use super::ids::Id;
 use super::{Trunk, TrunkState};
 
 /// The most trunks of one system. Further ones are not followed.
-pub(super) const MAX_TRUNKS: usize = 64;
+const MAX_TRUNKS: usize = 64;
 /// How long a refusal waits for the success that follows a challenge or a 423.
-pub(super) const GRACE: Duration = Duration::from_secs(5);
+const GRACE: Duration = Duration::from_secs(5);
 /// How long a REGISTER waits for a final response. A system gives up after 32 seconds.
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(20);
 /// How long a failing trunk is remembered after its last attempt. Systems give up after a 403.
 const FAILING_LASTS: Duration = Duration::from_secs(24 * 3_600);
 /// How long a trunk is remembered after a restart of its system, unless it is tried again.
-pub(super) const AFTER_RESTART: Duration = Duration::from_secs(120);
+const AFTER_RESTART: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Held {

@@ -46,6 +46,8 @@ mod rules;
 #[cfg(test)]
 mod servers;
 #[cfg(test)]
+mod service;
+#[cfg(test)]
 mod situations;
 #[cfg(test)]
 mod systems;
