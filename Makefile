@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console bench-phones calls linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -33,6 +33,7 @@ help:
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
 	@echo 'make bench-guests  a further server from an image, a command and a snapshot, beside LXD'
+	@echo 'make calls    phones and calls beside the counts of Asterisk, after 1,000 calls;  make bench-phones  what 10,000 phones cost a host'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 12 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
 setup:
@@ -218,6 +219,15 @@ bench-start: measured
 bench-guests: measured setup-test
 	scripts/packages.sh lxd lxd-client
 	tests/bench/guests.py --palisade $(MEASURED) --guest target/tools/reference-guest
+
+# Needs root. 100 telephone systems with 10,000 phones; BEFORE=PATH measures another binary beside it.
+bench-phones: measured
+	tests/bench/phones.py --palisade $(MEASURED) $(if $(BEFORE),--before $(BEFORE))
+
+# Needs root. Phones and calls beside the counts of a real Asterisk.
+calls: setup-test
+	scripts/cargo.sh build --locked --workspace --bin palisade
+	python3 -B tests/protection/phones.py --palisade target/debug/palisade --calls 1000
 
 # Pages of long lists, and writes beside 40 readers.
 bench-lists: measured

@@ -29,6 +29,7 @@ mod metrics;
 mod not_run;
 mod openapi;
 mod packages;
+mod phones;
 mod projections;
 mod protection;
 mod real_systems;

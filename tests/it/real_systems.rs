@@ -12,7 +12,7 @@ use crate::wire_cluster::binary;
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protection");
 
 /// Runs these command lines side by side.
-fn run(lines: &[&str]) {
+pub(crate) fn run(lines: &[&str]) {
     let start = |line: &&str| {
         let mut python = Command::new("python3");
         python.current_dir(PROGRAMS).arg("-B").args(line.split(' ')).arg("--palisade").arg(binary());
