@@ -1,15 +1,16 @@
 //! Engines run virtual servers. They know nothing of epochs, leases or the order of requests.
 
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
-use log_format::event::{Mac, MissingPrerequisite, Problem, Stop};
+use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
 
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
-use crate::process::millis;
+use crate::process::{Process, millis};
 use crate::stores::{CallContext, VolumeStore};
 use crate::user::User;
 
@@ -60,6 +61,29 @@ pub(crate) struct State {
     pub(crate) pause: Option<Pause>,
     /// Whether a reboot has undone the changes made by [`Guest::reconfigure`].
     pub(crate) is_outdated: bool,
+}
+
+/// The process whose life is one run of a server: a container's first process, or QEMU.
+pub(crate) struct MainProcess {
+    pub(crate) engine: EngineKind,
+    /// The PID and the start time, by the boot clock.
+    pub(crate) identity: (u32, Duration),
+    /// It becomes readable when the process ends.
+    pub(crate) pidfd: OwnedFd,
+    /// The files that show whether a container is frozen.
+    pub(crate) freezer_files: Vec<PathBuf>,
+}
+
+impl MainProcess {
+    /// `None` if the process has ended.
+    pub(crate) fn of(engine: EngineKind, process: &Process, freezer_files: Vec<PathBuf>) -> Option<Self> {
+        Some(Self {
+            engine,
+            identity: (process.id(), process.started()?),
+            pidfd: process.pidfd()?,
+            freezer_files,
+        })
+    }
 }
 
 /// The reason why a virtual machine is paused.
@@ -115,6 +139,9 @@ pub(crate) trait VpsEngine: Send + Sync {
 pub(crate) trait Guest: Send + Sync {
     /// The server's current state; the default if the server does not answer within a few seconds.
     fn state(&self) -> State;
+
+    /// `None` while a container starts, reboots or ends.
+    fn main_process(&self) -> Option<MainProcess>;
 
     /// The host-side interfaces (veth or tap) of the server's network cards, in card order.
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem>;

@@ -20,6 +20,7 @@ pub(crate) mod invocation;
 pub(crate) mod launch;
 pub(crate) mod limits;
 mod live;
+pub(crate) mod log;
 mod lxcfs;
 mod mounts;
 pub(crate) mod report_socket;
@@ -30,13 +31,14 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
-use log_format::event::{Mac, MissingPrerequisite, Problem};
+use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem};
 use log_format::ids::PointId;
 
 use self::cgroup::Cgroups;
+pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use self::launch::Launch;
-use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, State, VolumeSource, VpsEngine};
+use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, filter, ports};
@@ -98,9 +100,7 @@ impl VpsEngine for Lxc {
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
         }
-        for old in ["lxc.log", live::FILE] {
-            records::remove(&place.folder.join(old)).doing("remove a file of the last run")?;
-        }
+        records::remove(&place.folder.join(live::FILE)).doing("remove a file of the last run")?;
         console::mark_start(&place.folder);
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
@@ -173,10 +173,7 @@ pub(crate) fn update_files(place: &InstanceDir, volume: &Path, definition: &RunC
 }
 
 fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {
-    let log = fs::read_to_string(place.folder.join("lxc.log")).unwrap_or_default();
-    // A line is `lxc-start NAME TIME ERROR part - source - message`; the first names the cause.
-    let cause = log.lines().next().and_then(|line| line.splitn(3, " - ").nth(2));
-    match (cause, problem) {
+    match (log::first_error(&place.folder), problem) {
         (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
         (None, Some(problem)) => problem,
         (None, None) => {
@@ -225,6 +222,11 @@ impl Guest for Container {
     fn state(&self) -> State {
         let primary = self.in_network(network::cards).ok().and_then(|cards| cards.into_iter().next());
         State { mac: primary.map(|(_, mac)| mac), pause: None, is_outdated: self.is_outdated() }
+    }
+
+    fn main_process(&self) -> Option<MainProcess> {
+        let init = self.init().filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec))?;
+        MainProcess::of(EngineKind::Lxc, &init, Cgroups::of(&self.monitor, &init)?.freezer_files())
     }
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {

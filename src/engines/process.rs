@@ -2,13 +2,13 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use log_format::event::Problem;
-use rustix::process::{Signal, pidfd_send_signal};
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -91,8 +91,20 @@ impl Process {
         self.stat().is_none_or(|stat| stat.is_dead && self.status("Threads").is_none_or(|count| count == "1"))
     }
 
+    /// A descriptor that becomes readable when the process ends; `None` if it has ended.
+    pub(crate) fn pidfd(&self) -> Option<OwnedFd> {
+        let pidfd = pidfd_open(Pid::from_raw(self.id.try_into().ok()?)?, PidfdFlags::empty()).ok()?;
+        // Otherwise the PID may have belonged to a later process.
+        (!self.has_ended()).then_some(pidfd)
+    }
+
+    /// When the process started, by the boot clock.
+    pub(crate) fn started(&self) -> Option<Duration> {
+        Some(Duration::from_millis(self.stat()?.started_ticks * TICK_MILLIS))
+    }
+
     pub(crate) fn age(&self) -> Option<Duration> {
-        Some(since_boot().saturating_sub(Duration::from_millis(self.stat()?.started_ticks * TICK_MILLIS)))
+        Some(since_boot().saturating_sub(self.started()?))
     }
 
     pub(crate) fn children(&self) -> Vec<Self> {

@@ -8,6 +8,7 @@
 
 mod boot;
 mod copy;
+pub(crate) mod events;
 mod image;
 mod qmp;
 pub(crate) mod throttle;
@@ -18,14 +19,16 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{Mac, MissingPrerequisite, Nic, Problem, Virtualization, VpsOption, VpsSpec};
+use log_format::event::{
+    EngineKind, Mac, MissingPrerequisite, Nic, Problem, Virtualization, VpsOption, VpsSpec,
+};
 use log_format::ids::PointId;
 use serde_json::{Value, json};
 
 use self::image::{INITRD, KERNEL};
 use self::qmp::Qmp;
 use crate::engine::{
-    FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, Pause, State, VolumeSource, VpsEngine,
+    FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -40,6 +43,8 @@ pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
 /// The user and group of QEMU: the first id after those of the containers.
 const USER: u32 = FIRST_ID + IDS;
 const PID_FILE: &str = "qemu.pid";
+/// The size of the ring buffer that holds what the guest writes to its console.
+const CONSOLE_BYTES: usize = 65_536;
 /// The time between presses of the power button. A guest that is still booting misses a press.
 const POWER_BUTTON_INTERVAL: Duration = Duration::from_secs(3);
 /// The timeout for QMP commands. It is short, so that a hung machine does not delay the others.
@@ -159,9 +164,16 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
     command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "q35", "-sandbox", "on"]);
     command.args(cpu_arguments(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
     command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(drop_root_arguments()?);
-    command.args(["-qmp", &format!("unix:{},server=on,wait=off", qmp::SOCKET)]);
+    for socket in [qmp::SOCKET, events::SOCKET] {
+        command.args(["-qmp", &format!("unix:{socket},server=on,wait=off")]);
+    }
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
-    command.args(["-chardev", "ringbuf,id=console,size=65536", "-serial", "chardev:console"]);
+    command.args([
+        "-chardev",
+        &format!("ringbuf,id=console,size={CONSOLE_BYTES}"),
+        "-serial",
+        "chardev:console",
+    ]);
     command.args(["-blockdev", &qcow2_options(copy::DISK_NODE, disk).to_string()]);
     command.args([
         "-device",
@@ -261,20 +273,29 @@ fn status(qmp: &mut Qmp) -> Result<String, Problem> {
         .to_owned())
 }
 
+/// Why a machine with this [`status`] is paused.
+fn pause_of(status: &str) -> Option<Pause> {
+    match status {
+        "running" | "prelaunch" | "shutdown" => None,
+        "io-error" => Some(Pause::Write),
+        _ => Some(Pause::Other),
+    }
+}
+
 impl Guest for Machine {
     fn state(&self) -> State {
         let read = || {
             let mut qmp = self.connect().ok()?;
-            let pause = match status(&mut qmp).ok()?.as_str() {
-                "running" | "prelaunch" | "shutdown" => None,
-                "io-error" => Some(Pause::Write),
-                _ => Some(Pause::Other),
-            };
+            let pause = pause_of(&status(&mut qmp).ok()?);
             let filters = qmp.ask("query-rx-filter", json!({})).unwrap_or_default();
             let mac = filters.pointer("/0/main-mac").and_then(|mac| mac.as_str()?.parse().ok());
             Some(State { mac, pause, is_outdated: false })
         };
         read().unwrap_or_default()
+    }
+
+    fn main_process(&self) -> Option<MainProcess> {
+        MainProcess::of(EngineKind::Qemu, &self.process, Vec::new())
     }
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {

@@ -17,7 +17,7 @@ use crate::problem::IoContext;
 /// Maximum bytes of a file that is read whole.
 const MAX_BYTES: u64 = 4 << 20;
 /// How many bytes from the end of a log file an error message quotes.
-const TAIL_BYTES: i64 = 300;
+const TAIL_BYTES: usize = 300;
 
 /// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
@@ -100,8 +100,13 @@ pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
 
 /// The last bytes of a log file as text; empty if the file cannot be read.
 pub(crate) fn tail(path: &Path) -> String {
+    last_bytes(path, TAIL_BYTES)
+}
+
+/// Like [`tail`], with at most `count` bytes.
+pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
     let Ok(mut file) = File::open(path) else { return String::new() };
-    let _shorter_than_that = file.seek(SeekFrom::End(-TAIL_BYTES));
+    let _shorter_than_that = file.seek(SeekFrom::End(-(count as i64)));
     String::from_utf8_lossy(&contents(file).unwrap_or_default()).trim().to_owned()
 }
 

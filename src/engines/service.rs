@@ -25,8 +25,10 @@ mod leftovers;
 mod limits;
 mod locks;
 mod output;
+mod questions;
 mod requests;
 mod rollback;
+mod runs;
 pub(crate) mod session;
 mod session_limits;
 mod shares;
@@ -34,6 +36,7 @@ mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
 mod usage;
+mod vitals;
 mod watchdog;
 
 use std::collections::BTreeSet;
@@ -55,9 +58,12 @@ use self::fences::Fences;
 use self::filters::Filters;
 use self::leases::Leases;
 use self::locks::ServerLocks;
+use self::questions::RunningChecks;
+use self::runs::Runs;
 use self::session_limits::OpenSessions;
 use self::shares::Shares;
 use self::usage::Meters;
+use self::vitals::PoolChecks;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
 use crate::network::nat::Nat;
@@ -96,6 +102,9 @@ pub(crate) struct Service {
     fences: Fences,
     leases: Arc<Leases>,
     locks: ServerLocks,
+    runs: Arc<Runs>,
+    pool_checks: PoolChecks,
+    checks: RunningChecks,
     meters: Meters,
     disk_counts: DiskCounts,
     busiest: Busiest,
@@ -125,8 +134,9 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
     let (places, leases) = (InstanceDirs::new(&directory), Arc::new(Leases::open(&directory)?));
+    let runs = Arc::new(Runs::open(&places)?);
     // Start the lease watchdog first, since pools can take long to open.
-    watchdog::start(places.clone(), Arc::clone(&leases))?;
+    watchdog::start(places.clone(), Arc::clone(&leases), Arc::clone(&runs))?;
     places.recover();
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
@@ -137,6 +147,9 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         leases,
         pools: Pools::open(&directory)?,
         locks: ServerLocks::default(),
+        runs,
+        pool_checks: PoolChecks::default(),
+        checks: RunningChecks::default(),
         meters: Meters::default(),
         disk_counts: DiskCounts::default(),
         busiest: Busiest::default(),
@@ -147,8 +160,11 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.wipe_temporary_drafts();
     service.sweep_image_caches();
     service.clean_up_leftovers()?;
+    service.take_first_vitals();
     let listener = folder::listen(&directory, user)?;
     spawn_background(&service, Service::sweep)?;
+    spawn_background(&service, Service::watch_runs)?;
+    spawn_background(&service, Service::watch_pool_faults)?;
     spawn_background(&service, Service::watch_limits)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_nat)?;
@@ -173,6 +189,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     let stop = |place: &InstanceDir| {
         let grace =
             leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(DEFAULT_GRACE_PERIOD);
+        runs::remove_record(place);
         let stopped = guest(place).map(|guest| guest.stop(grace)).transpose();
         clean_up(place);
         stopped.map(drop)

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
+use std::io::Read;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -55,6 +56,15 @@ pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, Strin
     (file, cpus.map_or(none.to_owned(), |Cpus(hundredths)| (u64::from(hundredths) * 1_000).to_string()))
 }
 
+/// Whether one of a container's [`Cgroups::freezer_files`] says that it is frozen.
+pub(crate) fn is_frozen(files: &[PathBuf]) -> bool {
+    files.iter().any(|file| {
+        let mut text = [0; 64];
+        let _ended = File::open(file).and_then(|mut file| file.read(&mut text));
+        text.starts_with(b"FROZEN") || text.windows(8).any(|words| words == b"frozen 1")
+    })
+}
+
 impl<'a> Cgroups<'a> {
     pub(super) fn of(monitor: &'a Process, init: &Process) -> Option<Self> {
         Some(Self { monitor, membership: init.read("cgroup")?, depth: init.ids().len().checked_sub(1)? })
@@ -77,6 +87,15 @@ impl<'a> Cgroups<'a> {
         }
         let switch = self.folder("freezer")?.join("freezer.state");
         Some(Freezer { proof: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
+    }
+
+    /// The file of each cgroup version that shows a freeze. The paths hold while the monitor runs.
+    pub(super) fn freezer_files(&self) -> Vec<PathBuf> {
+        let monitor = Path::new("/proc").join(self.monitor.id().to_string());
+        let path = |(controller, file)| {
+            Some(monitor.join(self.folder(controller)?.strip_prefix(self.monitor.path("")).ok()?).join(file))
+        };
+        [("", "cgroup.events"), ("freezer", "freezer.state")].into_iter().filter_map(path).collect()
     }
 
     /// Runs `work` while the container is frozen. The container is thawed after ten seconds at

@@ -17,6 +17,10 @@ const OLDER_FILE: &str = "console.log.1";
 pub(super) const FILE_BYTES: u64 = 1 << 20;
 /// The beginning of the line that marks a start.
 const START_MARK: &str = "--- the server starts at ";
+/// How many bytes from the end of a server's output are searched for its last lines.
+pub(crate) const TAIL_BYTES: usize = 4_096;
+const MAX_LAST_LINES: usize = 5;
+const MAX_LINE_CHARACTERS: usize = 200;
 
 /// Reads the log from its beginning, and then whatever is added to it.
 pub(crate) struct ConsoleReader {
@@ -49,7 +53,23 @@ pub(super) fn mark_start(folder: &Path) {
 
 /// The end of what the container has printed since its last start.
 pub(crate) fn last_output(folder: &Path) -> String {
-    let tail = records::tail(&folder.join(FILE));
+    since_last_start(records::tail(&folder.join(FILE)))
+}
+
+/// The last lines that the container has printed since its last start.
+pub(crate) fn last_lines(folder: &Path) -> Vec<String> {
+    last_lines_of(&since_last_start(records::last_bytes(&folder.join(FILE), TAIL_BYTES)))
+}
+
+/// The last five lines that are not blank, each cut to a length that fits a message.
+pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
+    let lines = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).rev().take(MAX_LAST_LINES);
+    let mut lines = Vec::from_iter(lines.map(|line| line.chars().take(MAX_LINE_CHARACTERS).collect()));
+    lines.reverse();
+    lines
+}
+
+fn since_last_start(tail: String) -> String {
     match tail.rsplit_once(START_MARK) {
         Some((_, run)) => run.split_once('\n').map_or("", |(_, output)| output).trim().to_owned(),
         None => tail,

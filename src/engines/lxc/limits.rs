@@ -91,12 +91,6 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
     vec![(IO_FILE_V2, format!("{device} rbps={rate} wbps={rate}"))]
 }
 
-/// The PID of a container's first process, once LXC has set it up. Each boot has another one.
-pub(crate) fn first_process(place: &InstanceDir) -> Option<u32> {
-    let init = Container::find(place)?.init()?;
-    init.stat()?.has_called_exec.then_some(init.id())
-}
-
 /// Gives a running container its recorded limits. One that an earlier version started gets the
 /// defaults, with room for twice the processes that it has.
 pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {

@@ -13,8 +13,9 @@ exec 3<&- 4<&-
 # The container gets this file as /dev/net/tun. The host's own may be missing, or closed to users.
 mknod -m 666 /run/tun c 10 200 || true
 
+# Only at the level INFO does the log say how the first process has ended.
 lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
-    --logfile "/run/vps/$name/lxc.log" --logpriority ERROR "$@" && exit
+    --logfile "/run/vps/$name/lxc.log" --logpriority INFO "$@" && exit
 
 # A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
 for _ in $(seq 100); do

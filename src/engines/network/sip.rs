@@ -1,5 +1,7 @@
 //! Checks whether a server answers SIP, by sending it an OPTIONS request.
 
+pub(crate) mod round;
+
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -11,6 +13,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use crate::problem::IoContext;
 
 const SIP_PORT: u16 = 5060;
+const RESPONSE_START: &[u8; 8] = b"SIP/2.0 ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reply {
@@ -35,7 +38,8 @@ impl SipProbe {
 
     /// Sends an OPTIONS request, and waits for a reply to it or to an earlier one.
     pub(crate) fn ask(&self, patience: Duration) -> Option<Reply> {
-        let request = options_request(self.0.local_addr().ok()?, self.0.peer_addr().ok()?);
+        let (from, to) = (self.0.local_addr().ok()?, self.0.peer_addr().ok()?);
+        let request = options_request((from, to), "UDP", &format!("try{}", from.port()));
         let mut answer = [0; 8];
         let received = self.0.send(request.as_bytes()).and_then(|_| {
             poll(
@@ -45,18 +49,18 @@ impl SipProbe {
             self.0.recv(&mut answer)
         });
         match received {
-            Ok(_) => (&answer == b"SIP/2.0 ").then_some(Reply::Answered),
+            Ok(_) => (&answer == RESPONSE_START).then_some(Reply::Answered),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
             Err(_) => Some(Reply::Closed),
         }
     }
 }
 
-fn options_request(from: SocketAddr, to: SocketAddr) -> String {
-    let port = from.port();
+/// An OPTIONS request for the server itself, without a user. `id` names its transaction.
+fn options_request((from, to): (SocketAddr, SocketAddr), transport: &str, id: &str) -> String {
     format!(
-        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bKtry{port};rport\r\n\
-         Max-Forwards: 70\r\nFrom: <sip:palisade@{from}>;tag={port}\r\nTo: <sip:{to}>\r\n\
-         Call-ID: try-{port}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
+        "OPTIONS sip:{to} SIP/2.0\r\nVia: SIP/2.0/{transport} {from};branch=z9hG4bK{id}{transport};rport\r\n\
+         Max-Forwards: 70\r\nFrom: <sip:palisade@{from}>;tag={id}\r\nTo: <sip:{to}>\r\n\
+         Call-ID: {id}-{transport}\r\nCSeq: 1 OPTIONS\r\nContent-Length: 0\r\n\r\n"
     )
 }

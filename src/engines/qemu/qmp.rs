@@ -26,21 +26,22 @@ const MAX_EVENTS: usize = 1_000;
 
 pub(super) struct Qmp(BufReader<UnixStream>);
 
+/// Connects to a socket of QEMU. `patience` is the timeout of each read and write.
+pub(super) fn open(path: &Path, patience: Duration) -> io::Result<UnixStream> {
+    let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    let stream = UnixStream::from(socket);
+    stream.set_read_timeout(Some(patience))?;
+    // The write timeout also limits how long `connect` waits.
+    stream.set_write_timeout(Some(patience))?;
+    let path = ShortPath::to(path)?;
+    net::connect(&stream, &SocketAddrUnix::new(path.as_ref())?)?;
+    Ok(stream)
+}
+
 impl Qmp {
     /// Connects to a machine's QMP socket. `patience` is the timeout of each read and write.
     pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
-        let steps = || {
-            let socket =
-                net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-            let stream = UnixStream::from(socket);
-            stream.set_read_timeout(Some(patience))?;
-            // The write timeout also limits how long `connect` waits.
-            stream.set_write_timeout(Some(patience))?;
-            let path = ShortPath::to(&folder.join(SOCKET))?;
-            net::connect(&stream, &SocketAddrUnix::new(path.as_ref())?)?;
-            io::Result::Ok(Self(BufReader::new(stream)))
-        };
-        let mut qmp = steps().doing("reach QEMU")?;
+        let mut qmp = Self(BufReader::new(open(&folder.join(SOCKET), patience).doing("reach QEMU")?));
         qmp.ask("qmp_capabilities", json!({}))?;
         Ok(qmp)
     }

@@ -66,6 +66,11 @@ impl Fences {
         records::read::<Record>(&self.path(vps)).ok().flatten().is_some_and(|record| record.is_wiped)
     }
 
+    /// The pool in which this service has made or started a server's volume.
+    pub(super) fn pool_of(&self, vps: VpsId) -> Option<String> {
+        Some(records::read::<Record>(&self.path(vps)).ok()??.volume?.0)
+    }
+
     pub(super) fn record_volume(&self, fence: Fence, pool: Option<&str>) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             record.volume = pool.map(|pool| (pool.to_owned(), fence.epoch));

@@ -138,7 +138,8 @@ impl Service {
         }
     }
 
-    fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {
+    /// Continues a paused server, unless a full pool has paused it and is still full.
+    pub(super) fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {
         let Some(pause) = guest.state().pause else { return Ok(()) };
         if pause == Pause::Write {
             let free = self.free_bytes(pool)?;

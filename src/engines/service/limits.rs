@@ -44,13 +44,13 @@ impl Service {
         let mut boots = BTreeMap::new();
         loop {
             let former = std::mem::take(&mut boots);
-            for place in self.places.all() {
-                let boot = lxc::limits::first_process(&place);
-                if former.get(&place.vps) != Some(&boot) {
-                    let Some(_lock) = self.locks.try_take(place.vps, LockKind::Power) else { continue };
+            for (vps, run) in self.runs.live() {
+                if former.get(&vps) != Some(&run.id) {
+                    let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
+                    let place = self.places.of(vps);
                     warn_of(&place, apply(&place));
                 }
-                boots.insert(place.vps, boot);
+                boots.insert(vps, run.id);
             }
             thread::sleep(REBOOT_CHECK_INTERVAL);
         }

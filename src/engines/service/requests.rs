@@ -10,14 +10,15 @@ use log_format::ids::PointId;
 
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
-use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits};
+use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, runs};
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
 use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
+use crate::process::since_boot;
 use crate::stores::{CallContext, Pools};
-use crate::{records, virtualization};
+use crate::{lxc, records, virtualization};
 
 impl Service {
     pub(super) fn execute_request(
@@ -31,7 +32,8 @@ impl Service {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
-            EngineRequest::Vitals | EngineRequest::Ask(_) => Err(invalid(crate::UNKNOWN_REQUEST)),
+            EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
+            EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
             EngineRequest::ChangePool(name, change) => {
@@ -51,15 +53,9 @@ impl Service {
             EngineRequest::MakePool { name, kind, site } => {
                 self.pools.make(&name, kind, &site, context).map(|()| EngineResponse::Survey(self.survey()))
             }
-            EngineRequest::MakeVolume { fence, pool, contents, password, setup } => {
-                let cache = self.places.directory.join(folder::CACHE);
-                let source = VolumeSource {
-                    contents: &contents,
-                    password: password.as_ref(),
-                    setup: &setup,
-                    reader: self.user,
-                    cache: &cache,
-                };
+            EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
+                let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
+                let source = VolumeSource { contents, password, setup, reader: self.user, cache };
                 self.make_volume(fence, &pool, &source, context).map(done)
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
@@ -212,6 +208,8 @@ impl Service {
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
+        // Record how the last run has ended, before the start removes its log.
+        self.runs.record(&place);
         // Check the bridges first: a host retries while one is missing, and a store call is costly.
         bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
@@ -228,7 +226,12 @@ impl Service {
         self.record_limits(&place, definition)?;
         health::record_bridges(&place, None)?;
         let _starting = self.filters.prepare(&place, definition)?;
+        let began = since_boot();
+        records::remove(&place.folder.join(lxc::log::FILE)).doing("remove the log of the last run")?;
         let started = engine(definition.engine).start(&place, definition, &volume);
+        if !is_test_boot(&place) {
+            self.runs.record_start(&place, began);
+        }
         let guest = started.map_err(|problem| PortFiles(&place.folder).explain(problem))?;
         limits::warn_of(&place, limits::apply(&place));
         if let Err(problem) = health::record_bridges(&place, Some(definition)) {
@@ -241,7 +244,10 @@ impl Service {
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
         let place = self.places.of(fence.vps);
+        self.runs.expect_end(fence.vps);
+        runs::remove_record(&place);
         let stop = guest(&place).map(|guest| guest.stop(grace)).transpose()?;
+        self.runs.forget(&place);
         clean_up(&place);
         Ok(EngineResponse::Stopped(stop))
     }
@@ -256,7 +262,10 @@ impl Service {
 
     fn wipe(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
         let (vps, place) = (fence.vps, self.places.of(fence.vps));
-        let kill = || guest(&place).map_or(Ok(()), |guest| guest.kill());
+        let kill = || {
+            self.runs.expect_end(vps);
+            guest(&place).map_or(Ok(()), |guest| guest.kill())
+        };
         // Kill before locking, to end a stop or a test boot that holds the locks.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
         let _locks = (
@@ -265,6 +274,7 @@ impl Service {
         );
         let record = self.fences.admit_wipe(fence)?;
         kill()?;
+        self.runs.forget(&place);
         clean_up(&place);
         records::remove(&place.folder).doing("remove the server's definition")?;
         // Remove only the volume that this service has made or started: a pool from another host

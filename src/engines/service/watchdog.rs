@@ -12,16 +12,17 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::leases::Leases;
+use super::runs::Runs;
 use super::{InstanceDirs, guest};
 use crate::problem::IoContext;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) fn start(places: InstanceDirs, leases: Arc<Leases>) -> Result<(), Problem> {
-    Builder::new().spawn(move || watch(&places, &leases)).map(drop).doing("start the watchdog")
+pub(super) fn start(places: InstanceDirs, leases: Arc<Leases>, runs: Arc<Runs>) -> Result<(), Problem> {
+    Builder::new().spawn(move || watch(&places, &leases, &runs)).map(drop).doing("start the watchdog")
 }
 
-fn watch(places: &InstanceDirs, leases: &Leases) {
+fn watch(places: &InstanceDirs, leases: &Leases, runs: &Runs) {
     let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
@@ -29,6 +30,7 @@ fn watch(places: &InstanceDirs, leases: &Leases) {
             let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
                 continue;
             };
+            runs.expect_end(vps);
             let started = Builder::new().spawn(move || {
                 let stop = guest.stop(grace);
                 tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");

@@ -1,5 +1,6 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
 
+mod faults;
 mod growth;
 mod removal;
 mod site;

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use engine_protocol::PoolFault;
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
-use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists};
+use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists, if_exists};
 use crate::stores::CallContext;
 use crate::stores::program::is_installed;
 
@@ -69,6 +70,16 @@ fn set_default_properties(program: &str, name: &str, properties: &[(&str, &str)]
         {
             tracing::warn!(%problem, %name, %property, "cannot set a property of ZFS");
         }
+    }
+}
+
+/// What is wrong with the pool in this dataset. It fails if ZFS runs but does not tell.
+pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem> {
+    match if_exists(zfs(&["get", "-H", "-o", "value", "readonly", root])) {
+        Ok(Some(value)) => Ok((value.trim() == "on").then_some(PoolFault::ReadOnly)),
+        Ok(None) => Ok(Some(PoolFault::Gone)),
+        Err(_) if is_suspended(zpool_of(root)) => Ok(Some(PoolFault::ReadOnly)),
+        Err(problem) => lack().map(|_| Some(PoolFault::Gone)).ok_or(problem),
     }
 }
 

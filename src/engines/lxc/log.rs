@@ -1,0 +1,92 @@
+//! Reads the log of a container's monitor, which alone learns how the first process has ended.
+//!
+//! A line is `lxc-start NAME TIME LEVEL part - source - message`.
+
+use std::fs::{self, File};
+use std::path::Path;
+
+use engine_protocol::EndingCause;
+
+use crate::records;
+
+pub(crate) const FILE: &str = "lxc.log";
+/// A larger log is emptied at a reboot. Each boot adds some KiB.
+const MAX_BYTES: u64 = 1 << 20;
+/// The signals by which the kernel reports that the guest has rebooted, or has powered itself off.
+const SIGHUP: i32 = 1;
+const SIGINT: i32 = 2;
+
+fn read(folder: &Path) -> String {
+    let bytes = File::open(folder.join(FILE)).and_then(records::contents);
+    String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
+}
+
+/// The level and the message of each line.
+fn messages(log: &str) -> impl DoubleEndedIterator<Item = (&str, &str)> {
+    log.lines().filter_map(|line| Some((line.split_whitespace().nth(3)?, line.splitn(3, " - ").nth(2)?)))
+}
+
+/// The first error, which names the cause of a failed start.
+pub(super) fn first_error(folder: &Path) -> Option<String> {
+    messages(&read(folder)).find(|(level, _)| *level == "ERROR").map(|(_, message)| message.to_owned())
+}
+
+/// The PID of the last first process that has got as far as its program.
+pub(crate) fn first_process(folder: &Path) -> Option<u32> {
+    first_process_in(&read(folder))
+}
+
+fn first_process_in(log: &str) -> Option<u32> {
+    messages(log).rev().find_map(|(_, message)| {
+        message.strip_prefix("Started \"")?.rsplit_once("\" with pid \"")?.1.strip_suffix('"')?.parse().ok()
+    })
+}
+
+/// How the first process with this PID has ended. The monitor must have ended too.
+pub(crate) fn cause_of_end(folder: &Path, id: u32) -> EndingCause {
+    // A monitor that ends in order removes its PID file.
+    cause_in(&read(folder), id, !folder.join("pid").exists())
+}
+
+fn cause_in(log: &str, id: u32, is_complete: bool) -> EndingCause {
+    let start = format!("Child <{id}> ended on ");
+    let how = messages(log).rev().find_map(|(_, message)| message.strip_prefix(&start));
+    let Some(how) = how else {
+        // LXC does not log the exit code 0.
+        let is_success = is_complete && first_process_in(log) == Some(id);
+        return if is_success { EndingCause::Exit(0) } else { EndingCause::Unknown };
+    };
+    match how.rsplit_once('(').and_then(|(_, number)| number.strip_suffix(')')?.parse().ok()) {
+        Some(code) if how.starts_with("error") => EndingCause::Exit(code),
+        Some(SIGHUP) => EndingCause::Reboot,
+        Some(SIGINT) => EndingCause::Exit(0),
+        Some(signal) => EndingCause::Signal(signal),
+        None => EndingCause::Unknown,
+    }
+}
+
+/// Keeps a container that reboots again and again from filling the host's disk.
+pub(crate) fn limit(folder: &Path) {
+    let path = folder.join(FILE);
+    if fs::metadata(&path).is_ok_and(|found| found.len() > MAX_BYTES) {
+        let _tried_again_at_the_next_reboot = File::create(path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silence_means_success_only_in_the_whole_log_of_that_process() {
+        let line =
+            |message: &str| format!("lxc-start a 20261228040000.000 INFO     start - a.c:f:1 - {message}\n");
+        let started = line("Started \"/sbin/a - b\" with pid \"40\"");
+        let cause = |last: &str| cause_in(&(started.clone() + &line(last)), 40, true);
+        assert_eq!(cause("Child <40> ended on error (3)"), EndingCause::Exit(3));
+        assert_eq!(cause("Child <40> ended on signal Killed(9)"), EndingCause::Signal(9));
+        assert_eq!(cause("Child <40> ended on signal (2)"), EndingCause::Exit(0));
+        assert_eq!(cause("Child <39> ended on signal Hangup(1)"), EndingCause::Exit(0));
+        assert_eq!([cause_in(&started, 40, false), cause_in("", 40, true)], [EndingCause::Unknown; 2]);
+    }
+}

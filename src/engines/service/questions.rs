@@ -1,0 +1,142 @@
+//! The request `Ask`: checks servers side by side, by SIP or by a command.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::fd::OwnedFd;
+use std::sync::mpsc::{self, Sender};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use engine_protocol::session::Exec;
+use engine_protocol::{Ask, NicConfig, Question, Reply};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::VpsId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::retry_on_intr;
+
+use super::runs::LiveRun;
+use super::{Service, spawn_background};
+use crate::engine::InstanceDir;
+use crate::lxc::attach::{Attached, RunningContainer, Streams};
+use crate::lxc::invocation::Invocation;
+use crate::lxc::launch::Launch;
+use crate::network::sip::round::{self, Target};
+use crate::problem::{IoContext, missing};
+use crate::records::held;
+
+/// The time after which the request is answered. A reply that is missing then is unknown.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);
+/// How long a command may take.
+const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
+/// The most commands that run at once.
+const MAX_COMMANDS: usize = 128;
+
+/// The servers in which a command runs, or is being killed.
+#[derive(Default)]
+pub(super) struct RunningChecks(Mutex<BTreeSet<VpsId>>);
+
+/// Takes a reply with the number of its question.
+type Replies = Sender<(usize, Reply)>;
+
+impl Service {
+    pub(super) fn ask(self: &Arc<Self>, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
+        let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
+        let mut replies = Vec::from_iter(questions.iter().map(|question| (question.vps, Reply::Unknown)));
+        let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
+        for (number, Question { vps, ask }) in questions.into_iter().enumerate() {
+            match (runs.get(&vps), ask) {
+                (None, _) => {}
+                (Some(run), Ask::Sip { card, port }) => {
+                    by_sip.extend(sip_target(run, card.as_ref(), port).map(|target| (number, target)));
+                }
+                (Some(run), Ask::Command(_)) if run.engine == EngineKind::Qemu => {}
+                // A command would be frozen with its container.
+                (Some(run), Ask::Command(_)) if run.pause.is_some() => {
+                    let _never_fails = sender.send((number, Reply::Silent));
+                }
+                (Some(_), Ask::Command(line)) => self.ask_by_command(vps, line, (number, sender.clone())),
+            }
+        }
+        self.ask_by_sip(by_sip, sender);
+        while let Ok((number, reply)) =
+            received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
+        {
+            if let Some((_, own)) = replies.get_mut(number) {
+                *own = reply;
+            }
+        }
+        replies
+    }
+
+    fn ask_by_sip(self: &Arc<Self>, targets: Vec<(usize, Target)>, replies: Replies) {
+        let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
+        let _stay_unknown = spawn_background(self, move |_| {
+            let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
+            let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
+        });
+    }
+
+    fn ask_by_command(self: &Arc<Self>, vps: VpsId, line: String, (number, replies): (usize, Replies)) {
+        let mut running = held(&self.checks.0);
+        if running.contains(&vps) {
+            // The last command has outlived its time and its kill.
+            let _too_late = replies.send((number, Reply::Silent));
+            return;
+        }
+        let work = move |service: &Arc<Self>| {
+            let (reply, overdue) = match start_command(&service.places.of(vps), line) {
+                Ok(command) => await_command(command),
+                Err(_) => (Reply::Unknown, None),
+            };
+            if overdue.is_none() {
+                held(&service.checks.0).remove(&vps);
+            }
+            // The reply goes first, since a kill can take seconds.
+            let _too_late = replies.send((number, reply));
+            drop(replies);
+            if let Some(command) = overdue {
+                drop(command);
+                held(&service.checks.0).remove(&vps);
+            }
+        };
+        if running.len() < MAX_COMMANDS && spawn_background(self, work).is_ok() {
+            running.insert(vps);
+        }
+    }
+}
+
+/// A container is asked from inside its network, and from its own address. So the request passes
+/// no bridge, no filter and no sensor.
+fn sip_target(run: &LiveRun, card: Option<&NicConfig>, port: u16) -> Option<Target> {
+    let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
+    let (from, to) = (SocketAddr::new(address, 0), SocketAddr::new(address, port));
+    (run.engine == EngineKind::Lxc && port != 0).then(|| Target { process: Arc::clone(&run.pidfd), from, to })
+}
+
+/// Starts a line as the container's root, without input or output.
+fn start_command(place: &InstanceDir, line: String) -> Result<Attached, Problem> {
+    let container = RunningContainer::find(place)?.ok_or_else(|| missing("the server has ended"))?;
+    let exec = Exec { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], ..Exec::default() };
+    let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
+    let null = || {
+        File::options().read(true).write(true).open("/dev/null").map(OwnedFd::from).doing("open /dev/null")
+    };
+    container.attach(&invocation, Streams::Pipes([null()?, null()?, null()?]))
+}
+
+/// Returns the reply, and the command if it still runs. Dropping that kills it.
+fn await_command(command: Attached) -> (Reply, Option<Attached>) {
+    let mut end = [PollFd::from_borrowed_fd(command.exit_descriptor(), PollFlags::IN)];
+    if retry_on_intr(|| poll(&mut end, Some(&COMMAND_TIMEOUT))) != Ok(1) {
+        // A busy host may not even have started it.
+        let has_started = command.command_exit_descriptor().is_some();
+        return (if has_started { Reply::Silent } else { Reply::Unknown }, Some(command));
+    }
+    match command.finish() {
+        Ok(ending) if ending.code == 0 => (Reply::Answered, None),
+        Ok(ending) if ending.complaint.is_none() => (Reply::Silent, None),
+        // LXC cannot enter the container, or that has no shell.
+        Ok(_) | Err(_) => (Reply::Unknown, None),
+    }
+}

@@ -1,0 +1,285 @@
+//! A table of each server's present run and of the ends that nobody asked for. The kernel reports
+//! when a run's process ends, so quiet servers cost nothing, and `Vitals` only copies the table.
+//!
+//! The table's lock is never held during IO. Whoever records a server's run holds its lock `Power`.
+
+mod history;
+mod machines;
+mod oom;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use engine_protocol::{EndingCause, Pause, ServerVitals};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::VpsId;
+use rustix::buffer::spare_capacity;
+use rustix::event::{Timespec, epoll};
+
+use self::history::{History, Run};
+use self::machines::Follower;
+use self::oom::OomKills;
+use super::test_boot::is_test_boot;
+use super::{InstanceDirs, guest};
+use crate::engine::{Guest, InstanceDir, MainProcess};
+use crate::lxc::{self, console};
+use crate::problem::IoContext;
+use crate::process::{since_boot, wait_for};
+use crate::records::{self, held};
+
+/// The file in a server's folder that holds the boot's id and the server's [`History`].
+const FILE: &str = "runs.json";
+/// The most ends that one wait returns.
+const MAX_EVENTS: usize = 64;
+/// How long the end of a machine waits for the last events of QEMU.
+const LAST_EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) struct Runs {
+    boot: String,
+    /// It has at most one entry for each server's folder.
+    table: Mutex<BTreeMap<VpsId, Entry>>,
+    /// An epoll instance with the descriptor of each run's process.
+    ends: OwnedFd,
+    oom_kills: Mutex<OomKills>,
+}
+
+#[derive(Default)]
+struct Entry {
+    history: History,
+    /// The run of `history`, unless its process is known to have ended.
+    live: Option<LiveRun>,
+    /// When the process was seen to end, until that is recorded.
+    ended: Option<Duration>,
+    follower: Option<Follower>,
+    /// Whether the service itself ends the run.
+    is_stopping: bool,
+    /// Whether something has happened that [`Runs::record`] has yet to record.
+    is_due: bool,
+}
+
+/// A server that has its process.
+#[derive(Clone)]
+pub(super) struct LiveRun {
+    pub(super) engine: EngineKind,
+    /// The PID of the container's first process, or of QEMU.
+    pub(super) id: u32,
+    pub(super) pidfd: Arc<OwnedFd>,
+    pub(super) freezer_files: Arc<[PathBuf]>,
+    pub(super) pause: Option<Pause>,
+}
+
+impl Entry {
+    fn set_pause(&mut self, pause: Option<Pause>) {
+        if let Some(live) = &mut self.live {
+            live.pause = pause;
+        }
+    }
+}
+
+impl Runs {
+    /// Takes over the histories of an earlier service. Nothing is recorded yet.
+    pub(super) fn open(places: &InstanceDirs) -> Result<Self, Problem> {
+        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
+        let saved = |place: InstanceDir| {
+            let (its_boot, history): (String, History) = records::read(&place.folder.join(FILE)).ok()??;
+            (its_boot == boot).then(|| (place.vps, Entry { history, ..Entry::default() }))
+        };
+        let table = Mutex::new(places.all().into_iter().filter_map(saved).collect());
+        let ends = epoll::create(epoll::CreateFlags::CLOEXEC).doing("prepare to watch the servers")?;
+        Ok(Self { boot, table, ends, oom_kills: Mutex::new(OomKills::open()) })
+    }
+
+    pub(super) fn vitals(&self) -> Vec<ServerVitals> {
+        let table = held(&self.table);
+        let now = since_boot();
+        let vitals = |(vps, entry): (&VpsId, &Entry)| {
+            let pause = entry.live.as_ref().and_then(|live| live.pause);
+            Some(ServerVitals { pause, ..entry.history.vitals(*vps, entry.live.is_some(), now)? })
+        };
+        table.iter().filter_map(vitals).collect()
+    }
+
+    /// The servers that have their process, except those in a test boot.
+    pub(super) fn live(&self) -> BTreeMap<VpsId, LiveRun> {
+        held(&self.table).iter().filter_map(|(vps, entry)| Some((*vps, entry.live.clone()?))).collect()
+    }
+
+    /// The servers for which [`Self::record`] has something to do.
+    pub(super) fn due(&self) -> Vec<VpsId> {
+        held(&self.table).iter().filter(|(_, entry)| entry.is_due).map(|(vps, _)| *vps).collect()
+    }
+
+    /// Sets the pause of the run whose process has this PID.
+    pub(super) fn set_pause(&self, vps: VpsId, id: u32, pause: Option<Pause>) {
+        let mut table = held(&self.table);
+        if let Some(live) =
+            table.get_mut(&vps).and_then(|entry| entry.live.as_mut()).filter(|live| live.id == id)
+        {
+            live.pause = pause;
+        }
+    }
+
+    /// Waits until the process of a run ends, or the time is over.
+    pub(super) fn wait_for_ends(&self, patience: Duration) {
+        let mut events = Vec::with_capacity(MAX_EVENTS);
+        let patience = Timespec::try_from(patience).unwrap_or_default();
+        let _interrupted = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&patience));
+        for id in events.iter().map(|event| event.data.u64()) {
+            for entry in held(&self.table).values_mut() {
+                if entry.live.take_if(|live| u64::from(live.id) == id).is_some() {
+                    (entry.ended, entry.is_due) = (Some(since_boot()), true);
+                }
+            }
+        }
+        held(&self.oom_kills).read_new();
+    }
+
+    /// Announces that the service ends the present run, which then leaves no ending. It needs no
+    /// lock of the server.
+    pub(super) fn expect_end(&self, vps: VpsId) {
+        held(&self.table).entry(vps).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
+    }
+
+    /// Forgets a server that was stopped or wiped.
+    pub(super) fn forget(&self, place: &InstanceDir) {
+        held(&self.table).remove(&place.vps);
+        remove_record(place);
+    }
+
+    /// Compares a server with the table, and records the end of a run and the begin of another.
+    pub(super) fn record(self: &Arc<Self>, place: &InstanceDir) {
+        let guest = guest(place).filter(|_| !is_test_boot(place));
+        let main = guest.as_ref().map(|guest| guest.main_process());
+        // LXC is starting, rebooting or clearing away the container.
+        let is_changing = matches!(main, Some(None));
+        let (known, is_watched) = {
+            let mut table = held(&self.table);
+            if guest.is_none() && !table.contains_key(&place.vps) {
+                return;
+            }
+            let entry = table.entry(place.vps).or_default();
+            entry.is_due = is_changing;
+            (entry.history.run, entry.live.is_some())
+        };
+        match (guest.zip(main.flatten()), known) {
+            _ if is_changing => return,
+            (Some((_, main)), Some(known)) if is_watched && known.process == main.identity => {}
+            (Some((guest, main)), _) => self.record_run(place, guest, main, known),
+            (None, Some(known)) => self.record_end(place, known),
+            (None, None) => return,
+        }
+        self.save(place);
+    }
+
+    /// Records what a start has led to. A container may have ended before it was seen to run.
+    pub(super) fn record_start(self: &Arc<Self>, place: &InstanceDir, began: Duration) {
+        self.record(place);
+        let has_run = held(&self.table).get(&place.vps).is_some_and(|entry| entry.history.run.is_some());
+        if let Some(id) = (!has_run).then(|| lxc::log::first_process(&place.folder)).flatten() {
+            let run = Run { engine: EngineKind::Lxc, process: (id, began), began, is_reboot: false };
+            self.edit(place.vps, |entry| entry.history.run = Some(run));
+            self.record(place);
+        }
+    }
+
+    fn record_run(
+        self: &Arc<Self>,
+        place: &InstanceDir,
+        guest: Box<dyn Guest>,
+        main: MainProcess,
+        known: Option<Run>,
+    ) {
+        let MainProcess { engine, identity: (id, began), pidfd, freezer_files } = main;
+        let run = Run { engine, process: (id, began), began, is_reboot: false };
+        // A start records the end of the last run first, so another process means a reboot.
+        let has_rebooted = known.is_some_and(|known| known.process.0 != id);
+        let last_output = has_rebooted.then(|| {
+            lxc::log::limit(&place.folder);
+            console::last_lines(&place.folder)
+        });
+        let pidfd = Arc::new(pidfd);
+        let live = LiveRun {
+            engine,
+            id,
+            pidfd: Arc::clone(&pidfd),
+            freezer_files: freezer_files.into(),
+            pause: None,
+        };
+        self.edit(place.vps, |entry| {
+            match last_output {
+                Some(last_output) => entry.history.reboot(run, last_output),
+                None => entry.history.run = known.filter(|known| known.process == run.process).or(Some(run)),
+            }
+            (entry.live, entry.ended) = (Some(live), None);
+        });
+        let once = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
+        let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
+            .doing("watch a process");
+        if watched.is_ok() && engine == EngineKind::Qemu {
+            let follower = machines::follow(Arc::clone(self), place.clone(), (guest, run));
+            watched = follower.map(|follower| self.edit(place.vps, |entry| entry.follower = Some(follower)));
+        }
+        if let Err(problem) = watched {
+            tracing::warn!(vps = %place.vps, "cannot follow a server's run: {problem}");
+            self.edit(place.vps, |entry| (entry.live, entry.is_due) = (None, true));
+        }
+    }
+
+    fn record_end(&self, place: &InstanceDir, run: Run) {
+        let (id, (ended, follower)) =
+            (run.process.0, self.edit(place.vps, |entry| (entry.ended.take(), entry.follower.take())));
+        let (mut cause, last_output) = match run.engine {
+            EngineKind::Lxc => {
+                (lxc::log::cause_of_end(&place.folder, id), console::last_lines(&place.folder))
+            }
+            EngineKind::Qemu => follower
+                .filter(|follower| wait_for(LAST_EVENTS_TIMEOUT, || follower.is_finished()))
+                .and_then(|follower| follower.join().ok())
+                .unwrap_or((EndingCause::Unknown, Vec::new())),
+        };
+        let ended = ended.unwrap_or_else(since_boot);
+        if held(&self.oom_kills).explains((id, &place.name), cause, ended) {
+            cause = EndingCause::OutOfMemory;
+        }
+        let is_asked_for = self.edit(place.vps, |entry| {
+            if !entry.is_stopping {
+                entry.history.end(ended, cause, last_output);
+            }
+            (entry.history.run, entry.live, entry.ended) = (None, None, None);
+            std::mem::take(&mut entry.is_stopping)
+        });
+        if !is_asked_for {
+            tracing::warn!(vps = %place.vps, "a server has ended by itself: {cause}");
+        }
+    }
+
+    fn edit<T>(&self, vps: VpsId, change: impl FnOnce(&mut Entry) -> T) -> T {
+        change(held(&self.table).entry(vps).or_default())
+    }
+
+    /// Changes a server's entry, unless that is no longer about the process of `run`.
+    fn edit_run(&self, vps: VpsId, run: Run, change: impl FnOnce(&mut Entry)) {
+        let mut table = held(&self.table);
+        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|own| own.process == run.process);
+        if let Some(entry) = table.get_mut(&vps).filter(is_same) {
+            change(entry);
+        }
+    }
+
+    fn save(&self, place: &InstanceDir) {
+        let history = self.edit(place.vps, |entry| entry.history.clone());
+        if let Err(problem) = records::replace_without_sync(&place.folder.join(FILE), &(&self.boot, history))
+        {
+            tracing::warn!(vps = %place.vps, "a server's endings will not outlive this service: {problem}");
+        }
+    }
+}
+
+/// Removes a server's history before a stop, so that no later service takes that for an ending.
+pub(super) fn remove_record(place: &InstanceDir) {
+    let _there_may_be_none = fs::remove_file(place.folder.join(FILE));
+}

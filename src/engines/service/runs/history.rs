@@ -1,0 +1,120 @@
+//! The present run of a server and the ends of its earlier runs. It does no IO, and its times are
+//! those of the boot clock.
+
+use std::time::Duration;
+
+use engine_protocol::{Ending, EndingCause, ServerVitals};
+use log_format::event::EngineKind;
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::process::millis;
+
+const MAX_ENDINGS: usize = 10;
+/// A reboot from inside counts as an ending if it follows another one within this time.
+const REBOOT_LOOP: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    pub(super) run: Option<Run>,
+    endings: Vec<PastRun>,
+    ending_count: u32,
+    last_output: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Run {
+    pub(super) engine: EngineKind,
+    /// The PID and the start time of the container's first process, or of QEMU.
+    pub(super) process: (u32, Duration),
+    pub(super) began: Duration,
+    pub(super) is_reboot: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct PastRun {
+    began: Duration,
+    ended: Duration,
+    cause: EndingCause,
+}
+
+impl History {
+    /// Ends the present run, which nobody has asked to end.
+    pub(super) fn end(&mut self, ended: Duration, cause: EndingCause, last_output: Vec<String>) {
+        let began = self.run.take().map_or(ended, |run| run.began);
+        self.endings.push(PastRun { began, ended, cause });
+        self.endings.drain(..self.endings.len().saturating_sub(MAX_ENDINGS));
+        (self.ending_count, self.last_output) = (self.ending_count.saturating_add(1), last_output);
+    }
+
+    /// Replaces the present run, since the guest has rebooted.
+    pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
+        if self.run.is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP) {
+            self.end(next.began, EndingCause::Reboot, last_output);
+        }
+        self.run = Some(Run { is_reboot: true, ..next });
+    }
+
+    /// The vitals of a server that is not paused; `None` if it has neither a process nor endings.
+    pub(super) fn vitals(&self, vps: VpsId, has_process: bool, now: Duration) -> Option<ServerVitals> {
+        let ago = |time| millis(now.saturating_sub(time));
+        let run_millis = self.run.filter(|_| has_process).map(|run| ago(run.began));
+        let ending = |past: &PastRun| Ending {
+            ago_millis: ago(past.ended),
+            ran_millis: millis(past.ended.saturating_sub(past.began)),
+            cause: past.cause,
+        };
+        (run_millis.is_some() || !self.endings.is_empty()).then(|| ServerVitals {
+            vps,
+            run_millis,
+            pause: None,
+            endings: self.endings.iter().map(ending).collect(),
+            ending_count: self.ending_count,
+            last_output: self.last_output.clone(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(second: u64) -> Run {
+        let began = Duration::from_secs(second);
+        Run { engine: EngineKind::Lxc, process: (1, began), began, is_reboot: false }
+    }
+
+    fn vitals(history: &History, second: u64) -> ServerVitals {
+        history.vitals(VpsId::default(), true, Duration::from_secs(second)).unwrap()
+    }
+
+    #[test]
+    fn all_endings_are_counted_and_the_last_ten_are_kept() {
+        let mut history = History::default();
+        assert_eq!(history.vitals(VpsId::default(), true, Duration::ZERO), None);
+        for number in 1..=12 {
+            history.run = Some(run(number * 10));
+            let cause = EndingCause::Exit(number as i32);
+            history.end(Duration::from_secs(number * 10 + 3), cause, vec![number.to_string()]);
+        }
+        let seen = vitals(&history, 125);
+        assert_eq!((seen.run_millis, seen.ending_count, seen.endings.len()), (None, 12, 10));
+        assert_eq!(seen.endings[0].cause, EndingCause::Exit(3));
+        assert_eq!(
+            seen.endings[9],
+            Ending { ago_millis: 2_000, ran_millis: 3_000, cause: EndingCause::Exit(12) }
+        );
+        assert_eq!(seen.last_output, ["12"]);
+    }
+
+    #[test]
+    fn only_a_reboot_soon_after_another_one_is_an_ending() {
+        let mut history = History { run: Some(run(0)), ..History::default() };
+        let counts = [5, 100, 129, 159].map(|second| {
+            history.reboot(run(second), Vec::new());
+            vitals(&history, second).ending_count
+        });
+        assert_eq!(counts, [0, 0, 1, 1]);
+        assert_eq!(vitals(&history, 160).run_millis, Some(1_000));
+    }
+}

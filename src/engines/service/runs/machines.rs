@@ -1,0 +1,72 @@
+//! Follows one run of QEMU: its pauses, its guest's reboots and its console.
+
+use std::sync::Arc;
+use std::thread::{self, Builder, JoinHandle};
+use std::time::Duration;
+
+use engine_protocol::EndingCause;
+use log_format::event::Problem;
+
+use super::history::Run;
+use super::{Entry, Runs};
+use crate::engine::{Guest, InstanceDir, Pause};
+use crate::lxc::console::{TAIL_BYTES, last_lines_of};
+use crate::problem::IoContext;
+use crate::process::{since_boot, wait_for};
+use crate::qemu::events::{Event, Events};
+
+/// How often a machine without a socket for events is asked for its state.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// A reset this soon after the begin of a run belongs to it: firmware resets a machine again.
+const SAME_RESET: Duration = Duration::from_secs(1);
+
+/// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.
+pub(super) type Follower = JoinHandle<(EndingCause, Vec<String>)>;
+
+pub(super) fn follow(
+    runs: Arc<Runs>,
+    place: InstanceDir,
+    (guest, run): (Box<dyn Guest>, Run),
+) -> Result<Follower, Problem> {
+    let work = move || {
+        let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(place.vps, run, change);
+        let (mut cause, mut console) = (EndingCause::Unknown, Vec::new());
+        let events = Events::connect(&place.folder);
+        let has_events = events.is_ok();
+        for event in events.into_iter().flatten() {
+            match event {
+                Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
+                Event::Output(bytes) => {
+                    console.extend(bytes);
+                    console.drain(..console.len().saturating_sub(TAIL_BYTES));
+                }
+                Event::Reset => edit(&|entry| reset(entry, &console)),
+                Event::PowerOff => cause = EndingCause::Exit(0),
+            }
+        }
+        // QEMU closes its sockets a moment before it ends.
+        wait_for(if has_events { POLL_INTERVAL } else { Duration::ZERO }, || guest.has_ended());
+        while !guest.has_ended() {
+            let pause = guest.state().pause;
+            edit(&|entry| entry.set_pause(pause.map(reported)));
+            thread::sleep(POLL_INTERVAL);
+        }
+        (cause, last_lines_of(&String::from_utf8_lossy(&console)))
+    };
+    Builder::new().spawn(work).doing("start a thread")
+}
+
+fn reset(entry: &mut Entry, console: &[u8]) {
+    let began = since_boot();
+    if let Some(run) = entry.history.run.filter(|run| run.began + SAME_RESET <= began) {
+        entry.history.reboot(Run { began, ..run }, last_lines_of(&String::from_utf8_lossy(console)));
+        entry.is_due = true;
+    }
+}
+
+const fn reported(pause: Pause) -> engine_protocol::Pause {
+    match pause {
+        Pause::Write => engine_protocol::Pause::PoolFull,
+        Pause::Other => engine_protocol::Pause::Other,
+    }
+}

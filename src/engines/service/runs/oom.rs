@@ -1,0 +1,103 @@
+//! Learns from the kernel's log which processes were killed for lack of memory. The counter in a
+//! container's cgroup is of no use, since LXC removes the cgroup with the container.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{ErrorKind, Read, Seek, SeekFrom};
+use std::os::unix::fs::OpenOptionsExt;
+use std::time::Duration;
+
+use engine_protocol::EndingCause;
+use rustix::fs::OFlags;
+
+use crate::process::since_boot;
+
+const MAX_KILLS: usize = 256;
+/// The most records that are read at once.
+const MAX_RECORDS: usize = 16_384;
+/// The kernel's limit for one record.
+const RECORD_BYTES: usize = 8_192;
+/// A kill explains an ending that comes within this time.
+const KILL_LASTS: Duration = Duration::from_secs(10);
+const SIGKILL: i32 = 9;
+
+pub(super) struct OomKills {
+    log: Option<File>,
+    /// The latest kills, each with the time at which it was read.
+    kills: VecDeque<(Duration, Victim)>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Victim {
+    Process(u32),
+    /// A process in a container. The text begins with the container's name.
+    InContainer(String),
+}
+
+impl OomKills {
+    /// Follows the log from now on.
+    pub(super) fn open() -> Self {
+        let opened =
+            File::options().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open("/dev/kmsg");
+        let log = opened.and_then(|mut log| log.seek(SeekFrom::End(0)).map(|_| log));
+        let log = log.inspect_err(|error| {
+            tracing::warn!("cannot read /dev/kmsg, so kills for lack of memory are not recognized: {error}");
+        });
+        Self { log: log.ok(), kills: VecDeque::new() }
+    }
+
+    pub(super) fn read_new(&mut self) {
+        let (Some(log), mut record) = (&mut self.log, [0; RECORD_BYTES]) else { return };
+        for _ in 0..MAX_RECORDS {
+            let length = match log.read(&mut record) {
+                // The kernel has overwritten records, and goes on with its oldest one.
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => continue,
+                Ok(0) | Err(_) => break,
+                Ok(length) => length,
+            };
+            let text = String::from_utf8_lossy(record.get(..length).unwrap_or_default());
+            self.kills.extend(victim_in(&text).map(|victim| (since_boot(), victim)));
+            self.kills.drain(..self.kills.len().saturating_sub(MAX_KILLS));
+        }
+    }
+
+    /// Whether lack of memory has ended the run of this process, in the server with this name. That
+    /// includes a shell as first process that passes on the kill of its program.
+    pub(super) fn explains(&mut self, (id, name): (u32, &str), cause: EndingCause, ended: Duration) -> bool {
+        self.read_new();
+        let is_kill = [EndingCause::Signal(SIGKILL), EndingCause::Exit(128 + SIGKILL)].contains(&cause);
+        self.kills.iter().filter(|(at, _)| ended < *at + KILL_LASTS).any(|(_, victim)| match victim {
+            Victim::Process(killed) => *killed == id,
+            Victim::InContainer(container) => is_kill && container.starts_with(name),
+        })
+    }
+}
+
+/// Parses a record such as `3,712,9000,-;Out of memory: Killed process 40 (dd) …`.
+fn victim_in(record: &str) -> Option<Victim> {
+    let (head, message) = record.split_once(';')?;
+    // Higher numbers are of messages that a program has written.
+    head.split(',').next()?.parse::<u32>().ok().filter(|priority| *priority < 8)?;
+    if message.starts_with("oom-kill:") {
+        // Only the first match counts, since a guest chooses the names of the cgroups below its own.
+        let name = message.split_once("/lxc.payload.")?.1.split(['/', ',']).next()?;
+        return Some(Victim::InContainer(name.to_owned()));
+    }
+    message.split_once(": Killed process ")?.1.split(' ').next()?.parse().ok().map(Victim::Process)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_kernel_names_a_victim() {
+        let killed = "Memory cgroup out of memory: Killed process 40 (dd) total-vm:9kB\n";
+        assert_eq!(victim_in(&format!("3,712,9000,-;{killed}")), Some(Victim::Process(40)));
+        assert_eq!(victim_in(&format!("11,712,9000,-;{killed}")), None);
+        let summary = "6,711,9000,-;oom-kill:constraint=CONSTRAINT_MEMCG,cpuset=lxc.payload.b,\
+                       oom_memcg=/x/lxc.payload.a,task_memcg=/x/lxc.payload.a/lxc.payload.b,task=dd";
+        assert_eq!(victim_in(summary), Some(Victim::InContainer("a".to_owned())));
+        assert_eq!(victim_in("6,713,9000,-;br0: port 1 entered forwarding state"), None);
+    }
+}

@@ -1,0 +1,139 @@
+//! The request `Vitals`, and the threads that keep its answer up to date.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::{Pause, PoolFault, PoolVitals, Vitals};
+use log_format::event::{ProblemCode, StoreKind};
+use log_format::ids::VpsId;
+
+use super::locks::LockKind;
+use super::runs::LiveRun;
+use super::{Service, guest, spawn_background};
+use crate::lxc;
+use crate::process::wait_for;
+use crate::records::held;
+
+/// How often containers are checked for a freeze, paused machines for room, and pools for faults.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The same for a pool of ZFS, whose check starts a program.
+const ZFS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How soon a server is looked at again while it changes, or while a request holds its lock.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// How often the service looks for servers that run without being in its table.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The last check of each pool.
+#[derive(Default)]
+pub(super) struct PoolChecks(Mutex<BTreeMap<String, PoolCheck>>);
+
+#[derive(Default)]
+struct PoolCheck {
+    fault: Option<PoolFault>,
+    next: Option<Instant>,
+    is_running: bool,
+}
+
+impl Service {
+    pub(super) fn vitals(&self) -> Vitals {
+        let (servers, pools) = (self.runs.vitals(), self.pools.kinds());
+        let checks = held(&self.pool_checks.0);
+        let vitals = |(pool, _)| PoolVitals { fault: checks.get(&pool).and_then(|check| check.fault), pool };
+        Vitals { servers, pools: pools.into_iter().map(vitals).collect() }
+    }
+
+    /// Finds the servers and the faults that exist already, so that the first answer has them.
+    pub(super) fn take_first_vitals(self: &Arc<Self>) {
+        self.check_pools();
+        self.record_unwatched_runs();
+        wait_for(CHECK_INTERVAL, || held(&self.pool_checks.0).values().all(|check| !check.is_running));
+    }
+
+    pub(super) fn watch_runs(self: &Arc<Self>) {
+        let (mut next_check, mut next_search) = (Instant::now(), Instant::now() + SEARCH_INTERVAL);
+        loop {
+            self.runs.due().into_iter().for_each(|vps| self.record_run(vps));
+            let now = Instant::now();
+            if next_check <= now {
+                self.runs.live().iter().for_each(|(vps, run)| self.check_freeze(*vps, run));
+                next_check = now + CHECK_INTERVAL;
+            }
+            if next_search <= now {
+                self.record_unwatched_runs();
+                next_search = now + SEARCH_INTERVAL;
+            }
+            let is_quiet = self.runs.due().is_empty();
+            self.runs.wait_for_ends(if is_quiet { next_check - now } else { RETRY_INTERVAL });
+        }
+    }
+
+    fn record_run(&self, vps: VpsId) {
+        if let Some(_lock) = self.locks.try_take(vps, LockKind::Power) {
+            self.runs.record(&self.places.of(vps));
+        }
+    }
+
+    fn record_unwatched_runs(&self) {
+        let live = self.runs.live();
+        let unwatched = self.places.all().into_iter().filter(|place| !live.contains_key(&place.vps));
+        unwatched.for_each(|place| self.record_run(place.vps));
+    }
+
+    fn check_freeze(&self, vps: VpsId, run: &LiveRun) {
+        let pause = || lxc::is_frozen(&run.freezer_files).then_some(Pause::Other);
+        if run.freezer_files.is_empty() || pause() == run.pause {
+            return;
+        }
+        // A snapshot holds this lock while it keeps the container frozen.
+        let lock = self.locks.try_take(vps, LockKind::Volume);
+        self.runs.set_pause(vps, run.id, lock.as_ref().and_then(|_| pause()));
+    }
+
+    pub(super) fn watch_pool_faults(self: &Arc<Self>) {
+        loop {
+            thread::sleep(CHECK_INTERVAL);
+            self.check_pools();
+        }
+    }
+
+    /// Starts the checks that are due. Each has a thread, since a pool's disk may hang.
+    fn check_pools(self: &Arc<Self>) {
+        let (pools, now) = (self.pools.kinds(), Instant::now());
+        let mut checks = held(&self.pool_checks.0);
+        checks.retain(|name, _| pools.iter().any(|(pool, _)| pool == name));
+        for (pool, kind) in pools {
+            let check = checks.entry(pool.clone()).or_default();
+            if !check.is_running && check.next.is_none_or(|next| next <= now) {
+                check.next = (kind == StoreKind::Zfs).then(|| now + ZFS_CHECK_INTERVAL);
+                check.is_running = spawn_background(self, move |service| service.check_pool(&pool)).is_ok();
+            }
+        }
+    }
+
+    fn check_pool(&self, pool: &str) {
+        let found = self.pools.fault(pool);
+        if found == Ok(None) {
+            self.resume_machines(pool);
+        }
+        if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
+            // A check that has failed says nothing new.
+            (check.fault, check.is_running) = (found.unwrap_or(check.fault), false);
+        }
+    }
+
+    /// Continues the machines that this pool has paused, if it has room again.
+    fn resume_machines(&self, pool: &str) {
+        let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(Pause::PoolFull));
+        for (vps, _) in paused.filter(|(vps, _)| self.fences.pool_of(*vps).as_deref() == Some(pool)) {
+            let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
+            let Some(guest) = guest(&self.places.of(vps)) else { continue };
+            match self.leases.allow_start(vps).and_then(|()| self.resume(guest.as_ref(), pool)) {
+                Ok(()) => tracing::info!(%vps, "continued a machine whose pool has room again"),
+                Err(problem) if problem.code == ProblemCode::NoSpace => {}
+                Err(problem) => tracing::warn!(%vps, "cannot continue a paused machine: {problem}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Finds out whether a pool is still there and takes writes. It writes nothing to the pool.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use engine_protocol::PoolFault;
+use log_format::event::{PoolSite, Problem, StoreKind};
+use rustix::fs::{StatVfsMountFlags, major, minor, statvfs};
+
+use super::{LOOP_FILE, Pools};
+use crate::problem::missing;
+use crate::stores::zfs;
+
+impl Pools {
+    /// The name and the kind of every pool. It waits for no disk.
+    pub(crate) fn kinds(&self) -> Vec<(String, StoreKind)> {
+        self.finished_records().into_iter().map(|record| (record.name, record.kind)).collect()
+    }
+
+    /// What is wrong with a pool. It fails if that cannot be told, and may wait for the disk.
+    pub(crate) fn fault(&self, name: &str) -> Result<Option<PoolFault>, Problem> {
+        let record = self.finished_records().into_iter().find(|record| record.name == name);
+        let record = record.ok_or_else(|| missing("the pool has been removed"))?;
+        let site = self.site(&record);
+        let is_file_lost = matches!(record.site, PoolSite::Loop(_))
+            && fs::metadata(site.records.join(LOOP_FILE))
+                .is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        // This mounts or imports a pool that is back. One that is read-only may not open.
+        let unopened = self.store(&record).err().map(|_| PoolFault::Gone);
+        let fault = match record.kind {
+            _ if is_file_lost => Some(PoolFault::Gone),
+            StoreKind::Zfs => {
+                zfs::fault(&site.dataset()).or_else(|problem| unopened.map(Some).ok_or(problem))?
+            }
+            StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&site.home(), record.kind),
+        };
+        // A pool that is being removed has no fault.
+        Ok(fault.or(unopened).filter(|_| self.finished_records().contains(&record)))
+    }
+}
+
+fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {
+    let Ok(found) = statvfs(home) else { return Some(PoolFault::Gone) };
+    let has_stopped = || {
+        let (device, mounts) = (fs::metadata(home).ok()?.dev(), fs::read("/proc/self/mountinfo").ok()?);
+        let device = format!("{}:{}", major(device), minor(device));
+        Some(has_stopped_writing(&String::from_utf8_lossy(&mounts), &device))
+    };
+    let is_read_only = found.f_flag.contains(StatVfsMountFlags::RDONLY)
+        || (kind == StoreKind::Qcow2 && has_stopped() == Some(true));
+    is_read_only.then_some(PoolFault::ReadOnly)
+}
+
+/// Since Linux 6.15, ext4 stays mounted for writing after an error, and says in an option that it
+/// refuses writes.
+fn has_stopped_writing(mountinfo: &str, device: &str) -> bool {
+    let own = mountinfo.lines().find(|line| line.split(' ').nth(2) == Some(device));
+    let options = own.and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
+    options.split(',').any(|option| matches!(option, "emergency_ro" | "shutdown"))
+}

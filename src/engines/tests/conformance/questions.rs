@@ -1,0 +1,129 @@
+//! Running containers are asked whether they answer, by SIP and by a command.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, UdpSocket};
+use std::thread;
+
+use engine_protocol::Reply::{Answered, Silent, Unknown};
+use engine_protocol::{Ask, EngineRequest, EngineResponse, NicConfig, Question, Reply};
+use log_format::event::{AddressFilter, StoreKind};
+
+use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::ports::{filtered, in_guest, in_mode};
+use crate::vitals::{set_frozen, vitals_once};
+
+pub(crate) fn ask(host: &Host, questions: &[(u8, Ask)]) -> Vec<Reply> {
+    let question = |(number, ask): &(u8, Ask)| Question { vps: vps(*number), ask: ask.clone() };
+    let EngineResponse::Replies(replies) =
+        host.ok(EngineRequest::Ask(questions.iter().map(question).collect()))
+    else {
+        panic!("another answer")
+    };
+    assert!(replies.iter().map(|(id, _)| *id).eq(questions.iter().map(|(number, _)| vps(*number))));
+    replies.into_iter().map(|(_, reply)| reply).collect()
+}
+
+pub(crate) fn sip(card: &NicConfig, port: u16) -> Ask {
+    Ask::Sip { card: Some(card.clone()), port }
+}
+
+/// Counts the packets from and to the ports 5060 to 5079 that cross a bridge, where a sensor is.
+pub(crate) fn count_on_bridge(host: &Host) {
+    host.run("nft add table bridge seen");
+    for hook in ["prerouting", "postrouting"] {
+        host.run(&format!("nft add chain bridge seen on_{hook} {{ type filter hook {hook} priority 0 ; }}"));
+        for port in ["sport", "dport"] {
+            host.run(&format!(
+                "nft add rule bridge seen on_{hook} meta l4proto {{ 6, 17 }} th {port} 5060-5079 counter"
+            ));
+        }
+    }
+}
+
+pub(crate) fn is_bridge_quiet(host: &Host) -> bool {
+    host.run("nft list table bridge seen").matches("counter packets 0 ").count() == 4
+}
+
+/// Ignores the first request, and challenges the same one when it is sent again.
+fn answer_the_second_datagram(socket: &UdpSocket) {
+    let (mut first, mut second) = ([0; 1_024], [0; 1_024]);
+    socket.recv(&mut first).unwrap();
+    let (_, from) = socket.recv_from(&mut second).unwrap();
+    socket.send_to(b"SIP/2.0 401 Unauthorized\r\n\r\n", from).unwrap();
+    assert!(first == second && first.starts_with(b"OPTIONS sip:[fd09::1]:5070 SIP/2.0\r\nVia: SIP/2.0/UDP"));
+}
+
+fn answer_one_connection(listener: &TcpListener, answer: &[u8]) {
+    let (mut stream, _) = listener.accept().unwrap();
+    let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+    let request: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    stream.write_all(answer).unwrap();
+    assert!(request[1].starts_with("Via: SIP/2.0/TCP"), "{request:?}");
+}
+
+#[test]
+fn a_container_is_asked_for_sip_without_a_packet_on_its_port() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "registrar"));
+    let definition = in_mode(&host, 1, AddressFilter::On);
+    let (v4, v6) = (definition.card.clone().unwrap(), definition.more_addresses[0].clone());
+    assert_eq!(ask(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
+    host.ok(EngineRequest::Start(fence(1), definition));
+    host.run("ip address flush dev br9");
+    count_on_bridge(&host);
+    wait_until("the registrar answers", || ask(&host, &[(1, sip(&v4, 5_060))]) == [Answered]);
+    wait_until("IPv6 is ready", || in_guest(&host, 1, || UdpSocket::bind("[fd09::1]:0").is_ok()));
+
+    let udp = |port: u16| in_guest(&host, 1, || UdpSocket::bind(("::", port)).unwrap());
+    let tcp = |port: u16| in_guest(&host, 1, || TcpListener::bind(("::", port)).unwrap());
+    let (slow, only_tcp, web, _deaf) = (udp(5_070), tcp(5_071), tcp(5_072), [udp(5_073), udp(5_074)]);
+    let behind_deaf_udp = tcp(5_074);
+    let foreign = NicConfig { address: "10.9.0.77/24".parse().unwrap(), ..v4.clone() };
+    let questions = [
+        ((1, sip(&v6, 5_070)), Answered),
+        ((1, sip(&v4, 5_071)), Answered),
+        ((1, sip(&v6, 5_072)), Silent),
+        ((1, sip(&v4, 5_073)), Silent),
+        ((1, sip(&v6, 5_074)), Answered),
+        ((1, sip(&v4, 5_075)), Silent),
+        ((1, sip(&foreign, 5_060)), Silent),
+        ((1, Ask::Sip { card: None, port: 5_060 }), Answered),
+        ((1, sip(&v4, 0)), Unknown),
+        ((2, sip(&v4, 5_060)), Unknown),
+    ];
+    let (questions, expected): (Vec<_>, Vec<_>) = questions.into_iter().unzip();
+    let servers = [
+        thread::spawn(move || answer_the_second_datagram(&slow)),
+        thread::spawn(move || answer_one_connection(&only_tcp, b"SIP/2.0 200 OK\r\n\r\n")),
+        thread::spawn(move || answer_one_connection(&web, b"HTTP/1.1 400 Bad Request\r\n\r\n")),
+        thread::spawn(move || answer_one_connection(&behind_deaf_udp, b"SIP/2.0 503 Busy\r\n\r\n")),
+    ];
+    assert_eq!(ask(&host, &questions), expected);
+    servers.into_iter().for_each(|server| server.join().unwrap());
+    assert_eq!(ask(&host, &vec![(1, sip(&v4, 5_060)); 100]), [Answered; 100]);
+    assert!(is_bridge_quiet(&host));
+    assert_eq!(filtered(&host, 1), []);
+}
+
+#[test]
+fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    for number in 1..=3 {
+        host.ok(make_template(fence(number), "busybox"));
+        host.start(number);
+    }
+    let command = |number, line: &str| (number, Ask::Command(line.to_owned()));
+    let talkative = "dd if=/dev/zero bs=64k count=64 && test $(hostname) = pbx1";
+    let questions =
+        [command(1, talkative), command(2, "exit 1"), command(3, "sleep 777"), command(4, "true")];
+    assert_eq!(ask(&host, &questions), [Answered, Silent, Silent, Unknown]);
+    wait_until("the late command is killed", || !host.shell(3, "ps").contains("sleep 777"));
+    wait_until("it is asked again", || ask(&host, &[command(3, "true")]) == [Answered]);
+
+    set_frozen(&host, 3, true);
+    vitals_once(&host, 3, |server| server.pause.is_some());
+    let questions = [command(1, "true\0"), command(2, "no-such-program"), command(3, "true")];
+    assert_eq!(ask(&host, &questions), [Unknown, Silent, Silent]);
+}

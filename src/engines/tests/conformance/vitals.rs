@@ -1,0 +1,181 @@
+//! The service tells how long a server has run, how its runs have ended, and what ails a pool.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::process::Command;
+
+use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerVitals, Vitals};
+use log_format::event::{PoolSite, StoreKind};
+
+use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
+use crate::ports::init_of;
+
+/// Runs the line that is written to /next, once.
+const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
+    until [ -s /next ]; do sleep 0.05; done; line=$(cat /next); rm /next; eval \"$line\"";
+
+fn all_vitals(host: &Host) -> Vitals {
+    let EngineResponse::Vitals(vitals) = host.ok(EngineRequest::Vitals) else { panic!("another answer") };
+    vitals
+}
+
+pub(crate) fn vitals(host: &Host, number: u8) -> Option<ServerVitals> {
+    all_vitals(host).servers.into_iter().find(|server| server.vps == vps(number))
+}
+
+/// Waits until the vitals of a server are as wanted, and returns them.
+#[track_caller]
+pub(crate) fn vitals_once(
+    host: &Host,
+    number: u8,
+    is_wanted: impl Fn(&ServerVitals) -> bool,
+) -> ServerVitals {
+    let mut found = None;
+    wait_until("the vitals change", || {
+        found = vitals(host, number).filter(&is_wanted);
+        found.is_some()
+    });
+    found.unwrap()
+}
+
+pub(crate) fn causes(vitals: &ServerVitals) -> Vec<EndingCause> {
+    vitals.endings.iter().map(|ending| ending.cause).collect()
+}
+
+fn tell(host: &Host, line: &str) {
+    let draft = host.inside(1, "draft");
+    fs::write(&draft, line).unwrap();
+    // The guest cannot remove a file of the host's root.
+    let guest_root = Some(fs::metadata(host.inside(1, "bin")).unwrap().uid());
+    chown(&draft, guest_root, guest_root).unwrap();
+    fs::rename(draft, host.inside(1, "next")).unwrap();
+}
+
+fn kill(id: &str) {
+    output_of(Command::new("sh").args(["-c", "kill -9 $0", id]));
+}
+
+#[test]
+fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, OBEDIENT, "SIGTERM");
+    assert_eq!(vitals(&host, 1), None);
+    host.start(1);
+    assert!(vitals(&host, 1).is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty()));
+    tell(&host, "echo cannot go on; exit 3");
+    let ended = vitals_once(&host, 1, |server| server.ending_count == 1);
+    assert_eq!((ended.run_millis, causes(&ended)), (None, vec![EndingCause::Exit(3)]));
+    assert_eq!(ended.last_output, ["line 3", "line 4", "line 5", "line 6", "cannot go on"]);
+
+    let hog = "busybox dd if=/dev/zero of=/dev/null bs=900M count=1";
+    let lines = ["exit 0", "busybox poweroff -f -n", &format!("exec {hog}"), hog];
+    for (count, line) in (2..).zip(lines) {
+        host.start(1);
+        tell(&host, line);
+        vitals_once(&host, 1, |server| server.ending_count == count);
+    }
+    host.start(1);
+    host.kill_service();
+    kill(&init_of(&host, 1));
+    host.start_engine_service(&[]);
+    let (success, memory) = (EndingCause::Exit(0), EndingCause::OutOfMemory);
+    assert_eq!(
+        causes(&vitals_once(&host, 1, |server| server.ending_count == 6)),
+        [EndingCause::Exit(3), success, success, memory, memory, EndingCause::Signal(9)]
+    );
+
+    host.start(1);
+    host.stop(1, 60);
+    assert_eq!(vitals(&host, 1), None);
+    host.make_script(2, "echo no licence; exit 7", "SIGTERM");
+    let _may_fail = host.order(EngineRequest::Start(fence(2), host.definition(2)));
+    let ended = vitals_once(&host, 2, |server| server.run_millis.is_none());
+    assert_eq!((causes(&ended), ended.last_output), (vec![EndingCause::Exit(7)], vec!["no licence".into()]));
+    host.ok(EngineRequest::Wipe(fence(2)));
+    host.start_engine_service(&[]);
+    assert_eq!(all_vitals(&host).servers, []);
+}
+
+#[test]
+fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_ending() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Btrfs);
+    host.make_script(1, OBEDIENT, "SIGTERM");
+    host.start(1);
+    let before = vitals(&host, 1).unwrap().run_millis;
+    host.start_engine_service(&[]);
+    assert!(before <= vitals(&host, 1).unwrap().run_millis);
+
+    let first = init_of(&host, 1);
+    tell(&host, "busybox reboot -f -n");
+    wait_until("it has rebooted", || ![first.as_str(), ""].contains(&init_of(&host, 1).as_str()));
+    let rebooted = vitals_once(&host, 1, |server| server.run_millis.is_some());
+    assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&init_of(&host, 1)));
+
+    host.ok(EngineRequest::Lease { millis: 0, renewed: vec![(vps(1), 0)], released: Vec::new() });
+    wait_until("the watchdog has stopped it", || host.running().is_empty());
+    host.ok(EngineRequest::Lease { millis: 0, renewed: Vec::new(), released: vec![vps(1)] });
+    host.start(1);
+    assert_eq!(vitals(&host, 1).unwrap().endings, []);
+}
+
+/// The age of a process, by the kernel's own account.
+fn age_millis(id: &str) -> u64 {
+    let stat = fs::read_to_string(format!("/proc/{id}/stat")).unwrap();
+    let ticks: u64 = stat.split(' ').nth(21).unwrap().parse().unwrap();
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    (now.tv_sec * 1_000 + now.tv_nsec / 1_000_000) as u64 - ticks * 10
+}
+
+/// Freezes or thaws a container, as `lxc-freeze` does.
+pub(crate) fn set_frozen(host: &Host, number: u8, is_frozen: bool) {
+    let (v1, v2) = if is_frozen { ("FROZEN", 1) } else { ("THAWED", 0) };
+    let script = format!(
+        "file=$(find . -path \"*/lxc.payload.$0/freezer.state\" -o -path \"*/lxc.payload.$0/cgroup.freeze\" | head -1)
+        case $file in *.state) echo {v1};; *) echo {v2};; esac >$file"
+    );
+    host.in_cgroups(number, &script);
+}
+
+fn await_fault(host: &Host, pool: &str, fault: Option<PoolFault>) {
+    wait_until(&format!("{pool} has the fault {fault:?}"), || {
+        all_vitals(host).pools.iter().any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
+    });
+}
+
+#[test]
+fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let site = PoolSite::Loop(256 << 20);
+    host.ok(EngineRequest::MakePool { name: "spare".to_owned(), kind: StoreKind::Btrfs, site });
+    host.ok(make_template(fence(1), "busybox"));
+    host.start(1);
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    assert_eq!(vitals(&host, 1).unwrap().pause, None);
+
+    set_frozen(&host, 1, true);
+    host.beside_service("mount -o remount,ro pools/spare/mount");
+    vitals_once(&host, 1, |server| server.pause == Some(Pause::Other));
+    await_fault(&host, "spare", Some(PoolFault::ReadOnly));
+    set_frozen(&host, 1, false);
+    host.beside_service("umount --lazy pools/spare/mount");
+    vitals_once(&host, 1, |server| server.pause.is_none());
+    await_fault(&host, "spare", Some(PoolFault::Gone));
+    host.beside_service("mount -o loop,ro pools/spare/pool.img pools/spare/mount");
+    await_fault(&host, "spare", Some(PoolFault::ReadOnly));
+    await_fault(&host, POOL, None);
+}
+
+#[test]
+fn a_new_service_knows_at_once_that_a_pool_of_zfs_is_read_only() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Zfs);
+    let faults = |host: &Host| Vec::from_iter(all_vitals(host).pools.iter().map(|pool| pool.fault));
+    host.start_engine_service(&[]);
+    assert_eq!(faults(&host), [None]);
+    host.run(&format!("zfs set readonly=on {}", host.run("zpool list -H -o name").trim()));
+    host.start_engine_service(&[]);
+    await_fault(&host, POOL, Some(PoolFault::ReadOnly));
+}
