@@ -10,15 +10,18 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use palisade::config;
 use serde_json::{Value, json};
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::Place::{Host1, Office};
+use traffic::phones::office::{self, OfficeOptions};
+use traffic::stop::Stop;
 
 use crate::cluster::Cluster;
 use crate::demo::Demo;
 use crate::servers::Lab;
-use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines};
+use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines, thread_in};
 use crate::wire_cluster::binary;
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
@@ -79,6 +82,9 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 fn the_console_clones_replicates_and_restores_a_server() {
     let Some(lab) = has_browser(OF_SERVERS).then(|| Lab::start(OF_SERVERS)).flatten() else { return };
     lab.run("vps create pbx1");
+    let (stop, options) = (Stop::new(), office_of_three());
+    let inside = stop.clone();
+    let phones = thread_in(&lab.cluster.network, Office, move || office::run(&options, &inside, drop));
     let configuration = lab.cluster.data(Host1).with_file_name("palisade.toml");
     let command =
         format!("{} user one-time-password --config {}", binary().display(), configuration.display());
@@ -90,6 +96,23 @@ fn the_console_clones_replicates_and_restores_a_server() {
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", command),
     );
+    stop.end();
+    phones.join().unwrap().unwrap();
+}
+
+/// Phones that try to register at the server that `with-phones.spec.ts` creates.
+fn office_of_three() -> OfficeOptions {
+    OfficeOptions {
+        address: Office.ipv4().unwrap().into(),
+        first_port: 0,
+        phones: 3,
+        first_account: 100,
+        domain: "pbx.example.net".to_owned(),
+        registrar: ([10, 77, 0, 90], 5060).into(),
+        interval: Duration::from_secs(3),
+        keep_alive: None,
+        spread: Duration::ZERO,
+    }
 }
 
 /// Runs Playwright. If it fails, the panic names the failed tests and their errors.
