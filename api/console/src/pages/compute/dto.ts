@@ -28,3 +28,5 @@ export type RunWithTasks = Schemas['RunWithTasks'];
 export type RunStarted = Schemas['RunStarted'];
 export type Measured = Schemas['LinkMeasured'];
 export type Dataset = Schemas['Dataset'];
+export type History = Schemas['VpsHistory'];
+export type HostLoad = Schemas['HostLoad'];

@@ -7,6 +7,7 @@
   import { sentence, visible } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
+  import { laterWithTexts } from '../guest/later';
   import { remove } from './actions';
   import SelfTest from './SelfTest.svelte';
 
@@ -15,6 +16,8 @@
   const say = words.hosts;
   const heard = $derived(isHeard(host));
   const refused = $derived(hosts.writesRefused ?? (heard ? say.removeRefused : null));
+  const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
+  $effect(() => void load.load());
 
   interface Fact {
     name: string;
@@ -49,6 +52,7 @@
 {#each host.alerts as { kind, detail } (kind)}
   <p class="alert">{visible(detail).split('. ').map(sentence).join(' ')}</p>
 {/each}
+{#if heard && load.Component !== null}<load.Component id={host.id} />{/if}
 <dl>
   {#each facts as { name, text, long } (name)}
     {#if text}<div class:long><dt class="dim">{name}</dt><dd>{text}</dd></div>{/if}

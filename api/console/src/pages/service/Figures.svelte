@@ -6,6 +6,7 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Vps, VpsWithUsage } from '../compute/dto';
+  import History from './History.svelte';
   import Phones from './Phones.svelte';
   import Processes from './Processes.svelte';
   import Trunks from './Trunks.svelte';
@@ -15,6 +16,7 @@
   const say = words.service;
 </script>
 
+<History id={vps.id} />
 <Section title={say.phones}>
   <Loading of={phones} />
   {#if phones.value?.items.length}<Phones phones={phones.value.items} label={say.phones} />{:else if phones.value !== null}<p>{say.noPhones}</p>{/if}

@@ -78,6 +78,7 @@ export const service: Words['service'] = {
   graphs: { processor: 'Prozessor', memory: 'Arbeitsspeicher', disk: 'Platte', traffic: 'Verkehr', phones: 'Telefone', calls: 'Gespräche' },
   received: 'ein',
   sent: 'aus',
+  historyUnknown: 'Sein Host führt den Verlauf und liefert ihn gerade nicht.',
   noHistory: 'Noch ist nichts gemessen.',
   noHistoryMore: { minute: 'Der erste Punkt kommt eine Minute nach seinem Start.', hour: 'Der erste Punkt kommt binnen einer Stunde nach seinem Start.' },
   graphAbout: (title, most) => `${title}: höchstens ${most}`,

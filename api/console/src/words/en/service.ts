@@ -78,6 +78,7 @@ export const service = {
   graphs: { processor: 'Processor', memory: 'Memory', disk: 'Disk', traffic: 'Traffic', phones: 'Phones', calls: 'Calls' },
   received: 'in',
   sent: 'out',
+  historyUnknown: 'Its host keeps the history, and does not give it now.',
   noHistory: 'Nothing is measured yet.',
   noHistoryMore: { minute: 'The first point comes a minute after its start.', hour: 'The first point comes within an hour of its start.' },
   graphAbout: (title: string, most: string) => `${title}: at most ${most}`,

@@ -1,0 +1,112 @@
+<!-- One figure over time, with one line or two. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { minuteOfDay } from '../../lib/format';
+  import { line, ticks, top, type Point } from './graph';
+
+  interface Props {
+    title: string;
+    lines: readonly { name?: string; points: readonly Point[] }[];
+    shown: (value: number) => string;
+    /** 2 for bytes. */
+    base: 2 | 10;
+    from: number;
+    to: number;
+    stepMs: number;
+    /** The time under the pointer, which all graphs share. */
+    pointed: number | null;
+  }
+
+  let { title, lines, shown, base, from, to, stepMs, pointed = $bindable() }: Props = $props();
+
+  const LEFT = 68;
+  const RIGHT = 4;
+  const TOP = 8;
+  const BOTTOM = 88;
+  /** A label of the time axis nearer than this to the edge would be cut. */
+  const HALF_LABEL = 28;
+  /** The newest point counts as the present for so many steps. */
+  const RECENT_STEPS = 3;
+  const say = words.service;
+  const day = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
+  let width = $state(320);
+
+  const values = $derived(lines.flatMap(({ points }) => points.flatMap(({ value }) => value ?? [])));
+  const most = $derived(Math.max(0, ...values));
+  const highest = $derived(top(most, base));
+  const axis = $derived(ticks(from, to, -new Date(to).getTimezoneOffset() * 60_000));
+  const x = (at: number) => LEFT + ((at - from) / (to - from)) * (width - LEFT - RIGHT);
+  const y = (value: number) => BOTTOM - (value / highest) * (BOTTOM - TOP);
+
+  /** The value under the pointer, or else the present one. */
+  function reading(points: readonly Point[]): string {
+    const time = pointed;
+    const value = (time === null ? points.findLast(({ at }) => to - at < RECENT_STEPS * stepMs) : points.find(({ at }) => Math.abs(at - time) <= stepMs / 2))?.value ?? null;
+    return value === null ? say.unknown : shown(value);
+  }
+
+  function point({ offsetX }: PointerEvent): void {
+    pointed = offsetX < LEFT ? null : from + ((offsetX - LEFT) / (width - LEFT - RIGHT)) * (to - from);
+  }
+</script>
+
+<figure bind:clientWidth={width}>
+  <figcaption>
+    <strong>{title}</strong>
+    {#each lines as { name, points }, place (place)}<span class="figures nowrap" class:second={place > 0}>{name} {reading(points)}</span>{/each}
+  </figcaption>
+  <svg role="img" aria-label={values.length === 0 ? `${title}: ${say.unknown}` : say.graphAbout(title, shown(most))} width="100%" height="108" onpointermove={point} onpointerleave={() => (pointed = null)}>
+    {#each values.length === 0 ? [0] : [0, highest / 2, highest] as value (value)}
+      <line x1={LEFT} x2={width - RIGHT} y1={y(value)} y2={y(value)} />
+      {#if values.length > 0}<text x={LEFT - 6} y={y(value) + 4} text-anchor="end">{shown(value)}</text>{/if}
+    {/each}
+    {#each axis.times.filter((at) => x(at) < width - HALF_LABEL) as at (at)}
+      <line x1={x(at)} x2={x(at)} y1={BOTTOM} y2={BOTTOM + 4} />
+      <text x={x(at)} y={BOTTOM + 16} text-anchor="middle">{axis.areDays ? day.format(at) : minuteOfDay(at)}</text>
+    {/each}
+    {#each lines as { points }, place (place)}<path class:second={place > 0} d={line(points, stepMs, x, y)} />{/each}
+    {#if pointed !== null}<line class="pointer" x1={x(pointed)} x2={x(pointed)} y1={TOP} y2={BOTTOM} />{/if}
+  </svg>
+</figure>
+
+<style>
+  figcaption {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 0 10px;
+  }
+
+  span,
+  path {
+    color: var(--accent);
+  }
+
+  .second {
+    color: var(--dim);
+  }
+
+  svg * {
+    pointer-events: none;
+  }
+
+  line {
+    stroke: var(--line);
+  }
+
+  .pointer {
+    stroke: var(--line-strong);
+  }
+
+  text {
+    fill: var(--dim);
+    font-size: 11px;
+  }
+
+  path {
+    fill: none;
+    stroke: currentColor;
+    stroke-width: 1.5;
+    stroke-linecap: round;
+    stroke-linejoin: round;
+  }
+</style>

@@ -1,0 +1,60 @@
+<!-- The graphs of a server: a day by the minute, or 90 days by the hour. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { instant } from '../../lib/countdown';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { History } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import { decimal, size, speed } from '../compute/units';
+  import Graph from './Graph.svelte';
+
+  const { id }: { id: string } = $props();
+
+  /** A short history is drawn over so many steps at least. */
+  const LEAST_STEPS = 60;
+  const say = words.service;
+  const step = $derived(route.params.get('step') === 'hour' ? 'hour' : 'minute');
+  const history = new Polled<History>(() => `/vps/${id}/history?step=${step}`, { idleMs: 60_000 });
+  $effect(() => history.follow());
+  let pointed = $state<number | null>(null);
+
+  const items = $derived((history.value?.items ?? []).map((item) => ({ ...item, at: instant(item.at) })));
+  const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
+  const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
+  const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
+  const of = (figure: Exclude<keyof History['items'][number], 'at'>) => ({ points: items.map((item) => ({ at: item.at, value: item[figure] })) });
+  const graphs = $derived([
+    { title: say.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
+    { title: say.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
+    { title: say.graphs.traffic, lines: [{ name: say.received, ...of('received_bits_per_second') }, { name: say.sent, ...of('sent_bits_per_second') }], shown: (bits: number) => speed(bits / 1e6), base: 10 },
+    { title: say.graphs.processor, lines: [of('cpu_percent')], shown: (percent: number) => `${decimal(percent)}\u00a0%`, base: 10 },
+    { title: say.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
+    { title: say.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },
+  ] as const);
+</script>
+
+<Section title={say.history} about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}>
+  {#snippet actions()}<Choice name="step" label={say.history} choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))} />{/snippet}
+  <Loading of={history} />
+  {#if items.length > 0}
+    <div>{#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}</div>
+  {:else if history.value?.complete === false}
+    <p class="dim">{say.historyUnknown}</p>
+  {:else if history.value !== null}
+    <Nothing text={say.noHistory} more={say.noHistoryMore[step]} />
+  {/if}
+</Section>
+
+<style>
+  div {
+    display: grid;
+    grid-template-columns: repeat(auto-fill, minmax(min(320px, 100%), 1fr));
+    gap: 12px 32px;
+  }
+</style>
