@@ -81,6 +81,9 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 #[test]
 fn the_console_clones_replicates_and_restores_a_server() {
     let Some(lab) = has_browser(OF_SERVERS).then(|| Lab::start(OF_SERVERS)).flatten() else { return };
+    // A container's port would get a link-local address, at which Chromium aborts its requests.
+    let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
+    output_of(lab.cluster.network.run_in(Host1, "/bin/sh").args(["-c", no_ipv6]));
     lab.run("vps create pbx1");
     let (stop, options) = (Stop::new(), office_of_three());
     let inside = stop.clone();
