@@ -400,7 +400,7 @@ test('a forged address leads from the dashboard to the button that allows it', E
   await loaded(page);
   // Other alerts may have pushed it into the folded part of the list.
   const need = page.locator('li').filter({ hasText: 'pbx1 sends packets that the address filter does not allow.' });
-  await page.goto((await need.locator('a').getAttribute('href')) ?? '');
+  await page.goto((await need.locator('a', { hasText: 'See its filter' }).getAttribute('href')) ?? '');
   const row = page.getByRole('row', { name: /^Packets from the address 10\.77\.0\.250/ });
   await expect(row).toContainText('Dropped');
   await checkLooks(page, 'filtered');

@@ -22,6 +22,7 @@ test('an account leads to its server, whose blocked office is unblocked there', 
   await page.keyboard.type('101');
   await page.getByRole('option', { name: `Account at desk, from ${office}` }).click();
   await expect(service(page)).toContainText(/Answers\.\s+3 phones at 1 address, 0 calls\./);
+  await expect(page.getByRole('region', { name: 'History' })).toBeVisible();
   await expect(page.getByRole('table', { name: 'Phones' }).getByRole('rowheader')).toHaveText(['101']);
 
   await write(page, 'POST', '/blocks', { address: office, seconds: 3600 });
@@ -38,8 +39,9 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
   const page = await watch.open('/vps/desk?part=terminal');
   await expect(page.getByLabel('Terminal input')).toBeFocused();
   await expect(page.getByText('Connected to desk as root.')).toBeVisible();
-  await page.keyboard.insertText('kill -STOP $(pgrep -f "[r]egistrar")');
+  await page.keyboard.insertText('kill -STOP $(pidof palisade) && echo $((7 * 11))th');
   await page.keyboard.press('Enter');
+  await expect(page.locator('.xterm-rows')).toContainText('77th');
   await expect.poll(async () => (await read(page, '/vps/desk')).state).toBe('not_answering');
   await page.goto('/vps');
   await expect(row(page)).toContainText('Does not answer');
@@ -72,4 +74,20 @@ test('the alerts of a row are silenced together, and the row says until when', a
   await expect(alert).toHaveText([/Silenced until/]);
   await choose('End the silence');
   await expect.poll(silenced).toEqual([]);
+});
+
+test('a server has graphs of its figures, and its host names its busiest processes', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps');
+  // A point is written when its minute is over.
+  await expect.poll(async () => (await read(page, '/vps/desk/history')).items, { timeout: 150_000 }).toContainEqual(expect.objectContaining({ phones: 3 }));
+  await page.goto('/vps/desk');
+  const history = page.getByRole('region', { name: 'History' });
+  await expect(history.getByRole('img')).toHaveCount(6);
+  await expect(history.getByRole('img', { name: 'Phones: at most 3' })).toBeVisible();
+  await expect(history.getByRole('img', { name: /^Memory: at most \d/ })).toBeVisible();
+  await checkLooks(page, 'history');
+  await page.goto(`/hosts?open=${(await read(page, '/vps/desk')).host.id}`);
+  await expect(page.getByRole('definition').filter({ hasText: /\d\s% of \d+ processors?$/ })).toBeVisible();
+  await expect(page.getByRole('table', { name: 'Top processes' }).getByRole('rowheader')).toHaveCount(5);
+  await checkLooks(page, 'host-load');
 });

@@ -90,8 +90,8 @@
       </ul>
     {/if}
   </div>
-  {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
   <div class="alerts">{#if attention.Component !== null}<attention.Component />{/if}</div>
+  {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
 {/if}
 
 <div class="top">

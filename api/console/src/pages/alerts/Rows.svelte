@@ -27,6 +27,7 @@
       {@const own = linkOf([alert])}
       <p class="dim small">
         {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
+        {#if alert.partition !== null && alert.partition !== 'system' && route.path === '/'}<a href="/vps?customer={encodeURIComponent(alert.partition)}">{say.customer(alert.partition)}</a>{/if}
         {#if isWorded}<bdi lang="en">{escapeInvisible(alert.text)}</bdi>{/if}
         {#if alert.since !== null}<time class="nowrap" datetime={alert.since}>({say.since(shortTime(alert.since, clock.now))})</time>{/if}
       </p>

@@ -22,7 +22,7 @@ test('each dead host leads to its servers, or to itself if it has none', () => {
 test('pools, jobs and named systems lead to their pages', () => {
   const job = alert('run-failed', 'job', 'nightly', { subject: { type: 'job', id: 'backup/nightly', name: 'nightly' } });
   const rows = rowsOf([alert('pool-gone', 'pool', 'fast', { host }), job, alert('system-silent', 'system', '192.0.2.1'), alert('phones-gone', 'system', '192.0.2.8/29')]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/storage', '/backups?job=nightly', '/ip/192.0.2.1', '/settings/endpoints']);
+  expect(rows.map(({ link }) => link?.href)).toEqual([`/storage?host=${host.id}`, '/backups?job=nightly', '/ip/192.0.2.1', '/settings/endpoints']);
   expect(rows[0]?.what).toBe('The pool fast of host1 is gone.');
 });
 

@@ -30,7 +30,6 @@ const MAX_NAMES = 3;
 const ALONE = /^(?:host-inactive|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
 const PLACES: Record<string, Place> = {
-  'engines-down': ['pools', '/storage'],
   countries: ['countries', COUNTRIES],
   'countries-on-trial': ['settings', COUNTRIES],
   'task-failing': ['tasks', '/cluster'],
@@ -40,7 +39,7 @@ const PLACES: Record<string, Place> = {
   license: ['license', '/hosts'],
 };
 /** The tab of a server that mends a kind, unless it is the first. */
-const TABS: Record<string, string> = { 'no-copy': 'recovery', 'late-copy': 'recovery', 'check-failed': 'recovery', 'packets-filtered': 'limits', 'filter-observed': 'limits' };
+const TABS: Record<string, 'recovery' | 'limits'> = { 'no-copy': 'recovery', 'late-copy': 'recovery', 'check-failed': 'recovery', 'packets-filtered': 'limits', 'filter-observed': 'limits' };
 
 const wordsOf = (kind: string): Worded | undefined => new Map(Object.entries(words.alerts.kinds)).get(kind);
 
@@ -77,19 +76,23 @@ export function linkOf(alerts: Row['alerts']): Link | null {
   return place === null ? null : { text: words.alerts.see[place[0]], href: place[1] };
 }
 
-function placeOf({ kind, subject, servers }: Alert, isOne: boolean): Place | null {
+function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place | null {
   const id = encodeURIComponent(subject.id);
   if (Object.hasOwn(PLACES, kind)) return PLACES[kind] ?? null;
   switch (subject.type) {
     case 'host':
+      if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];
       if (kind === 'host-inactive' && servers.length > 0) return ['itsServers', `/vps?host=${id}`];
       return [kind === 'unprotected' || kind === 'untested' ? 'test' : 'hosts', isOne ? `/hosts?open=${id}` : '/hosts'];
-    case 'server':
-      return isOne ? ['server', `/vps/${id}${Object.hasOwn(TABS, kind) ? `?part=${TABS[kind]}` : ''}`] : ['servers', `/vps?alert=${encodeURIComponent(kind)}`];
+    case 'server': {
+      if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];
+      const tab = Object.hasOwn(TABS, kind) ? TABS[kind] : undefined;
+      return tab === undefined ? ['server', `/vps/${id}`] : [tab, `/vps/${id}?part=${tab}`];
+    }
     case 'system':
       return isOne && isAddress(subject.id) ? ['phones', `/ip/${subject.id}`] : ['systems', '/settings/endpoints'];
     case 'pool':
-      return ['pools', '/storage'];
+      return ['pool', host === null ? '/storage' : `/storage?host=${encodeURIComponent(host.id)}`];
     case 'job':
       return ['job', jobPage({ kind: subject.id.split('/')[0] ?? '', name: subject.name })];
     case 'feed':

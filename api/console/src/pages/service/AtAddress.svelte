@@ -6,6 +6,7 @@
   import Section from '../../components/Section.svelte';
   import { polledPhones } from './phones';
   import Phones from './Phones.svelte';
+  import Served from './Served.svelte';
 
   let { address, isSystem, hasPhones = $bindable() }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
 
@@ -31,7 +32,6 @@
 {#if isSystem}
   <Section title={say.phonesOfSystem}>
     <Loading of={served} />
-    {#if served.value?.items.length}<Phones phones={served.value.items} label={say.phonesOfSystem} />{:else if served.value !== null}<p>{say.noPhones}</p>{/if}
-    {#if served.value?.complete === false}<p class="dim small">{say.incomplete}</p>{/if}
+    <Served list={served.value} label={say.phonesOfSystem} />
   </Section>
 {/if}

@@ -7,8 +7,8 @@
   import Section from '../../components/Section.svelte';
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import History from './History.svelte';
-  import Phones from './Phones.svelte';
   import Processes from './Processes.svelte';
+  import Served from './Served.svelte';
   import Trunks from './Trunks.svelte';
 
   const { vps, phones, load }: { vps: Vps; phones: Polled<PhoneList>; load: VpsWithUsage['load'] | undefined } = $props();
@@ -19,11 +19,10 @@
 <History id={vps.id} />
 <Section title={say.phones}>
   <Loading of={phones} />
-  {#if phones.value?.items.length}<Phones phones={phones.value.items} label={say.phones} />{:else if phones.value !== null}<p>{say.noPhones}</p>{/if}
-  {#if phones.value?.complete === false}<p class="dim small">{say.incomplete}</p>{/if}
+  <Served list={phones.value} label={say.phones} />
 </Section>
 {#if vps.service.trunks.length > 0}<Trunks trunks={vps.service.trunks} />{/if}
-{#if load !== undefined}
+{#if load !== undefined && vps.state !== 'unknown'}
   <Section title={say.processes}>
     <Processes processes={load?.processes ?? []} staleSince={load?.stale_since ?? null} none={vps.state === 'stopped' ? words.vps.notRunning : say.noProcesses} />
   </Section>

@@ -20,16 +20,16 @@
   import { shownCheck } from './check';
   import { polledPhones } from './phones';
   import Troubles from './Troubles.svelte';
-  import { copies, counts, flaws, whyUnknown } from './verdict';
+  import { blockedAddresses, copies, counts, flaws, whyUnknown } from './verdict';
 
   /** `load` is undefined while only the list's row is known. */
-  const { vps, load }: { vps: Vps; load: VpsWithUsage['load'] | undefined } = $props();
+  const { vps: reported, load }: { vps: Vps; load: VpsWithUsage['load'] | undefined } = $props();
 
   const say = words.service;
   const own = words.vps;
   const shared = words.compute;
   const open = openAlerts();
-  const phones = polledPhones(() => `/vps/${vps.id}/phones`);
+  const phones = polledPhones(() => `/vps/${reported.id}/phones`);
   const figures = new Later(() => import('./Figures.svelte'));
   const form = new Later(() => import('./CheckForm.svelte'));
   let isAsked = $state(false);
@@ -38,6 +38,8 @@
   $effect(() => void figures.load());
   $effect(() => (isAsked ? void form.load() : undefined));
 
+  /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
+  const vps = $derived(phones.value?.complete ? { ...reported, service: { ...reported.service, blocked_addresses: blockedAddresses(phones.value.items).length } } : reported);
   const alerts = $derived((open.value ?? []).filter((alert) => concerns(alert, vps)));
   const addresses = $derived(addressesOf(vps));
   const copied = $derived(copies(vps, clock.now));

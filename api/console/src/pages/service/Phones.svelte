@@ -45,7 +45,7 @@
         <tr>
           <th scope="row" class="mono account"><bdi>{visible(phone.account)}</bdi></th>
           {#if !isOfAddress}
-            <td><Address address={phone.address} /></td>
+            <td><Address address={phone.address} /> {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}</td>
           {:else if phone.server === null}
             <td><Address address={phone.system} /></td><td></td>
           {:else}
@@ -54,7 +54,6 @@
           {/if}
           <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>
           <td class="figures nowrap">
-            {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}
             <span class:lapsed={!phone.registered}>{(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}</span>
           </td>
         </tr>
@@ -70,7 +69,6 @@
   }
 
   strong {
-    margin-inline-end: 4px;
     color: var(--bad);
   }
 

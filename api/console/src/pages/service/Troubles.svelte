@@ -71,7 +71,7 @@
     {#if told['server-paused']}
       <Item severity="critical" what={say.paused} advice={say.pausedMore(vps.pool)}>
         {#snippet actions()}
-          {#if may('host.read')}<a class="button main" href="/storage">{say.toPool}</a>{/if}
+          {#if may('host.read')}<a class="button main" href="/storage?host={vps.host.id}">{say.toPool}</a>{/if}
           {@render silence('server-paused', say.paused)}
         {/snippet}
       </Item>
@@ -112,7 +112,7 @@
   </ul>
 {/if}
 {#if vps.problem !== null && vps.state !== 'failed'}<p class="problem">{sentence(vps.problem.detail)}</p>{/if}
-<Rows alerts={alerts.filter(({ kind }) => told[kind] !== true)} />
+<Rows alerts={alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && vps.service.blocked_addresses === 0))} />
 
 <style>
   figure {

@@ -15,14 +15,24 @@
 
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
   $effect(() => storage.follow());
+
+  const all = $derived(storage.value?.items ?? []);
+  /** An alert leads to the pools of one host. */
+  const chosen = $derived(all.find(({ host }) => host.id === route.params.get('host')));
 </script>
 
 <Head title={words.titles.storage} about={route.at === null ? '' : words.compute.onlyNow} />
 
-<Networks />
-<Images hosts={storage.value?.items ?? []} />
-{#if may('host.read')}
-  <Memory />
+{#if chosen !== undefined}
   <Loading of={storage} />
-  {#each storage.value?.items ?? [] as row (row.host.id)}<HostPools {row} />{/each}
+  <HostPools row={chosen} />
+  <p><a href="/storage">{words.storage.showAll}</a></p>
+{:else}
+  <Networks />
+  <Images hosts={all} />
+  {#if may('host.read')}
+    <Memory />
+    <Loading of={storage} />
+    {#each all as row (row.host.id)}<HostPools {row} />{/each}
+  {/if}
 {/if}

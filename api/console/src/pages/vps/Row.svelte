@@ -47,7 +47,7 @@
   </td>
   {@render count(say.phones, vps.service.phones)}
   {@render count(say.calls, vps.service.calls)}
-  <td data-label={say.customer}><span class="short" title={vps.partition}>{vps.partition}</span></td>
+  <td class="customer" data-label={say.customer}><span class="short" title={vps.partition}>{vps.partition}</span></td>
   <td data-label={words.compute.host}><span class="short" title={vps.host.name}>{vps.host.name}</span></td>
   <td data-label={say.point}><Age recovery={vps.recovery} hasGoal={false} /></td>
   <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>
@@ -84,6 +84,12 @@
   .mark {
     margin-inline-start: 15px;
     color: var(--warn-text);
+  }
+
+  @media (min-width: 721px) {
+    .customer {
+      padding-inline-start: 24px;
+    }
   }
 
   .buttons {

@@ -43,7 +43,7 @@
           />
         {/if}{shared.server}
       </th>
-      <th>{shared.state}</th><th class="number">{say.phones}</th><th class="number">{say.calls}</th><th>{say.customer}</th><th>{shared.host}</th><th>{say.point}</th>
+      <th>{shared.state}</th><th class="number">{say.phones}</th><th class="number">{say.calls}</th><th class="customer">{say.customer}</th><th>{shared.host}</th><th>{say.point}</th>
       <th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -58,6 +58,10 @@
     height: 16px;
     margin: 0 7px 0 0;
     vertical-align: text-bottom;
+  }
+
+  .customer {
+    padding-inline-start: 24px;
   }
 
   @media (max-width: 720px) {

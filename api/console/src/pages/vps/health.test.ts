@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { sampleAlert, sampleServer as server, sampleService as service } from '../../lib/samples';
+import { concerns } from '../alerts/concerns';
 import { fitting, lampOf, mainVerb, marksOf, stranded } from './health';
 import { isChosen } from './servers';
 
@@ -15,6 +16,11 @@ test('only a server that answers and has no trouble is green', () => {
 test('a pool marks only the servers in it', () => {
   const full = (id: string) => [sampleAlert('pool-nearly-full', 'pool', 'fast', { host: { id, name: '' } })];
   expect([marksOf(server(), full('1')), marksOf(server(), full('2'))]).toEqual([['pool'], []]);
+});
+
+test('of the alerts of its host, only those that explain its state concern a server', () => {
+  const ofHost = (kind: string, id: string) => concerns(sampleAlert(kind, 'host', id), server());
+  expect([ofHost('host-inactive', '1'), ofHost('host-inactive', '2'), ofHost('countries', '1')]).toEqual([true, false, false]);
 });
 
 test('the action of a row fits its state', () => {

@@ -12,6 +12,7 @@ export const alerts: Words['alerts'] = {
   list: 'Alarme',
   more: (n) => `${count.format(n)} weitere`,
   poolOf: (pool, host) => `${pool} von ${host}`,
+  customer: (name) => `Kunde ${name}`,
   since: (time) => `seit ${time}`,
   severities: { critical: 'Kritisch', warning: 'Warnung', notice: 'Hinweis' },
   kinds: {
@@ -66,6 +67,8 @@ export const alerts: Words['alerts'] = {
   },
   see: {
     server: 'Zum Server',
+    recovery: 'Zu seinen Kopien',
+    limits: 'Zu seinem Filter',
     servers: 'Zu den Servern',
     itsServers: 'Zu seinen Servern',
     phones: 'Zu den Telefonen',
@@ -74,6 +77,7 @@ export const alerts: Words['alerts'] = {
     test: 'Neu testen',
     tasks: 'Zu den Aufgaben',
     health: 'Zum Cluster',
+    pool: 'Zum Pool',
     pools: 'Zu den Pools',
     job: 'Zum Auftrag',
     feeds: 'Zu den Feeds',

@@ -2,6 +2,7 @@
 import type { Words } from '../en';
 
 export const storage: Words['storage'] = {
+  showAll: 'Alle Hosts, Netze und Images zeigen',
   poolsOf: (host) => `Pools von ${host}`,
   has: (names) => `hat ${names}`,
   lacks: (names) => `So bekommt er ${names}`,

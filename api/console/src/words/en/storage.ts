@@ -1,6 +1,7 @@
 /** Pools, networks and images, in English. */
 
 export const storage = {
+  showAll: 'Show all hosts, networks and images',
   poolsOf: (host: string) => `Pools of ${host}`,
   has: (names: string) => `has ${names}`,
   lacks: (names: string) => `How to get ${names}`,

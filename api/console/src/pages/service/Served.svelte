@@ -1,0 +1,17 @@
+<!-- The phones of one telephone system. Having none differs from not being seen. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { PhoneList } from '../../lib/dto';
+  import Phones from './Phones.svelte';
+
+  const { list, label }: { list: PhoneList | null; label: string } = $props();
+
+  const say = words.service;
+</script>
+
+{#if list?.items.length}
+  <Phones phones={list.items} {label} />
+  {#if !list.complete}<p class="dim small">{say.incomplete}</p>{/if}
+{:else if list !== null}
+  <p class="dim">{list.complete ? say.noPhones : say.unseenPhones}</p>
+{/if}
