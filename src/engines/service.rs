@@ -58,7 +58,7 @@ use self::fences::Fences;
 use self::filters::Filters;
 use self::leases::Leases;
 use self::locks::ServerLocks;
-use self::questions::RunningChecks;
+use self::questions::{PrivateLinks, RunningChecks};
 use self::runs::Runs;
 use self::session_limits::OpenSessions;
 use self::shares::Shares;
@@ -105,6 +105,7 @@ pub(crate) struct Service {
     runs: Arc<Runs>,
     pool_checks: PoolChecks,
     checks: RunningChecks,
+    private_links: PrivateLinks,
     meters: Meters,
     disk_counts: DiskCounts,
     busiest: Busiest,
@@ -150,6 +151,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         runs,
         pool_checks: PoolChecks::default(),
         checks: RunningChecks::default(),
+        private_links: PrivateLinks::default(),
         meters: Meters::default(),
         disk_counts: DiskCounts::default(),
         busiest: Busiest::default(),

@@ -1,5 +1,6 @@
 //! Checks whether a server answers SIP, by sending it an OPTIONS request.
 
+pub(crate) mod private_link;
 pub(crate) mod round;
 
 use std::io::ErrorKind;

@@ -1,5 +1,7 @@
 //! The request `Ask`: checks servers side by side, by SIP or by a command.
 
+mod links;
+
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,6 +17,8 @@ use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
+use self::links::Found;
+pub(super) use self::links::PrivateLinks;
 use super::runs::LiveRun;
 use super::{Service, spawn_background};
 use crate::engine::InstanceDir;
@@ -45,20 +49,24 @@ impl Service {
         let mut replies = Vec::from_iter(questions.iter().map(|question| (question.vps, Reply::Unknown)));
         let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
         for (number, Question { vps, ask }) in questions.into_iter().enumerate() {
-            match (runs.get(&vps), ask) {
-                (None, _) => {}
-                (Some(run), Ask::Sip { card, port }) => {
-                    by_sip.extend(sip_target(run, card.as_ref(), port).map(|target| (number, target)));
+            let Some(run) = runs.get(&vps) else { continue };
+            let target = match (run.engine, ask) {
+                (_, Ask::Sip { port: 0, .. }) => None,
+                (EngineKind::Lxc, Ask::Sip { card, port }) => {
+                    Some(container_target(run, card.as_ref(), port))
                 }
-                (Some(run), Ask::Command(_)) if run.engine == EngineKind::Qemu => {}
-                // A command would be frozen with its container.
-                (Some(run), Ask::Command(_)) if run.pause.is_some() => {
-                    let _never_fails = sender.send((number, Reply::Silent));
+                (EngineKind::Qemu, Ask::Sip { card: Some(card), port }) if card.bridge.is_some() => {
+                    self.machine_target((vps, port), (run.id, card), (number, sender.clone()))
                 }
-                (Some(_), Ask::Command(line)) => self.ask_by_command(vps, line, (number, sender.clone())),
-            }
+                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => None,
+                (EngineKind::Lxc, Ask::Command(line)) => {
+                    self.ask_by_command((vps, run), line, (number, sender.clone()));
+                    None
+                }
+            };
+            by_sip.extend(target.map(|target| (number, target)));
         }
-        self.ask_by_sip(by_sip, sender);
+        let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
         while let Ok((number, reply)) =
             received.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
@@ -69,18 +77,37 @@ impl Service {
         replies
     }
 
-    fn ask_by_sip(self: &Arc<Self>, targets: Vec<(usize, Target)>, replies: Replies) {
-        let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
-        let _stay_unknown = spawn_background(self, move |_| {
-            let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
-            let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
+    /// The target of a machine that has its link. Another machine is asked by a thread of its own,
+    /// which makes the link first.
+    fn machine_target(
+        self: &Arc<Self>,
+        (vps, port): (VpsId, u16),
+        key: (u32, NicConfig),
+        (number, replies): (usize, Replies),
+    ) -> Option<Target> {
+        let (from, to) = (SocketAddr::new(key.1.gateway, 0), SocketAddr::new(key.1.address.addr(), port));
+        match self.private_links.find(vps, &key) {
+            Found::Ready(network) => return Some(Target { network, from, to }),
+            Found::Unavailable => return None,
+            Found::Missing => {}
+        }
+        let _stays_unknown = spawn_background(self, move |service| {
+            if let Some(network) = service.private_links.make(&service.places.of(vps), &key) {
+                ask_by_sip(vec![(number, Target { network, from, to })], &replies);
+            }
         });
+        None
     }
 
-    fn ask_by_command(self: &Arc<Self>, vps: VpsId, line: String, (number, replies): (usize, Replies)) {
+    fn ask_by_command(
+        self: &Arc<Self>,
+        (vps, run): (VpsId, &LiveRun),
+        line: String,
+        (number, replies): (usize, Replies),
+    ) {
         let mut running = held(&self.checks.0);
-        if running.contains(&vps) {
-            // The last command has outlived its time and its kill.
+        // A command would be frozen with its container, or the last one has outlived its kill.
+        if run.pause.is_some() || running.contains(&vps) {
             let _too_late = replies.send((number, Reply::Silent));
             return;
         }
@@ -106,12 +133,22 @@ impl Service {
     }
 }
 
+/// Asks the targets, each of which has the number of its question. It uses up the calling thread.
+fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
+    let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
+    let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
+    let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
+}
+
 /// A container is asked from inside its network, and from its own address. So the request passes
 /// no bridge, no filter and no sensor.
-fn sip_target(run: &LiveRun, card: Option<&NicConfig>, port: u16) -> Option<Target> {
+fn container_target(run: &LiveRun, card: Option<&NicConfig>, port: u16) -> Target {
     let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
-    let (from, to) = (SocketAddr::new(address, 0), SocketAddr::new(address, port));
-    (run.engine == EngineKind::Lxc && port != 0).then(|| Target { process: Arc::clone(&run.pidfd), from, to })
+    Target {
+        network: Arc::clone(&run.pidfd),
+        from: SocketAddr::new(address, 0),
+        to: SocketAddr::new(address, port),
+    }
 }
 
 /// Starts a line as the container's root, without input or output.

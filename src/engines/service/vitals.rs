@@ -57,7 +57,9 @@ impl Service {
             self.runs.due().into_iter().for_each(|vps| self.record_run(vps));
             let now = Instant::now();
             if next_check <= now {
-                self.runs.live().iter().for_each(|(vps, run)| self.check_freeze(*vps, run));
+                let runs = self.runs.live();
+                runs.iter().for_each(|(vps, run)| self.check_freeze(*vps, run));
+                self.private_links.keep_only(&runs);
                 next_check = now + CHECK_INTERVAL;
             }
             if next_search <= now {

@@ -31,8 +31,8 @@ const TICK: Duration = Duration::from_millis(100);
 
 /// A server's SIP port, and the place from which it is asked.
 pub(crate) struct Target {
-    /// The descriptor of a process in whose network namespace the sockets are made.
-    pub(crate) process: Arc<OwnedFd>,
+    /// The network namespace in which the sockets are made, or a process in it.
+    pub(crate) network: Arc<OwnedFd>,
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
 }
@@ -87,7 +87,7 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Reply> {
 impl Target {
     /// A connected socket; `None` if the server lacks its address, or refuses.
     fn connect(&self, kind: SocketType) -> io::Result<Option<OwnedFd>> {
-        move_into_thread_name_spaces(self.process.as_fd(), ThreadNameSpaceType::NETWORK)?;
+        move_into_thread_name_spaces(self.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
         let family = if self.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         let socket = net::socket_with(family, kind, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
         match net::bind(&socket, &self.from).and_then(|()| net::connect(&socket, &self.to)) {

@@ -5,13 +5,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use engine_protocol::{EngineRequest, EngineResponse, GuestSetup, RunConfig, Running};
+use engine_protocol::{EndingCause, EngineRequest, EngineResponse, GuestSetup, Pause, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::fitness::check;
 use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;
+use crate::vitals::{causes, vitals_once};
 
 const SMALL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
@@ -19,6 +20,18 @@ const DATA_BYTES: u64 = 12 << 20;
 const WRITER: &[u8] = &[
     0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector
     0xb8, 0x01, 0x03, 0xb9, 0x01, 30, 0xba, 0x80, 0x00, 0xcd, 0x13, // int 13h
+    0xf4, 0xeb, 0xfd,
+];
+/// Prints a line on the serial console, and resets the machine.
+const REBOOTER: &[u8] = &[
+    0xba, 0xf8, 0x03, 0xb0, b'!', 0xee, 0xb0, b'\n', 0xee, // out 3f8h
+    0xb0, 0xfe, 0xe6, 0x64, // the keyboard controller's reset
+    0xf4, 0xeb, 0xfd,
+];
+/// Has the BIOS wait for two seconds, and powers the machine off through ACPI.
+const POWER_OFF: &[u8] = &[
+    0xb4, 0x86, 0xb9, 0x20, 0x00, 0x31, 0xd2, 0xcd, 0x15, // int 15h
+    0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, // out 604h
     0xf4, 0xeb, 0xfd,
 ];
 
@@ -103,10 +116,32 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
     host.ok(start.clone());
     wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
-    host.refuses(start.clone(), ProblemCode::NoSpace, "paused: the pool is full");
+    host.refuses(start, ProblemCode::NoSpace, "paused: the pool is full");
+    vitals_once(&host, 1, |machine| machine.pause == Some(Pause::PoolFull));
     host.beside_service("rm pools/small/mount/others");
-    assert_eq!(host.ok(start), EngineResponse::Started(running(1)));
-    wait_until("it writes", || size() > before);
+    wait_until("it writes without another request", || size() > before);
+    vitals_once(&host, 1, |machine| machine.pause.is_none());
+    assert_eq!(host.running(), [running(1)]);
+}
+
+#[test]
+fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Qcow2);
+    host.ok(make(fence(1), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.start(1);
+    let looping = vitals_once(&host, 1, |machine| machine.ending_count > 0);
+    assert_eq!(causes(&looping)[0], EndingCause::Reboot);
+    assert_eq!(looping.last_output.last().unwrap(), "!");
+
+    host.start_engine_service(&[]);
+    output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
+    let ended = vitals_once(&host, 1, |machine| causes(machine).last() == Some(&EndingCause::Unknown));
+    assert!(ended.run_millis.is_none() && looping.ending_count < ended.ending_count);
+
+    host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
+    host.start(2);
+    assert_eq!(causes(&vitals_once(&host, 2, |machine| machine.ending_count > 0)), [EndingCause::Exit(0)]);
 }
 
 #[test]

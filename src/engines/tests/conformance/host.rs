@@ -127,6 +127,11 @@ impl Host {
         self.service.as_mut().is_none_or(|service| service.try_wait().unwrap().is_some())
     }
 
+    /// The PID of a process in this host's network.
+    pub(crate) fn keeper_id(&self) -> String {
+        self.keeper.id().to_string()
+    }
+
     /// A program on this host.
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("nsenter");

@@ -2,9 +2,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
-use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
+use engine_protocol::Reply::{Answered, Silent, Unknown};
+use engine_protocol::{Ask, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
 use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, Virtualization};
 
 use crate::fitness::check;
@@ -12,7 +13,8 @@ use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
     vps, wait_until,
 };
-use crate::ports::{filtered, in_mode, reconfigure};
+use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
+use crate::questions::{ask, count_on_bridge, is_bridge_quiet, sip};
 
 /// Takes its address from the kernel, serves a shell, and waits for the power button.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -29,8 +31,24 @@ dd bs=24 count=1 <&3
 printf flushed >/dev/vda; sync
 poweroff -f
 "#;
+/// Answers SIP over UDP, which busybox cannot.
+const ANSWER: &str = r#"#include <netinet/in.h>
+int main(void) {
+    struct sockaddr_in6 peer = {AF_INET6, htons(5060)};
+    int fd = socket(AF_INET6, SOCK_DGRAM, 0);
+    socklen_t size = sizeof peer;
+    char first;
+    bind(fd, (void *)&peer, size);
+    while (recvfrom(fd, &first, 1, 0, (void *)&peer, &size) > 0)
+        sendto(fd, "SIP/2.0 200 OK\r\n\r\n", 18, 0, (void *)&peer, size);
+}"#;
+/// Has the gateway's addresses on the bridge in the network of process `$0`, until its input ends.
+const ROUTER: &str = "ip link add name eth0 type veth peer name router netns $0
+    nsenter --net --target $0 ip link set router master br9 up; ip link set eth0 up
+    ip address add 10.9.0.254/24 dev eth0; ip address add fd09::fe/64 dev eth0 nodad; cat";
 const PACK: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
 cp "$0/vmlinuz" .; cp -r "$0/modules" root; printf %s "$1" >root/init; chmod +x root/init
+printf 'SIP/2.0 200 OK\r\n' >root/response; printf %s "$2" | cc -static -x c -o root/answer -
 (cd root; find . | cpio --quiet -o -H newc) >initrd; chmod a+r vmlinuz initrd"#;
 
 pub(crate) fn empty_disk(folder: &Path, name: &str, options: &[&str]) -> PathBuf {
@@ -58,7 +76,9 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
         return not_run("`make setup-test` on Debian fetches the kernel");
     }
     let host = Host::new(StoreKind::Qcow2);
-    output_of(Command::new("sh").args(["-c", PACK]).arg(kernel).arg(INIT).current_dir(&host.scratch.0));
+    output_of(
+        Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
+    );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     host.ok(make(fence(1), image(&host.scratch.0), None));
     assert_eq!(host.start(1), running(1));
@@ -81,6 +101,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
 
     its_filter_follows_its_options(&host, &in_guest);
+    it_is_asked_for_sip_by_a_host_without_an_address(&host, &in_guest);
 
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
@@ -91,6 +112,39 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     assert!(host.stop(1, 120).unwrap().is_graceful);
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
+}
+
+/// A router is the gateway, the filter is on, and every private network is closed to the machine.
+fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn Fn(&str) -> String) {
+    let definition = in_mode(host, 1, AddressFilter::On);
+    let cards = [definition.card.clone().unwrap(), definition.more_addresses[0].clone()];
+    in_guest("echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad; ip address add fd09::1/64 dev eth0");
+    in_guest("(trap '' HUP; /answer & nc -ll -p 5071 -e head -n 1 /response &) <&- >&- 2>&-");
+    reconfigure(host, 1, definition);
+    let private_networks = ["10.0.0.0/8", "fd00::/8"].map(|net| net.parse().unwrap()).into();
+    let isolation = Isolation { private_networks, ..Isolation::default() };
+    let before = filtered_under(host, &isolation, 1);
+    host.run("ip address flush dev br9");
+    let mut router = host
+        .command("unshare")
+        .args(["--net", "sh", "-ec", ROUTER])
+        .arg(host.keeper_id())
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap();
+    count_on_bridge(host);
+    for card in &cards {
+        let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(card, port)));
+        wait_until("it answers over UDP and TCP", || ask(host, &questions) == [Answered, Answered, Silent]);
+    }
+    assert_eq!(ask(host, &[(1, Ask::Command("true".to_owned()))]), [Unknown]);
+    assert!(is_bridge_quiet(host));
+    assert_eq!(filtered_under(host, &isolation, 1), before);
+
+    assert!(router.wait().unwrap().success());
+    host.run("ip address add 10.9.0.254/24 dev br9");
+    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
+    wait_until("the host reaches it again", || host.reaches("10.9.0.1"));
 }
 
 fn its_filter_follows_its_options(host: &Host, in_guest: &dyn Fn(&str) -> String) {

@@ -169,13 +169,13 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
 }
 
 #[test]
-fn a_new_service_knows_at_once_that_a_pool_of_zfs_is_read_only() {
+fn a_pool_of_zfs_shows_that_it_is_read_only() {
     need_root!();
-    let mut host = Host::new(StoreKind::Zfs);
-    let faults = |host: &Host| Vec::from_iter(all_vitals(host).pools.iter().map(|pool| pool.fault));
-    host.start_engine_service(&[]);
-    assert_eq!(faults(&host), [None]);
-    host.run(&format!("zfs set readonly=on {}", host.run("zpool list -H -o name").trim()));
-    host.start_engine_service(&[]);
+    let host = Host::new(StoreKind::Zfs);
+    let dataset = format!("{}/palisade", host.run("zpool list -H -o name").trim());
+    await_fault(&host, POOL, None);
+    host.run(&format!("zfs set readonly=on {dataset}"));
+    // zfs-fuse leaves a mounted dataset writable.
+    host.run(&format!("zfs umount {dataset}"));
     await_fault(&host, POOL, Some(PoolFault::ReadOnly));
 }
