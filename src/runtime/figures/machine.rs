@@ -49,8 +49,8 @@ impl Machine {
     }
 }
 
-/// The columns are user, nice, system, idle, iowait, irq, softirq and steal. Those of guests follow,
-/// and are also counted in the first two.
+/// The columns are user, nice, system, idle, iowait, irq, softirq and steal. Those of guests
+/// follow, and are also counted in the first two.
 fn ticks(stat: &str) -> Option<(u64, u64)> {
     let columns = stat.lines().next()?.strip_prefix("cpu ")?.split_whitespace().take(8);
     let columns: Vec<u64> = columns.map(|word| word.parse().ok()).collect::<Option<_>>()?;

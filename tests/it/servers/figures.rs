@@ -1,6 +1,7 @@
 //! What hosts measure of a real container and of themselves, and where its history stays.
 
 use std::fs;
+use std::process::Stdio;
 
 use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Host2, Host3};
@@ -64,8 +65,8 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
 }
 
 fn a_busy_process_is_shown_with_its_server(lab: &Lab) {
-    let spin = ["vps", "exec", "pbx", "--", "sh", "-c", "while :; do :; done"];
-    let mut busy = lab.cluster.palisade(Host1, &spin).stdin(std::process::Stdio::null()).spawn().unwrap();
+    let mut spin = lab.command(Host1, "vps exec pbx");
+    let mut busy = spin.args(["--", "sh", "-c", "while :; do :; done"]).stdin(Stdio::null()).spawn().unwrap();
     let mut shown = Value::Null;
     wait_until("the process is among the busiest", || {
         shown = load(lab);
