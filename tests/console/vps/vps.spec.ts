@@ -140,7 +140,7 @@ test('the search finds a customer, whose ticked servers are stopped and started 
   await expect(row).toContainText('Running');
 });
 
-test('a server without SIP says why its phones are unknown, and can get another check', async ({ watch }) => {
+test('a server without SIP says why its phones are unknown, and can get another check', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps/office');
   await expect(page.getByRole('region', { name: 'Service' })).toContainText(/Running\.\s+Phones and calls are unknown\..*has not spoken SIP/s);
   await loaded(page);

@@ -48,6 +48,10 @@
 {/if}
 
 <style>
+  ul {
+    margin-bottom: 8px;
+  }
+
   summary {
     width: fit-content;
     padding-block: 4px;

@@ -48,6 +48,7 @@
 
   small {
     font-size: 20px;
+    line-height: 1;
     font-weight: 500;
     letter-spacing: 0;
   }

@@ -28,11 +28,11 @@
   const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
   const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
   const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
-  const of = (figure: Exclude<keyof History['items'][number], 'at'>) => ({ points: items.map((item) => ({ at: item.at, value: item[figure] })) });
+  const of = (figure: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({ points: items.map(({ at, [figure]: value }) => ({ at, value: value === null ? null : value / unit })) });
   const graphs = $derived([
     { title: say.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
     { title: say.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
-    { title: say.graphs.traffic, lines: [{ name: say.received, ...of('received_bits_per_second') }, { name: say.sent, ...of('sent_bits_per_second') }], shown: (bits: number) => speed(bits / 1e6), base: 10 },
+    { title: say.graphs.traffic, lines: [{ name: say.received, ...of('received_bits_per_second', 1000) }, { name: say.sent, ...of('sent_bits_per_second', 1000) }], shown: (kbps: number) => speed(kbps / 1000), base: 10 },
     { title: say.graphs.processor, lines: [of('cpu_percent')], shown: (percent: number) => `${decimal(percent)}\u00a0%`, base: 10 },
     { title: say.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
     { title: say.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },

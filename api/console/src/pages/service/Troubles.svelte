@@ -70,6 +70,7 @@
     {/if}
     {#if told['server-paused']}
       <Item severity="critical" what={say.paused} advice={say.pausedMore(vps.pool)}>
+        {#if vps.problem !== null}<p class="dim small" lang="en">{vps.problem.detail}</p>{/if}
         {#snippet actions()}
           {#if may('host.read')}<a class="button main" href="/storage?host={vps.host.id}">{say.toPool}</a>{/if}
           {@render silence('server-paused', say.paused)}
@@ -111,7 +112,7 @@
     {/each}
   </ul>
 {/if}
-{#if vps.problem !== null && vps.state !== 'failed'}<p class="problem">{sentence(vps.problem.detail)}</p>{/if}
+{#if vps.problem !== null && vps.state !== 'failed' && vps.state !== 'paused'}<p class="problem">{sentence(vps.problem.detail)}</p>{/if}
 <Rows alerts={alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && vps.service.blocked_addresses === 0))} />
 
 <style>

@@ -65,7 +65,7 @@
             </td>
             {#if may('storage.edit')}
               <td class="act wide">
-                {#if isInFile(pool)}<Act kind="small" label={named(say.grow, pool)} onclick={() => (growing = pool)}>{say.grow}</Act>{/if}
+                {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act kind="small" label={named(say.grow, pool)} onclick={() => (growing = pool)}>{say.grow}</Act>{/if}
                 <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>{shared.remove}</Act>
               </td>
             {/if}

@@ -45,11 +45,11 @@ export const alerts: Words['alerts'] = {
     'packets-filtered': [(names, n) => `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Adressfilter nicht erlaubt.`, 'Erlauben Sie sie, wenn sie gewollt sind. Andernfalls wurde vielleicht in den Server eingebrochen.'],
     'filter-observed': [(names) => `Gefälschte Adressen werden nur beobachtet: ${names}.`, 'Bis sein Filter an ist, kann ein Server mit den Adressen seiner Nachbarn senden.'],
     'phones-gone': [(names) => `Die meisten Telefone von ${names} sind weg.`, 'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.'],
-    'phones-blocked': [(names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`, 'Sehen Sie nach, warum sie gesperrt wurde, und geben Sie sie frei.'],
+    'phones-blocked': [(names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`, 'Bis zur Freigabe können sie sich weder registrieren noch anrufen.'],
     'trunk-unregistered': [(names) => `Ein Trunk von ${names} registriert sich nicht.`, 'Anrufe von außen kommen nicht an. Prüfen Sie das Konto des Trunks beim Netzbetreiber.'],
     'system-silent': [(names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`, 'Die Telefone fragen vergeblich. Sehen Sie nach der Telefonanlage selbst.'],
 
-    'pool-nearly-full': [(pools) => `Der Pool ${pools} ist fast voll.`, 'Seine Server können vielleicht nicht mehr schreiben. Vergrößern Sie ihn, ziehen Sie einen Server um, oder entfernen Sie Snapshots.'],
+    'pool-nearly-full': [(pools) => `Der Pool ${pools} ist voll oder fast voll.`, 'Seine Server können vielleicht nicht mehr schreiben. Schaffen Sie Platz, oder ziehen Sie einen Server in einen anderen Pool um.'],
     'pool-read-only': [(pools) => `Der Pool ${pools} ist nur lesbar.`, 'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.'],
     'pool-gone': [(pools) => `Der Pool ${pools} ist verschwunden.`, 'Hängen Sie ihn wieder ein, oder lassen Sie einen anderen Host seine Server übernehmen.'],
 
