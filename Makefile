@@ -64,10 +64,10 @@ deb release: build
 	scripts/setup.sh package
 	scripts/package.sh $@ target/release/palisade
 
-# Needs root.
+# Needs root. MINUTES=60 makes the test of honest traffic last an hour.
 test-alerts: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
-	scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
+	PALISADE_MINUTES=$(or $(MINUTES),0) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
 
 # Needs root. ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
 test-hosting: setup-test

@@ -1,6 +1,6 @@
 //! The troubles of virtual servers and pools that the log shows.
 
-use log_format::event::{AddressFilter, Alert, Condition, PoolRef};
+use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind};
 use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
 use projections::decide::{Vps, VpsState};
 
@@ -71,7 +71,13 @@ fn filtered_packets(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<
 fn full_pool(shown: ComputeView<'_>, place: &PoolRef) -> Alert {
     let (host, pool) = (shown.host_name(place.host), &place.pool);
     let text = format!("{host}: the pool {pool} is nearly full");
-    let remedy = format!("`palisade storage grow {pool} --to SIZE` makes room, and so does a server's move");
+    let remedy = if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {
+        "delete snapshots, or move a machine to another pool".to_owned()
+    } else {
+        format!(
+            "delete snapshots, move a server, or run `palisade storage grow {pool} --to SIZE` for a pool in a file"
+        )
+    };
     let alert = About::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
     with_servers(alert, shown.compute.servers().filter(|vps| vps.place == *place))
 }

@@ -61,9 +61,8 @@ pub(super) fn of_server(seen: &Seen<'_>, summary: &Summary, log: &Alerts, findin
         }
         ServerCondition::Paused if seen.pause == Some(Pause::PoolFull) => {
             let pool = &seen.vps.place.pool;
-            let remedy = format!(
-                "it goes on once the pool has room, as after `palisade storage grow {pool} --to SIZE`"
-            );
+            let remedy =
+                "it goes on once the pool has room: delete snapshots, or move another machine".to_owned();
             Some((
                 AlertKind::ServerPaused,
                 format!("{name} is paused, since its pool {pool} is full"),

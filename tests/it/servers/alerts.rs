@@ -7,6 +7,7 @@ mod copies;
 mod hosts;
 mod phones;
 mod pools;
+mod quiet;
 mod set_up;
 mod silence;
 
@@ -41,11 +42,16 @@ struct Site {
 impl Site {
     /// Hosts without an engine service; `None` without root.
     fn bare(test: &str) -> Option<Self> {
+        Self::with_patience(test, 2)
+    }
+
+    /// The same, with the seconds after which a matter of set-up is mailed.
+    fn with_patience(test: &str, seconds: u32) -> Option<Self> {
         let folder = Scratch::new("alerts");
         // No lease ends during a test, and no country database of this machine counts.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
         let sections = format!(
-            "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = 2\n{geo}[outside]\n{ALLOW_OPERATOR}"
+            "[vps]\nlease_seconds = 600\n[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}"
         );
         let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
         let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));

@@ -22,6 +22,7 @@ use std::time::Instant;
 use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Office};
 
+pub(super) use self::call::Call;
 use self::customer::{Customer, Point};
 use super::Lab;
 use crate::support::{output_of, wait_for};
@@ -71,9 +72,9 @@ impl Store {
     }
 }
 
-/// The image of the reference guest, as a container.
-pub(super) fn reference_guest() -> PathBuf {
-    Store { image: "reference-guest", is_machine: false, ..Store::chosen() }.image()
+/// Creates the reference guest as the server `pbx`.
+pub(super) fn create_pbx(lab: &Lab) {
+    create(lab, &Store::chosen());
 }
 
 #[test]

@@ -49,9 +49,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     let Some(site) = Site::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
     site.run("vps create pbx1 --grace 1");
-    site.run("replication add offsite --to host2 --every 1m --vps pbx1 --no-measure");
-    site.run("replication pause offsite");
-    site.lab.settle();
+    site.run("replication add offsite --to host2 --every 24h --vps pbx1 --no-measure");
     site.run("replication run offsite");
 
     site.fill_pool(Host2);
@@ -66,7 +64,7 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
 
     write_noise(&site, "pbx1", 200);
     limit_link(&site, "2mbit");
-    site.run("replication resume offsite");
+    site.run("replication set offsite --every 1m");
     let late = [("late-copy", "pbx1"), ("cycle-too-short", "offsite"), ("slow-link", "offsite")];
     wait_for(10, "the copy is late", || site.posted(late[0], false).is_some());
     site.tells_of(&late);

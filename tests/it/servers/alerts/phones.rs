@@ -10,7 +10,7 @@ use traffic::stop::Stop;
 
 use super::set_up::registrar;
 use super::{DEADLINES, Site};
-use crate::servers::telephone::reference_guest;
+use crate::servers::telephone::create_pbx;
 use crate::support::{thread_in, wait_for};
 
 /// An account at a carrier, which is a server of the template `registrar`.
@@ -26,17 +26,21 @@ fatal_retry_interval = 10
 auth_rejection_permanent = no
 [carrier](password)
 username = 110
-password = forgotten
+password = PASSWORD
 ";
 
 /// Three phones of the office, which register until this is dropped, and never sign off.
-struct Phones(Stop, Option<JoinHandle<()>>);
+pub(super) struct Phones(Stop, Option<JoinHandle<()>>);
 
 impl Phones {
     fn register_at(site: &Site, address: &str) -> Self {
+        Self::from_port(site, address, 41_000)
+    }
+
+    pub(super) fn from_port(site: &Site, address: &str, first_port: u16) -> Self {
         let options = OfficeOptions {
             address: Office.ipv4().unwrap().into(),
-            first_port: 41_000,
+            first_port,
             phones: 3,
             first_account: 100,
             domain: address.to_owned(),
@@ -59,20 +63,25 @@ impl Drop for Phones {
     }
 }
 
+impl Site {
+    /// Adds the servers `pbx` and `carrier`.
+    pub(super) fn add_asterisk_with_trunk(&self, password: &str) {
+        let trunk = TRUNK.replace("PASSWORD", password);
+        self.run("vps create carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
+        create_pbx(&self.lab);
+        let modules =
+            "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
+        let files = format!("cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{trunk}' >>pjsip.conf");
+        self.lab.inside("pbx", &files);
+        self.run("vps restart pbx");
+    }
+}
+
 #[test]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
-    let (office, image) = (Office.ipv4().unwrap(), reference_guest());
-    site.run("vps create carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
-    site.run(&format!(
-        "vps create pbx --address 10.77.0.20 --memory 512M --grace 1 --image {}",
-        image.display()
-    ));
-    let modules =
-        "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
-    let files = format!("cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{TRUNK}' >>pjsip.conf");
-    site.lab.inside("pbx", &files);
-    site.run("vps restart pbx");
+    let office = Office.ipv4().unwrap();
+    site.add_asterisk_with_trunk("forgotten");
     let _phones = Phones::register_at(&site, "10.77.0.20");
     wait_for(DEADLINES, "its phones are known", || site.lab.rows("vps phones pbx").len() == 3);
 

@@ -30,7 +30,7 @@ const AUDIBLE: u32 = 15;
 static CALLS: AtomicU32 = AtomicU32::new(0);
 
 /// Dropping it ends the sound, and tells the guest nothing.
-pub(super) struct Call {
+pub(in crate::servers) struct Call {
     dialog: Dialog,
     sound: Arc<Sound>,
 }
@@ -56,7 +56,7 @@ struct Dialog {
 }
 
 impl Call {
-    pub(super) fn to_the_echo(account: u32) -> Self {
+    pub(in crate::servers) fn to_the_echo(account: u32) -> Self {
         let bind = || UdpSocket::bind((Office.ipv4().unwrap(), 0)).unwrap();
         let (socket, media) = (bind(), bind());
         socket.connect((PBX, 5060)).unwrap();
@@ -71,7 +71,7 @@ impl Call {
         Self { dialog, sound }
     }
 
-    pub(super) fn hears_its_echo(&self) {
+    pub(in crate::servers) fn hears_its_echo(&self) {
         let before = self.sound.echoed.load(SeqCst);
         wait("the call hears its echo", || before + AUDIBLE <= self.sound.echoed.load(SeqCst));
         assert_eq!(self.sound.garbled.load(SeqCst), 0, "packets came back changed");
@@ -89,7 +89,7 @@ impl Call {
         assert!(first < end && lost.is_empty(), "lost: {lost:?}");
     }
 
-    pub(super) fn hang_up(mut self) {
+    pub(in crate::servers) fn hang_up(mut self) {
         let answer = self.dialog.ask("BYE", |request| request);
         assert_eq!(sip::parse(&answer).unwrap().status(), Some(200), "{}", String::from_utf8_lossy(&answer));
     }

@@ -1,0 +1,68 @@
+//! Honest traffic, and restarts that were asked for, raise no alert. `PALISADE_MINUTES` says for
+//! how long; the default is one round.
+
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use traffic::namespaces::Place::{Host1, Host2, Office};
+use traffic::stop::Stop;
+
+use super::phones::Phones;
+use super::{DEADLINES, Site};
+use crate::servers::telephone::Call;
+use crate::support::wait_for;
+
+/// The length of the call that follows each step.
+const CALL: Duration = Duration::from_secs(20);
+
+#[test]
+#[ignore = "takes minutes: make test-alerts"]
+fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
+    let Some(mut site) = Site::with_patience("honest_traffic_raises_no_alert", 300) else { return };
+    site.lab.add_pools("3G");
+    site.add_asterisk_with_trunk("Kx7-110-vQ");
+    site.run("vps create pbx2 --template registrar --grace 1 --address 10.77.0.22");
+    site.run("replication add offsite --to host2 --every 1m --vps pbx --no-measure");
+    let _phones = [("10.77.0.20", 41_000), ("10.77.0.22", 42_000)]
+        .map(|(address, first_port)| Phones::from_port(&site, address, first_port));
+    let minutes = env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));
+    let (start, mut steps) = (Instant::now(), 0);
+    while steps == 0 || start.elapsed() < Duration::from_secs(60 * minutes) {
+        steps += round(&mut site);
+        let alerts = site.lab.rows("alerts --all");
+        let recorded = Vec::from_iter(alerts.iter().filter(|alert| alert["ended_at"].is_string()));
+        assert!(recorded.is_empty() && site.webhook.bodies().is_empty(), "{:?}", site.webhook.bodies());
+        println!("no alert in {} minutes, with {steps} steps and calls", start.elapsed().as_secs() / 60);
+    }
+}
+
+/// Returns the number of its steps.
+fn round(site: &mut Site) -> usize {
+    let steps: [&dyn Fn(&mut Site); 7] = [
+        &|site| drop(site.run("vps restart pbx")),
+        &|site| drop(site.run("vps move pbx2 --to host2")),
+        &|site| site.lab.cluster.restart_with(Host1, &[]),
+        &|site| ["vps stop pbx", "vps start pbx"].into_iter().for_each(|line| drop(site.run(line))),
+        &|site| drop(site.lab.inside("pbx", "systemctl restart asterisk")),
+        &|site| drop(site.run("vps move pbx2 --to host1")),
+        &|site| {
+            site.lab.kill_engine_service(Host2);
+            site.lab.start_engine_service(Host2, false);
+        },
+    ];
+    for step in steps {
+        step(site);
+        wait_for(DEADLINES, "the cluster is whole", || site.lab.cluster.is_whole());
+        site.wait_for_state("pbx", "running");
+        let office = site.lab.cluster.network.door(Office).unwrap();
+        let talk = move || {
+            office.enter().unwrap();
+            let call = Call::to_the_echo(104);
+            call.hears_its_echo();
+            Stop::new().wait(CALL);
+            call.hang_up();
+        };
+        thread::spawn(talk).join().unwrap();
+    }
+    steps.len()
+}
