@@ -74,7 +74,7 @@ fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool 
 }
 
 impl Service {
-    /// The state of all running servers. They are queried in parallel, so machines that hang delay
+    /// The state of all running servers. Machines are queried in parallel, so those that hang delay
     /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
         let found = |place: InstanceDir| Some((guest(&place).filter(|_| !is_test_boot(&place))?, place));
@@ -83,10 +83,14 @@ impl Service {
         let running_state = |(guest, place): &(Box<dyn Guest>, InstanceDir)| {
             running_state_with_links(place, guest.as_ref(), links.as_deref())
         };
+        let runs = self.runs.live();
+        let may_hang =
+            |place: &InstanceDir| runs.get(&place.vps).is_none_or(|run| run.engine == EngineKind::Qemu);
         thread::scope(|scope| {
             let begin =
                 |server| thread::Builder::new().spawn_scoped(scope, move || running_state(server)).ok();
-            let threads: Vec<_> = guests.iter().map(begin).collect();
+            let threads: Vec<_> =
+                guests.iter().map(|server| may_hang(&server.1).then(|| begin(server))?).collect();
             let results = threads.into_iter().map(|thread| thread?.join().ok());
             results
                 .zip(&guests)
