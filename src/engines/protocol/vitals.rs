@@ -114,7 +114,8 @@ pub struct Question {
 pub enum Ask {
     /// An OPTIONS request, over UDP and then TCP. Any SIP response counts.
     Sip {
-        /// The address to ask; `None` for a container's loopback address.
+        /// The address to ask, which for a machine must be on its first card; `None` for a
+        /// container's loopback address.
         card: Option<NicConfig>,
         /// The port to ask.
         port: u16,
@@ -130,6 +131,6 @@ pub enum Reply {
     Answered,
     /// The server has not answered in time, or its command has failed.
     Silent,
-    /// The server could not be asked: it does not run, or cannot be reached from this host.
+    /// The server could not be asked: it does not run, or this host cannot put the question.
     Unknown,
 }
