@@ -1,7 +1,7 @@
 //! `GET /metrics`: this host's counters, in the Prometheus text format 0.0.4.
 //!
-//! Labels are names of rules, tables, sets, hosts and servers, never text from the network, so the number of
-//! series is bounded. Counters start with the process, as Prometheus expects.
+//! Labels are names of rules, tables, sets, hosts and servers, never text from the network, so the
+//! number of series is bounded. Counters start with the process, as Prometheus expects.
 
 mod alerts;
 mod servers;

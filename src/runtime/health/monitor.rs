@@ -75,6 +75,16 @@ impl Watched {
     }
 }
 
+/// A server at one look.
+#[derive(Clone, Copy)]
+struct Sighting<'a> {
+    vps: &'a Vps,
+    /// Since when the log had its state before the vitals were read.
+    log_since: Timestamp,
+    vitals: Option<&'a Vitals>,
+    now: Now,
+}
+
 /// What one look has found, and what follows from it.
 #[derive(Default)]
 struct Look {
@@ -156,8 +166,9 @@ impl ServiceMonitor {
         let compute = &blocks.views.compute;
         self.take_replies(&mut look);
         self.servers.retain(|id, _| log_since.contains_key(id));
-        for (vps, since) in log_since.iter().filter_map(|(id, since)| Some((compute.vps(*id)?, *since))) {
-            self.look_at_server(blocks, (vps, since), (vitals, now), &mut look);
+        for (id, log_since) in log_since {
+            let Some(vps) = compute.vps(*id) else { continue };
+            self.look_at_server(blocks, Sighting { vps, log_since: *log_since, vitals, now }, &mut look);
         }
         for pool in vitals.iter().flat_map(|vitals| &vitals.pools) {
             let place = PoolRef { host: this, pool: pool.pool.clone() };
@@ -184,13 +195,8 @@ impl ServiceMonitor {
         }
     }
 
-    fn look_at_server(
-        &mut self,
-        blocks: Blocks<'_>,
-        (vps, log_since): (&Vps, Timestamp),
-        (vitals, now): (Option<&Vitals>, Now),
-        look: &mut Look,
-    ) {
+    fn look_at_server(&mut self, blocks: Blocks<'_>, sighting: Sighting<'_>, look: &mut Look) {
+        let Sighting { vps, log_since, vitals, now } = sighting;
         let (compute, addresses) = (&blocks.views.compute, addresses_of(vps));
         let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
         let watched = self.servers.entry(vps.id).or_default();

@@ -89,8 +89,12 @@ pub(super) fn of_server(seen: &Seen<'_>, summary: &Summary, log: &Alerts, findin
         findings.add(about.alert(*kind, text, remedy), seen.has_pool_fault);
     }
     let is_out = outage.is_some() || seen.health.condition == Some(ServerCondition::Starting);
-    let phones = format!("`palisade vps phones {name}` lists the phones");
-    of_phones((&about, &phones), (&seen.health.service, summary), is_out, log, findings);
+    let listing = &format!("`palisade vps phones {name}` lists the phones");
+    of_phones(
+        System { about: &about, listing, service: &seen.health.service, summary, is_out },
+        log,
+        findings,
+    );
 }
 
 pub(super) fn of_system(
@@ -105,21 +109,28 @@ pub(super) fn of_system(
         let text = format!("{} does not answer its phones", about.name());
         findings.found.push(about.alert(AlertKind::SystemSilent, &text, "look at that system's machine"));
     }
-    of_phones((about, "the page Endpoints lists the phones"), (service, summary), is_silent, log, findings);
+    let listing = "the page Endpoints lists the phones";
+    of_phones(System { about, listing, service, summary, is_out: is_silent }, log, findings);
 }
 
-/// `is_out` says that the system itself does not serve, which explains lapsed phones and trunks.
-fn of_phones(
-    (about, phones): (&About, &str),
-    (service, summary): (&Service, &Summary),
+/// A server or a named system, with its phones.
+#[derive(Clone, Copy)]
+struct System<'a> {
+    about: &'a About,
+    /// Says where its phones are listed.
+    listing: &'a str,
+    service: &'a Service,
+    summary: &'a Summary,
+    /// Whether it does not serve, which explains lapsed phones and trunks.
     is_out: bool,
-    log: &Alerts,
-    findings: &mut Findings,
-) {
+}
+
+fn of_phones(system: System<'_>, log: &Alerts, findings: &mut Findings) {
+    let System { about, listing, service, summary, is_out } = system;
     let (name, blocked) = (about.name(), service.blocked_addresses.unwrap_or(0));
     if 0 < blocked {
         let text = format!("{name}: an address from which its phones work is blocked");
-        let remedy = format!("{phones}, and `palisade unblock ADDRESS` lets them back in");
+        let remedy = format!("{listing}, and `palisade unblock ADDRESS` lets them back in");
         findings.found.push(about.alert(AlertKind::PhonesBlocked, &text, &remedy));
     }
     if 0 < summary.lapsed {
@@ -130,7 +141,7 @@ fn of_phones(
             findings.undecided.insert(id);
         } else if MIN_PHONES_GONE <= gone && summary.phones < Some(gone) {
             let text = format!("{name}: most of its phones are gone");
-            let remedy = format!("{phones}; ask whether their office has power and internet");
+            let remedy = format!("{listing}; ask whether their office has power and internet");
             findings.add(about.alert(AlertKind::PhonesGone, &text, &remedy), is_out || 0 < blocked);
         }
     }

@@ -204,6 +204,12 @@ impl Lab {
         format!("/proc/{service}/root{mount}").into()
     }
 
+    /// The folder of a pool in a file, as the service sees it.
+    pub(super) fn pool_named(&self, place: Place, name: &str) -> PathBuf {
+        let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
+        format!("/proc/{}/root{}/pools/{name}/mount", service.id(), self.directory(place).display()).into()
+    }
+
     /// Deletes the subvolume with this id in its name, as an administrator who needs room would.
     pub(super) fn delete_subvolume(&self, place: Place, id: &str) {
         let (service, mount) = self.mount(place);

@@ -1,4 +1,4 @@
-//! API responses about the service of a telephone system: whether it answers, its phones and trunks.
+//! API responses about whether a telephone system answers, and about its phones and trunks.
 
 use projections::decide::{self, VpsState};
 use serde::{Deserialize, Serialize};

@@ -80,7 +80,11 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Search { q, system, page, per } = call.query()?;
     let (Page { skip, take }, rights) = (page::parse(page, per)?, call.rights()?);
-    let system = system.map(|typed| parse_network("system", &typed)).transpose()?;
+    let refusal = |typed| format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
+    let read = |typed: String| {
+        parse_network("system", &typed).map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
+    };
+    let system = system.map(read).transpose()?;
     if MAX_SEARCH_BYTES < q.len() {
         return Err(ApiError::invalid_parameter(
             "q",

@@ -1,5 +1,6 @@
 //! Pools that fill, turn read-only or go, and the servers in them.
 
+use std::fs;
 use std::process::Command;
 
 use traffic::namespaces::Place::Host1;
@@ -33,4 +34,40 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     site.tells_of(&[("pool-gone", "")]);
     in_service(&format!("umount {mount}"));
     site.ends(&[("pool-gone", "")]);
+}
+
+/// Has the BIOS write one sector to cylinder 30, and halts.
+const WRITER: &[u8] = &[
+    0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector
+    0xb8, 0x01, 0x03, 0xb9, 0x01, 30, 0xba, 0x80, 0x00, 0xcd, 0x13, // int 13h
+    0xf4, 0xeb, 0xfd,
+];
+
+#[test]
+#[ignore = "emulates a machine: make test-alerts"]
+fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
+    let Some(mut site) = Site::bare("a_machine_that_a_full_pool_has_paused") else { return };
+    site.lab.start_engine_service(Host1, false);
+    site.run("storage init --kind qcow2 --loop 256M");
+    site.run("network add LAN 10.77.0.0/24 --bridge br0");
+    let (disk, mut bytes) = (site.folder.path().join("disk").display().to_string(), vec![0; 16 << 20]);
+    bytes[..WRITER.len()].copy_from_slice(WRITER);
+    bytes[510..512].copy_from_slice(b"\x55\xaa");
+    fs::write(&disk, bytes).unwrap();
+    site.shell(Host1, &format!("qemu-img convert -f raw -O qcow2 {disk} {disk}.qcow2"));
+    let how = "--engine qemu --allow-emulation --memory 64M --grace 1 --no-start";
+    site.run(&format!("vps create vm --image {disk}.qcow2 {how}"));
+    let others = site.lab.pool_named(Host1, "qcow2").join("others");
+    site.shell(
+        Host1,
+        &format!("! dd if=/dev/zero of={0} bs=1M && ! dd if=/dev/zero bs=1k >>{0}", others.display()),
+    );
+    site.lab.attempt(Host1, "vps start vm");
+
+    let paused = [("server-paused", "vm")];
+    assert_eq!(site.tells_of(&paused)["text"], "vm is paused, since its pool qcow2 is full");
+    assert_eq!(site.lab.vps("vm")["state"], "paused");
+    fs::remove_file(others).unwrap();
+    site.ends(&paused);
+    assert_eq!(site.kinds_about("vm"), ["server-paused"]);
 }
