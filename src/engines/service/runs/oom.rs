@@ -79,7 +79,7 @@ fn victim_in(record: &str) -> Option<Victim> {
     // Higher numbers are of messages that a program has written.
     head.split(',').next()?.parse::<u32>().ok().filter(|priority| *priority < 8)?;
     if message.starts_with("oom-kill:") {
-        // Only the first match counts, since a guest chooses the names of the cgroups below its own.
+        // Only the first match counts, since a guest names the cgroups below its own.
         let name = message.split_once("/lxc.payload.")?.1.split(['/', ',']).next()?;
         return Some(Victim::InContainer(name.to_owned()));
     }
