@@ -163,6 +163,11 @@ fn a_data_directory_of_format_11_opens_completely() {
     opens_completely("format-11.tar.gz", &[&limits[..], &["work=grow_pool"]].concat());
 }
 
+#[test]
+fn a_data_directory_of_format_12_opens_completely() {
+    opens_completely("format-12.tar.gz", &["AlertsRaised", "AlertSilenced", "AlertsEnded", "work=restart"]);
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
