@@ -205,6 +205,8 @@ impl ServiceMonitor {
             self.sensors.system_restarted(&addresses, now.wall);
         }
         if !vps.is_on {
+            // A task may start it again, with the same troubles.
+            look.findings.undecided.extend(troubles::ids_during_task(blocks.views, vps));
             return;
         }
         let (summary, check) = (self.sensors.summary(&addresses, now.wall), compute.required_check(vps));
@@ -224,7 +226,7 @@ impl ServiceMonitor {
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
             true if check.is_some() => "silent",
-            false if watched.watch.has_answered_lately(now.monotonic) => "answering",
+            false if is_in_service && watched.watch.has_answered_lately(now.monotonic) => "answering",
             _ => "unknown",
         };
         let (service, endings) =
@@ -239,7 +241,7 @@ impl ServiceMonitor {
             health: &health,
             check: check.as_ref(),
             pause: own.and_then(|own| own.pause),
-            is_proven: watched.watch.is_proven(now.monotonic),
+            is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             has_pool_fault: pools.any(|pool| pool.pool == vps.place.pool && pool.fault.is_some()),
         };
         troubles::of_server(&seen, &summary, &blocks.views.mail.alerts, &mut look.findings);

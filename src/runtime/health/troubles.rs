@@ -43,6 +43,15 @@ pub(super) fn of_pool(views: &ReadModels, place: &PoolRef, fault: PoolFault) -> 
     with_servers(About::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
 }
 
+/// The ids of all alerts that a server can have; none unless a task works on it.
+pub(super) fn ids_during_task(views: &ReadModels, vps: &Vps) -> Vec<String> {
+    if !views.compute.open_jobs().any(|job| job.vps() == Some(vps.id)) {
+        return Vec::new();
+    }
+    let about = About::server(vps);
+    AlertKind::ALL.iter().map(|kind| about.id(*kind)).collect()
+}
+
 pub(super) fn of_server(seen: &Seen<'_>, summary: &Summary, log: &Alerts, findings: &mut Findings) {
     let (about, name) = (About::server(seen.vps), &seen.vps.profile.name);
     let output = format!("`palisade vps logs {name}` shows its output");

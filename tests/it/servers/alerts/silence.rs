@@ -46,6 +46,22 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
 }
 
 #[test]
+#[ignore = "waits until a server has had its time to boot: make test-alerts"]
+fn a_restart_that_does_not_help_does_not_end_the_alert() {
+    let Some(site) = Site::with_pools("a_restart_that_does_not_help", "1G") else { return };
+    site.run("vps create pbx1 --template registrar --grace 5 --check sip");
+    site.wait_for_state("pbx1", "running");
+    site.lab.inside("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
+    let silent = ("server-silent", "pbx1");
+    let alert = site.tells_of(&[silent]);
+    site.run("vps restart pbx1");
+    site.wait_for_state("pbx1", "not_answering");
+    assert!(site.posted(silent, true).is_none() && site.mails_about(&alert, false) == 1);
+    site.run("vps stop pbx1");
+    site.ends(&[silent]);
+}
+
+#[test]
 fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     let Some(site) = Site::with_pools("servers_that_end_fail_or_forge_addresses", "1G") else { return };
     site.shell(Host1, "ip link add br1 up type bridge");
