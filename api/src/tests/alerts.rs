@@ -224,6 +224,6 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
         .await
         .ok();
     assert_eq!(restarts_after(10), MAX_RESTARTS_WHEN_SILENT);
-    host.world.advance(Duration::from_secs(86_400));
+    host.world.advance(Duration::from_secs(25 * 3_600));
     assert_eq!(restarts_after(10), MAX_RESTARTS_WHEN_SILENT);
 }

@@ -121,8 +121,13 @@ impl SamplerTask {
 
     async fn store(&mut self, samples: Vec<(VpsId, Point)>) {
         // One file that cannot be written does not keep the others from being written.
+        let host = Arc::clone(&self.shared.host);
         let writing = self.shared.with_store(move |store| {
-            samples.into_iter().fold(None, |failed, (id, sample)| store.record(id, sample).err().or(failed))
+            // A late sample must not bring back the file of a server that has gone.
+            let is_here =
+                |id| host.views().compute.vps(id).is_some_and(|vps| vps.place.host == host.identity.host);
+            let samples = samples.into_iter().filter(|(id, _)| is_here(*id));
+            samples.fold(None, |failed, (id, sample)| store.record(id, sample).err().or(failed))
         });
         let failed = writing.await.flatten();
         self.problem =

@@ -75,7 +75,10 @@ fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
     let mut row = lab.rows("vps list").remove(0);
     lab.run("vps rename pbx main");
     row["name"] = "main".into();
-    assert_eq!(lab.rows("vps list"), [row]);
+    let rows = lab.rows("vps list");
+    // Its service is a measurement, which may have changed meanwhile.
+    row["service"] = rows[0]["service"].clone();
+    assert_eq!(rows, [row]);
 }
 
 fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {

@@ -51,6 +51,8 @@ fn matters_of_set_up_are_told_of() {
     site.run("settings mode watch");
     site.run("feeds add lost http://10.77.0.66:1/list.txt");
     apply_license(&site, 3);
+    // The first renewal writes a new key, with the right mode.
+    wait_until("the host has its own key", || site.lab.cluster.log(Host2).contains("certificate renewed"));
     let key = site.lab.cluster.data(Host2).with_file_name("host.key");
     fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
     let all = [
