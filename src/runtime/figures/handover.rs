@@ -33,6 +33,8 @@ pub(crate) struct HandoverTask {
 
 impl BackgroundTask for HandoverTask {
     const NAME: &'static str = "histories";
+    // The file of a server that comes and goes between two runs waits for the next look.
+    const PAUSE: Duration = Duration::from_millis(50);
 
     async fn run_once(&mut self) -> TaskOutcome {
         let (now, seen) = (self.shared.host.clocks.now().monotonic, servers_and_hosts(&self.shared.host));
