@@ -12,7 +12,7 @@ use super::ids::{self, Id};
 const MAX_CONTACTS: usize = 64;
 /// The bytes that are kept of an account, a user agent or a registrar's name.
 const MAX_NAME: usize = 64;
-/// How long a registration lasts if nobody says.
+/// How long a registration lasts if no message says.
 const DEFAULT_SECONDS: u32 = 3_600;
 /// The CSeq of a first REGISTER that answers a challenge.
 const FIRST_CSEQ: u32 = 2;

@@ -13,7 +13,7 @@ use super::ids::Id;
 const RINGS: Duration = Duration::from_secs(200);
 /// How long a call without a session timer counts after its last INVITE or UPDATE.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
-/// The same after a time in which nobody watched, since its BYE may have passed then.
+/// The same after a time without a sensor, since its BYE may have passed then.
 const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
 /// How long a response may be repeated (64 x T1). An ended call is remembered for so long.
 const REPEATS: Duration = Duration::from_secs(32);
@@ -25,7 +25,7 @@ enum Stage {
     Ringing,
     /// The system has answered a caller.
     Incoming,
-    /// The system has called somebody, who has answered.
+    /// The system has called a party, which has answered.
     Outgoing,
     Ended,
 }
@@ -151,7 +151,7 @@ impl Calls {
         }
     }
 
-    /// Nobody has watched for a short time.
+    /// No sensor has watched for a short time.
     pub(super) fn bridge(&mut self, now: Timestamp) {
         self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
     }

@@ -77,7 +77,7 @@ impl Phones {
         self.0.insert((record, contact), Binding { phone, refreshed_at: now, period });
     }
 
-    /// Assumes that the phones whose refresh was due while nobody watched have refreshed.
+    /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
     pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
         for held in self.0.values_mut().filter(|held| held.period != 0) {
             let period = Duration::from_secs(held.period.into());

@@ -102,7 +102,7 @@ impl System {
         fits
     }
 
-    /// Nobody has watched between these times, which are close.
+    /// No sensor has watched between these times, which are close.
     pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
         self.phones.bridge(from, to);
         self.calls.bridge(to);

@@ -105,7 +105,7 @@ impl Trunks {
         }
     }
 
-    /// Nobody has watched for a while, so the outcome of open attempts is not known.
+    /// No sensor has watched for a while, so the outcome of open attempts is not known.
     pub(super) fn bridge(&mut self) {
         self.0.values_mut().for_each(|held| (held.waits_since, held.refusal) = (None, None));
     }

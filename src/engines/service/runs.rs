@@ -1,4 +1,4 @@
-//! A table of each server's present run and of the ends that nobody asked for. The kernel reports
+//! A table of each server's present run and of the ends that were not asked for. The kernel reports
 //! when a run's process ends, so quiet servers cost nothing, and `Vitals` only copies the table.
 //!
 //! The table's lock is never held during IO. A run is recorded under its server's lock `Power`.

@@ -39,7 +39,7 @@ struct PastRun {
 }
 
 impl History {
-    /// Ends the present run, which nobody has asked to end.
+    /// Ends the present run, whose end was not asked for.
     pub(super) fn end(&mut self, ended: Duration, cause: EndingCause, last_output: Vec<String>) {
         let began = self.run.take().map_or(ended, |run| run.began);
         self.endings.push(PastRun { began, ended, cause });
