@@ -135,9 +135,11 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     assert_eq!(looping.last_output.last().unwrap(), "!");
 
     host.start_engine_service(&[]);
+    // The former service may have ended before it saved its last ending.
+    let found = vitals_once(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
     let ended = vitals_once(&host, 1, |machine| causes(machine).last() == Some(&EndingCause::Unknown));
-    assert!(ended.run_millis.is_none() && looping.ending_count < ended.ending_count);
+    assert!(ended.run_millis.is_none() && found.ending_count < ended.ending_count, "{found:?} {ended:?}");
 
     host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
     host.start(2);
