@@ -162,6 +162,8 @@ impl Engine {
             | EngineRequest::Isolate(_)
             | EngineRequest::AddImage { .. }
             | EngineRequest::DropSnapshot { .. }
+            | EngineRequest::LeaseFrom(_)
+            | EngineRequest::ShutDown
             | EngineRequest::Lease { .. } => Ok(()),
         }
     }
@@ -188,6 +190,8 @@ impl Engine {
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
+            | EngineRequest::LeaseFrom(_)
+            | EngineRequest::ShutDown
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));

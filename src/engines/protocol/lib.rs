@@ -6,6 +6,7 @@
 
 mod figures;
 mod isolation;
+mod lease;
 pub mod session;
 mod setup;
 mod vitals;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
+pub use self::lease::LeaseGrant;
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
     Ask, Ending, EndingCause, Pause, PoolFault, PoolVitals, Question, Reply, ServerVitals, Vitals,
@@ -330,6 +332,12 @@ pub enum EngineRequest {
         /// The servers that no longer need a lease. Leases in neither list are unchanged.
         released: Vec<VpsId>,
     },
+    /// Renews, releases and ends leases. The kernel unplugs a server when its lease ends, and the
+    /// server runs on. Answered by [`EngineResponse::Leased`].
+    LeaseFrom(LeaseGrant),
+    /// Stops all servers for good if the machine is shutting down, and otherwise does nothing.
+    /// Answered by [`EngineResponse::ShutDown`].
+    ShutDown,
 }
 
 impl EngineRequest {
@@ -454,6 +462,17 @@ pub enum EngineResponse {
     },
     /// The server is stopped; `None` if it was not running before the request.
     Stopped(Option<Stop>),
+    /// The leases are in force.
+    Leased {
+        /// Whether the kernel unplugs a server at the end of its lease. If not, the service stops
+        /// the server then, within its grace period.
+        unplugs: bool,
+    },
+    /// The result of [`EngineRequest::ShutDown`].
+    ShutDown {
+        /// Whether the machine is shutting down, and no server runs or starts any more.
+        has_stopped: bool,
+    },
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

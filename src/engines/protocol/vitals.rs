@@ -16,7 +16,7 @@ pub struct Vitals {
     pub pools: Vec<PoolVitals>,
 }
 
-/// The present run of a server, and the ends of its runs that nobody asked for.
+/// The present run of a server, and the ends of its runs that were not asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerVitals {
     /// The virtual server.
@@ -42,7 +42,7 @@ pub enum Pause {
     Other,
 }
 
-/// An end of a run that nobody asked for.
+/// An end of a run that was not asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ending {
     /// The time since the run ended.

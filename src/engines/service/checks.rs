@@ -58,6 +58,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
+        | EngineRequest::LeaseFrom(_)
+        | EngineRequest::ShutDown
         | EngineRequest::Survey
         | EngineRequest::Observe
         | EngineRequest::Vitals

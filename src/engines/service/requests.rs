@@ -83,6 +83,9 @@ impl Service {
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
+            EngineRequest::LeaseFrom(_) | EngineRequest::ShutDown => {
+                Err(Problem::new(ProblemCode::Invalid, crate::UNKNOWN_REQUEST))
+            }
             EngineRequest::Lease { millis, renewed, released } => {
                 self.forget_leases_of_wiped_servers()?;
                 self.leases.renew(Duration::from_millis(millis), &renewed, &released).map(done)

@@ -1,0 +1,36 @@
+//! The leases that a host grants to its virtual servers.
+
+use std::time::Duration;
+
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::EngineRequest;
+
+/// A change of leases. Its times are those of the machine's boot clock, so a request that comes
+/// late gives no extra time. Leases in none of its lists are unchanged.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LeaseGrant {
+    /// When the host made the request, in nanoseconds. The service refuses a request that is older
+    /// than one that it has applied.
+    pub sequence: u64,
+    /// When the renewed leases end, in milliseconds.
+    pub until_millis: u64,
+    /// The servers that get a new lease, each with the grace period of its stop in seconds.
+    pub renewed: Vec<(VpsId, u32)>,
+    /// The servers that no longer need a lease.
+    pub released: Vec<VpsId>,
+    /// The servers whose leases end now. One that has no lease gets an ended one.
+    pub revoked: Vec<VpsId>,
+}
+
+impl LeaseGrant {
+    /// The request for a service that does not know grants, at this time of the boot clock. It has
+    /// no room for revoked leases, which then run out by themselves.
+    pub fn into_older_request(self, now: Duration) -> EngineRequest {
+        let left = Duration::from_millis(self.until_millis).saturating_sub(now);
+        let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
+        EngineRequest::Lease { millis, renewed: self.renewed, released: self.released }
+    }
+}
