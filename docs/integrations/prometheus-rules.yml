@@ -66,7 +66,7 @@ groups:
           and on (instance) time() - process_start_time_seconds{job="palisade"} > 7 * 86400
         labels: { severity: notice }
         annotations:
-          summary: Nobody has guessed a password for a week; the sensor may look at the wrong device
+          summary: No password guessing was seen for a week; the sensor may look at the wrong device
       - alert: PalisadeFirewallChanged
         expr: increase(palisade_firewall_table_rebuilt_total[1h]) > 0
         labels: { severity: warning }
