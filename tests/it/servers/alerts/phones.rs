@@ -103,6 +103,13 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let log = site.run("log dump");
     let about_alerts = Vec::from_iter(log.lines().filter(|line| line.contains("Alert")));
     assert!(!about_alerts.is_empty() && !about_alerts.concat().contains(&office.to_string()));
+    // The dump leaves out an alert's texts. The webhook gets them from the event.
+    for body in site.webhook.bodies().iter().filter(|body| body["alert"].is_object()) {
+        assert!(!body.to_string().contains(&office.to_string()), "{body}");
+        let texts = format!("{} {}", body["alert"]["text"], body["alert"]["remedy"]);
+        let mut numbers = texts.split(|sign: char| !sign.is_ascii_digit());
+        assert!(!numbers.any(|number| ["100", "101", "102", "110"].contains(&number)), "{texts}");
+    }
 }
 
 #[test]
