@@ -1,5 +1,6 @@
 //! Alerts: their kinds, their sentences, and when a trouble that was found becomes one.
 
+mod direct;
 mod kinds;
 mod tracker;
 
@@ -11,6 +12,7 @@ use log_format::seal::hex;
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
+pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
 pub use self::kinds::AlertKind;
 pub use self::tracker::{Changes, Findings, Tracker};
 use crate::decide::Vps;

@@ -51,6 +51,7 @@ use super::inbox::Inbox;
 use super::license_server::LicenseServer;
 use super::listeners::Listeners;
 use super::machine::{Machine, Survey};
+use super::notify::direct::DirectAlertTask;
 use super::notify::notifier::Notifier;
 use super::notify::tasks::{MailTask, WebhookTask};
 use super::peers::authority::KeyFile;
@@ -347,6 +348,7 @@ impl Startup<'_> {
         self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
+        self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_patience));
         self.start_task(AlertListTask::new(host(), self.config.alert_patience));
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));

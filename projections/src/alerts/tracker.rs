@@ -16,9 +16,9 @@ const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
 /// How much sooner an alert begins if another of its kind does.
 const TOGETHER: Duration = Duration::from_secs(30);
 /// An alert that has ended this often within this time flaps.
-const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
+pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
 /// How long the trouble of a flapping alert must be gone before it ends. This bounds its mails.
-const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
+pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
 /// What a host has found at one look.
 #[derive(Debug, Clone, Default)]

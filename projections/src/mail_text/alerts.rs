@@ -22,8 +22,8 @@ impl Writer<'_> {
         }
     }
 
-    /// The gravest alert gives the mail its subject, and the others follow it.
-    pub(super) fn alerts(&self, alerts: &[Alert], is_over: bool, at: Timestamp) -> Option<RenderedMail> {
+    /// The mail about alerts. The gravest gives the mail its subject, and the others follow it.
+    pub fn alerts(&self, alerts: &[Alert], is_over: bool, at: Timestamp) -> Option<RenderedMail> {
         let mut alerts = Vec::from_iter(alerts);
         alerts.sort_by_key(|alert| AlertKind::rank(alert));
         let (first, others) = alerts.split_first()?;

@@ -11,9 +11,10 @@ use api::ports::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK, Secrets};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::envelope::Envelope;
-use log_format::event::{Event, FailureScope, MailEvent, MailServer, Sealed, Topic};
+use log_format::event::{Alert, Event, FailureScope, MailEvent, MailServer, Sealed, Topic};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
+use projections::alerts::DirectMessage;
 use projections::decide::{Calendar, Day, Message};
 use projections::host_status::FirewallMode;
 use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
@@ -30,6 +31,8 @@ use crate::runtime::secrets::vault::Vault;
 const MAIL_TIMEOUT: Duration = Duration::from_secs(240);
 /// How long a mail server may take for a test mail, for which a person waits.
 const TEST_MAIL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout for the mail of a direct alert. The host notices no other such alert meanwhile.
+const DIRECT_MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout for one POST request to the webhook.
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most delivery tests that run at once.
@@ -120,8 +123,7 @@ impl Notifier {
             context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(temporary_failure)?);
         }
         let rendered = self.render_mail(message, &context)?;
-        let server = self.host.views().mail.server.clone();
-        let server = server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))?;
+        let server = self.mail_server()?;
         let id = self.message_id(message.queued_at, &message.number.to_string());
         self.send_over_smtp(
             &server,
@@ -130,6 +132,28 @@ impl Notifier {
             &mut Vec::new(),
         )
         .await
+    }
+
+    /// Makes one attempt to deliver the message of a direct alert. A mail tells of all `alerts`.
+    pub(super) async fn deliver_directly(
+        &self,
+        message: &DirectMessage,
+        alerts: &[Alert],
+    ) -> Result<(), Undelivered> {
+        let Some(to) = &message.to else {
+            return self.post(&incidents::Incident::of_direct(message, &self.host.cluster())).await;
+        };
+        let (server, at) = (self.mail_server()?, message.at);
+        let rendered = Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
+        let rendered = rendered.ok_or_else(|| Undelivered::for_good("the mail has no alert"))?;
+        let id = self.message_id(at, &message.alert.id);
+        let options = MailDeliveryOptions { to, id, at, within: DIRECT_MAIL_TIMEOUT };
+        self.send_over_smtp(&server, options, &rendered, &mut Vec::new()).await
+    }
+
+    fn mail_server(&self) -> Result<MailServer, Undelivered> {
+        let server = self.host.views().mail.server.clone();
+        server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))
     }
 
     /// Posts an incident to the webhook of the settings.

@@ -1,9 +1,8 @@
 //! Each kind of alert is raised by its real cause, reaches all five places, and ends. The places
 //! are `status`, the list that the dashboard reads, the metrics, mail and the webhook.
-//!
-//! Two kinds can only be listed, since the log cannot record them: `no-leader` and `version`.
 
 mod copies;
+mod direct;
 mod hosts;
 mod phones;
 mod pools;
@@ -56,11 +55,19 @@ impl Site {
         let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
         let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
-        let port = mail.ports[2];
-        lab.run(&format!("mail set --host {address} --port {port} --encryption none --from pbx@example.net"));
-        lab.run(&format!("notifications set --recipients {RECIPIENT} --daily off"));
-        lab.run(&format!("settings webhook {}", webhook.url()));
-        Some(Self { lab, mail, webhook, folder })
+        let site = Self { lab, mail, webhook, folder };
+        site.name_operator();
+        Some(site)
+    }
+
+    /// Sends the cluster's mails and incidents to the operator.
+    fn name_operator(&self) {
+        let (address, port) = (OPERATOR.1, self.mail.ports[2]);
+        self.run(&format!(
+            "mail set --host {address} --port {port} --encryption none --from pbx@example.net"
+        ));
+        self.run(&format!("notifications set --recipients {RECIPIENT} --daily off"));
+        self.run(&format!("settings webhook {}", self.webhook.url()));
     }
 
     fn with_pools(test: &str, size: &str) -> Option<Self> {

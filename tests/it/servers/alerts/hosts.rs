@@ -32,12 +32,6 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     site.ends(&dead);
     site.wait_for_state("pbx1", "running");
     assert!(site.kinds_about("pbx1").is_empty(), "one cause gives one alert");
-
-    site.lab.kill(Host2);
-    site.lab.cluster.kill(Host3);
-    wait_until("the last host lists that it has no leader", || {
-        site.lab.rows("alerts").iter().any(|alert| alert["kind"] == "no-leader")
-    });
 }
 
 impl Site {

@@ -1,0 +1,282 @@
+//! Direct alerts: those that the log cannot record, so that a host sends them by itself. This
+//! module decides when they begin and end, and which messages are due. See
+//! docs/internals/outbox.md.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Alert, FailureScope};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::AlertKind;
+use super::tracker::{CALM_AFTER_FLAPPING, FLAPPING};
+use crate::decide::Channel;
+
+/// The limits of the patience with a missing leader. An election is shorter than the first, and a
+/// restart of all hosts than the second.
+const NO_LEADER_PATIENCE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
+/// How long the other hosts stay ready to send an alert that is due, in case its sender has died.
+const STANDBY: Duration = Duration::from_secs(30);
+/// How long a trouble must be gone before its alert ends.
+const CALM: Duration = Duration::from_secs(3);
+/// The longest pause between two attempts; pauses double up to it.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
+/// The most attempts for one message, which take about a day.
+const MAX_ATTEMPTS: u32 = 300;
+
+/// What a host sees at one look.
+#[derive(Debug, Clone, Default)]
+pub struct DirectFindings {
+    /// The troubles: at most one for the cluster, and one for each host.
+    pub found: Vec<Alert>,
+    /// The ids of the troubles that it cannot judge now. Their alerts do not end.
+    pub undecided: Vec<String>,
+    /// Whether this host is the sender among those that reach each other.
+    pub is_sender: bool,
+    /// The e-mail addresses that get alerts; `None` stands for the webhook.
+    pub addressees: Vec<Option<String>>,
+}
+
+/// The beginning or the end of an alert, for one addressee.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectMessage {
+    /// The alert.
+    pub alert: Alert,
+    /// Whether the alert is over.
+    pub is_end: bool,
+    /// When the message was queued.
+    pub at: Timestamp,
+    /// The e-mail address; `None`: the webhook.
+    pub to: Option<String>,
+    attempts: u32,
+    due: Timestamp,
+}
+
+/// The part of the state that must outlast a restart, so that an alert is sent once and gets its
+/// end.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectOutbox {
+    /// Each open alert with its addressees, by id. It has none if another host has sent it.
+    open: BTreeMap<String, (Alert, Vec<Option<String>>)>,
+    /// The ids and the ends of the alerts of the last hour.
+    ended: Vec<(String, Timestamp)>,
+    /// At most one message for each alert and addressee.
+    waiting: Vec<DirectMessage>,
+}
+
+/// One host's direct alerts.
+#[derive(Debug)]
+pub struct DirectAlerts {
+    outbox: DirectOutbox,
+    set_up_patience: Duration,
+    /// Since when each trouble has been found without a break.
+    found: BTreeMap<String, Timestamp>,
+    /// Since when the trouble of each open alert has been gone.
+    gone: BTreeMap<String, Timestamp>,
+}
+
+impl DirectAlerts {
+    /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
+    pub const fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
+        Self { outbox, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new() }
+    }
+
+    /// The state to save.
+    pub const fn outbox(&self) -> &DirectOutbox {
+        &self.outbox
+    }
+
+    /// Begins and ends alerts, and queues their messages.
+    pub fn update(&mut self, findings: &DirectFindings, now: Timestamp) {
+        let before = std::mem::take(&mut self.found);
+        for alert in &findings.found {
+            let since = before.get(&alert.id).copied().unwrap_or(now);
+            self.found.insert(alert.id.clone(), since);
+            let standby = if findings.is_sender { Duration::ZERO } else { STANDBY };
+            let is_due = self.patience(alert) + standby <= now.since(since);
+            // An alert waits until mail or a webhook is set up.
+            if is_due && !findings.addressees.is_empty() && !self.outbox.open.contains_key(&alert.id) {
+                let to = if findings.is_sender { findings.addressees.clone() } else { Vec::new() };
+                let alert = Alert { since, ..alert.clone() };
+                self.outbox.queue(&alert, &to, false, now);
+                self.outbox.open.insert(alert.id.clone(), (alert, to));
+            }
+        }
+        self.outbox.ended.retain(|(_, at)| now.since(*at) < FLAPPING.1);
+        let before = std::mem::take(&mut self.gone);
+        let is_gone = |id: &&String| !self.found.contains_key(*id) && !findings.undecided.contains(id);
+        for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
+            let since = before.get(&id).copied().unwrap_or(now);
+            let ends = self.outbox.ended.iter().filter(|(ended, _)| *ended == id).count();
+            if now.since(since) < if FLAPPING.0 <= ends { CALM_AFTER_FLAPPING } else { CALM } {
+                self.gone.insert(id, since);
+            } else if let Some((alert, to)) = self.outbox.open.remove(&id) {
+                self.outbox.queue(&alert, &to, true, now);
+                self.outbox.ended.push((id, now));
+            }
+        }
+    }
+
+    fn patience(&self, alert: &Alert) -> Duration {
+        match AlertKind::of(alert) == Some(AlertKind::NoLeader) {
+            true => self.set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1),
+            false => self.set_up_patience,
+        }
+    }
+
+    /// The messages for the next attempt: one for the webhook, or those that share a mail. A
+    /// beginning is sent only while its trouble is found.
+    pub fn next(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
+        let ready = self.outbox.waiting.iter().filter(|message| {
+            message.to.is_some() == (channel == Channel::Mail)
+                && (message.due <= now || MAX_RETRY_DELAY < message.due.since(now))
+                && (message.is_end || self.found.contains_key(&message.alert.id))
+        });
+        let Some(first) = ready.clone().min_by_key(|message| message.due) else { return Vec::new() };
+        if channel == Channel::Webhook {
+            return vec![first.clone()];
+        }
+        let shares_mail = |other: &&DirectMessage| {
+            (&other.to, other.is_end, other.at) == (&first.to, first.is_end, first.at)
+        };
+        ready.filter(shares_mail).cloned().collect()
+    }
+
+    /// Records the result of an attempt for the messages that [`Self::next`] has returned.
+    pub fn record(&mut self, tried: &[DirectMessage], failure: Option<FailureScope>, now: Timestamp) {
+        self.outbox.waiting.retain_mut(|message| {
+            if !tried.contains(message) {
+                return true;
+            }
+            let delay = Duration::from_secs(2_u64.saturating_pow(message.attempts));
+            message.due = now.after(delay.min(MAX_RETRY_DELAY));
+            message.attempts = message.attempts.saturating_add(1);
+            failure.is_some_and(|scope| scope != FailureScope::Final) && message.attempts < MAX_ATTEMPTS
+        });
+    }
+}
+
+impl DirectOutbox {
+    /// Whether any message waits.
+    pub const fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// An end cancels a beginning that still waits, and the reverse. Otherwise every host that was
+    /// cut off from the network would send both when it is back.
+    fn queue(&mut self, alert: &Alert, addressees: &[Option<String>], is_end: bool, at: Timestamp) {
+        for to in addressees {
+            let count = self.waiting.len();
+            self.waiting.retain(|message| message.alert.id != alert.id || message.to != *to);
+            if self.waiting.len() == count {
+                let (alert, to) = (alert.clone(), to.clone());
+                self.waiting.push(DirectMessage { alert, is_end, at, to, attempts: 0, due: at });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::ids::HostId;
+
+    use super::*;
+    use crate::alerts::About;
+
+    const PATIENCE: Duration = Duration::from_secs(300);
+
+    /// A host that looks once a second.
+    struct Host {
+        alerts: DirectAlerts,
+        findings: DirectFindings,
+        failure: Option<FailureScope>,
+        seconds: u64,
+    }
+
+    impl Host {
+        fn new() -> Self {
+            let addressees = vec![Some("noc@example.net".to_owned())];
+            let findings = DirectFindings { is_sender: true, addressees, ..DirectFindings::default() };
+            let alerts = DirectAlerts::new(DirectOutbox::default(), PATIENCE);
+            Self { alerts, findings, failure: None, seconds: 1 }
+        }
+
+        /// Returns the attempts: `+` for each beginning in a mail, and `-` for each end.
+        fn run(&mut self, found: &[Alert], seconds: u64) -> Vec<String> {
+            self.findings.found = found.to_vec();
+            let look = |_| {
+                self.seconds += 1;
+                let now = Timestamp::from_seconds(self.seconds);
+                self.alerts.update(&self.findings, now);
+                let tried = self.alerts.next(Channel::Mail, now);
+                self.alerts.record(&tried, self.failure, now);
+                String::from_iter(tried.iter().map(|message| if message.is_end { '-' } else { '+' }))
+            };
+            (0..seconds).map(look).filter(|mail| !mail.is_empty()).collect()
+        }
+
+        fn restart(&mut self) {
+            let saved = serde_json::to_string(self.alerts.outbox()).unwrap();
+            self.alerts = DirectAlerts::new(serde_json::from_str(&saved).unwrap(), PATIENCE);
+        }
+    }
+
+    fn no_leader() -> [Alert; 1] {
+        [About::cluster().alert(AlertKind::NoLeader, "no leader", "")]
+    }
+
+    #[test]
+    fn a_minute_without_a_leader_gives_no_mail_and_an_outage_two_across_restarts() {
+        let mut host = Host::new();
+        assert!(host.run(&no_leader(), 80).is_empty() && host.run(&[], 60).is_empty());
+        assert_eq!(host.run(&no_leader(), 91), ["+"]);
+        host.restart();
+        assert!(host.run(&no_leader(), 3_600).is_empty());
+        host.restart();
+        assert_eq!(host.run(&[], 3_600), ["-"]);
+    }
+
+    #[test]
+    fn another_host_sends_only_if_the_sender_was_gone_when_the_alert_was_due() {
+        for (seconds_with_sender, mails) in [(100, vec!["+", "-"]), (200, vec![])] {
+            let mut host = Host::new();
+            host.findings.is_sender = false;
+            assert!(host.run(&no_leader(), seconds_with_sender).is_empty());
+            host.findings.is_sender = true;
+            assert_eq!([host.run(&no_leader(), 600), host.run(&[], 600)].concat(), mails);
+        }
+    }
+
+    #[test]
+    fn an_alert_that_flaps_stays_open() {
+        let mut host = Host::new();
+        let rounds = (0..30).flat_map(|_| [host.run(&no_leader(), 100), host.run(&[], 20)].concat());
+        assert_eq!(String::from_iter(rounds), "+-+-+-+-+");
+        assert_eq!(host.run(&[], 900), ["-"]);
+    }
+
+    #[test]
+    fn retries_are_bounded_and_a_beginning_that_was_not_delivered_gets_no_end() {
+        for (failure, attempts) in [(FailureScope::Server, MAX_ATTEMPTS as usize), (FailureScope::Final, 1)] {
+            let mut host = Host { failure: Some(failure), ..Host::new() };
+            assert_eq!(host.run(&no_leader(), 2 * 86_400).len(), attempts);
+        }
+        let mut host = Host { failure: Some(FailureScope::Server), ..Host::new() };
+        assert!(1 < host.run(&no_leader(), 100).len());
+        host.failure = None;
+        assert!(host.run(&[], 600).is_empty() && !host.alerts.outbox().has_waiting());
+    }
+
+    #[test]
+    fn older_hosts_share_a_mail_and_one_that_is_down_keeps_its_alert() {
+        let older = [2, 3].map(|id| About::host(HostId::new(id), "h").alert(AlertKind::Version, "older", ""));
+        let mut host = Host::new();
+        assert!(host.run(&older, 300).is_empty());
+        assert_eq!(host.run(&older, 1), ["++"]);
+        host.findings.undecided = vec![older[0].id.clone()];
+        assert_eq!(host.run(&[], 600), ["-"]);
+        host.findings.undecided.clear();
+        assert_eq!(host.run(&[], 600), ["-"]);
+    }
+}

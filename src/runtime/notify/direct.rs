@@ -1,0 +1,122 @@
+//! The task `direct_alerts`: sends the alerts that the log cannot record, `no-leader` and
+//! `version`, without the outbox. See docs/internals/outbox.md.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::Undelivered;
+use api::ports::{ClusterView, HostView};
+use futures_util::future::join;
+use log_format::event::{HostRole, Kind};
+use log_format::time::Timestamp;
+use projections::alerts::{About, AlertKind, DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
+use projections::decide::{Channel, HostState};
+use projections::read::ReadModels;
+use tokio::task::spawn_blocking;
+
+use super::notifier::Notifier;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::storage::data_dir::DataDirectory;
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// The file in the data directory with the open alerts and the waiting messages.
+const OUTBOX_FILE: &str = "direct-alerts.json";
+
+pub(crate) struct DirectAlertTask {
+    notifier: Arc<Notifier>,
+    alerts: DirectAlerts,
+    saved: DirectOutbox,
+    /// Why an attempt has failed, while messages wait.
+    error: Option<String>,
+}
+
+impl BackgroundTask for DirectAlertTask {
+    const NAME: &'static str = "direct_alerts";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let host = Arc::clone(&self.notifier.host);
+        let (cluster, now) = (host.cluster(), host.clocks.now().wall);
+        // Before its first tick a host knows no others, which would end the alerts about them.
+        if !cluster.hosts.is_empty() {
+            let findings = findings(&host.views(), &cluster, now);
+            self.alerts.update(&findings, now);
+            self.save().await;
+        }
+        let [mail, post] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
+        let results = join(self.send(&mail), self.send(&post)).await;
+        for (tried, result) in [(mail, results.0), (post, results.1)] {
+            let failure = result.as_ref().err().map(|failed| failed.setback);
+            self.alerts.record(&tried, failure, host.clocks.now().wall);
+            if let Err(Undelivered { reason, .. }) = result {
+                tracing::warn!(reason, "a direct alert was not delivered");
+                self.error = Some(reason);
+            }
+        }
+        self.save().await;
+        self.error.take_if(|_| !self.alerts.outbox().has_waiting());
+        let next = Next::After(LOOK_INTERVAL);
+        self.error.clone().map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
+    }
+}
+
+impl DirectAlertTask {
+    pub(crate) fn new(notifier: Arc<Notifier>, patience: Duration) -> Self {
+        let saved = load(&DataDirectory::open(&notifier.host.data)).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read {OUTBOX_FILE}; an alert may be sent again");
+            DirectOutbox::default()
+        });
+        Self { notifier, alerts: DirectAlerts::new(saved.clone(), patience), saved, error: None }
+    }
+
+    async fn send(&self, messages: &[DirectMessage]) -> Result<(), Undelivered> {
+        let Some(first) = messages.first() else { return Ok(()) };
+        let alerts = Vec::from_iter(messages.iter().map(|message| message.alert.clone()));
+        self.notifier.deliver_directly(first, &alerts).await
+    }
+
+    /// A disk that fails does not stop the messages: it may be why the cluster has no leader.
+    async fn save(&mut self) {
+        if self.saved == *self.alerts.outbox() {
+            return;
+        }
+        self.saved = self.alerts.outbox().clone();
+        let (data, outbox) = (DataDirectory::open(&self.notifier.host.data), self.saved.clone());
+        let write = move || anyhow::Ok(data.replace(OUTBOX_FILE, &serde_json::to_string(&outbox)?)?);
+        if let Err(error) = spawn_blocking(write).await.unwrap_or_else(|error| Err(error.into())) {
+            tracing::warn!(%error, "cannot save {OUTBOX_FILE}; an alert may be sent again after a restart");
+        }
+    }
+}
+
+fn load(data: &DataDirectory) -> anyhow::Result<DirectOutbox> {
+    let text = data.text(OUTBOX_FILE)?;
+    Ok(if text.is_empty() { DirectOutbox::default() } else { serde_json::from_str(&text)? })
+}
+
+fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> DirectFindings {
+    let row = |host: &HostView| views.hosts.get(host.id).filter(|row| row.state != HostState::Removed);
+    let is_new = |host: &HostView| {
+        host.status.as_ref().is_some_and(|status| Kind::AlertsRaised.level() <= status.level)
+    };
+    // A sensor-only host lacks the key of the mail server's password, and an older one this task.
+    let can_send = |host: &&HostView| {
+        let may_vote = row(host).is_some_and(|row| row.role == HostRole::VoterCapable);
+        host.unknown_since.is_none() && may_vote && is_new(host)
+    };
+    let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
+    // The alert about an older host lasts while that host is down.
+    let older = cluster.hosts.iter().filter(|host| row(host).is_some() && !is_new(host));
+    let undecided = Vec::from_iter(older.map(|host| About::host(host.id, &host.name).id(AlertKind::Version)));
+    let mut found = Vec::new();
+    if !views.compute.has_level_10() && !undecided.is_empty() {
+        found = api::alerts::findings(views, cluster, now).found;
+        found.retain(|alert| undecided.contains(&alert.id));
+    }
+    found.extend(cluster.no_leader_alert());
+    let notifications = &views.mail.notifications;
+    let is_mailing = views.mail.server.is_some() && notifications.is_enabled;
+    let recipients = notifications.recipients.iter().filter(|_| is_mailing).cloned().map(Some);
+    let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
+    let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
+    DirectFindings { found, undecided, is_sender, addressees: recipients.chain(webhook).collect() }
+}
