@@ -22,7 +22,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     directory: PathBuf,
     /// The user that runs the host; only this user and root may give orders
-    #[arg(long, value_name = "NAME|UID", required_unless_present = "stop_servers")]
+    #[arg(long, value_name = "NAME|UID", required_unless_present_any = ["stop_servers", "deadline_of"])]
     user: Option<String>,
     /// End once no order has come for 15 s and no server with a lease runs
     #[arg(long)]
@@ -30,15 +30,24 @@ pub(super) struct Arguments {
     /// End the service and stop all its servers gracefully, as before a shutdown
     #[arg(long, conflicts_with_all = ["user", "until_idle"])]
     stop_servers: bool,
+    /// Give a new port of this server the deadline of its lease; the script `port-up` does that
+    #[arg(long, hide = true, requires = "port", conflicts_with_all = ["user", "until_idle", "stop_servers"])]
+    deadline_of: Option<String>,
+    /// The port for `--deadline-of`
+    #[arg(long, hide = true, requires = "deadline_of")]
+    port: Option<String>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr);
     log.with_ansi(false).log_internal_errors(false).init();
     let lifetime = if arguments.until_idle { Lifetime::UntilIdle } else { Lifetime::Endless };
-    let ended = match &arguments.user {
-        Some(user) => User::find(user).and_then(|user| engines::serve(&arguments.directory, user, lifetime)),
-        None => engines::stop_servers(&arguments.directory),
+    let ended = match (&arguments.user, arguments.deadline_of.as_ref().zip(arguments.port.as_ref())) {
+        (_, Some((server, port))) => engines::set_port_deadline(&arguments.directory, server, port),
+        (Some(user), None) => {
+            User::find(user).and_then(|user| engines::serve(&arguments.directory, user, lifetime))
+        }
+        (None, None) => engines::stop_servers(&arguments.directory),
     };
     ended.map_err(|problem: Problem| {
         if problem.code == ProblemCode::Invalid {

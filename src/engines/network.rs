@@ -2,6 +2,7 @@
 //! namespace of the calling thread.
 
 pub(crate) mod bridges;
+pub(crate) mod deadline;
 pub(crate) mod filter;
 pub(crate) mod macs;
 pub(crate) mod nat;

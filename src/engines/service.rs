@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! socket ─> connection ─> checks ─> fences ─> locks ─> requests ─> engines, stores
-//!           one thread each                   leases <─ watchdog
+//!           one thread each                   leases ─> deadlines, watchdog
 //! ```
 
 mod busiest;
@@ -10,6 +10,7 @@ mod capacity;
 mod checks;
 mod connection;
 mod counters;
+mod deadlines;
 mod exec;
 mod fences;
 mod files;
@@ -26,12 +27,14 @@ mod limits;
 mod locks;
 mod output;
 mod questions;
+mod renewals;
 mod requests;
 mod rollback;
 mod runs;
 pub(crate) mod session;
 mod session_limits;
 mod shares;
+mod shutdown;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
@@ -54,14 +57,18 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::busiest::Busiest;
 use self::counters::DiskCounts;
+use self::deadlines::Deadlines;
+pub use self::deadlines::set_port_deadline;
 use self::fences::Fences;
 use self::filters::Filters;
 use self::leases::Leases;
 use self::locks::ServerLocks;
 use self::questions::{PrivateLinks, RunningChecks};
+use self::renewals::Renewals;
 use self::runs::Runs;
 use self::session_limits::OpenSessions;
 use self::shares::Shares;
+use self::shutdown::Shutdown;
 use self::usage::Meters;
 use self::vitals::PoolChecks;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
@@ -101,6 +108,9 @@ pub(crate) struct Service {
     pools: Pools,
     fences: Fences,
     leases: Arc<Leases>,
+    deadlines: Deadlines,
+    renewals: Renewals,
+    shutdown: Shutdown,
     locks: ServerLocks,
     runs: Arc<Runs>,
     pool_checks: PoolChecks,
@@ -142,6 +152,9 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
         filters: Filters::new(&places),
+        deadlines: Deadlines::new(&places, &leases)?,
+        renewals: Renewals::default(),
+        shutdown: Shutdown::open(&directory)?,
         places,
         user,
         fences: Fences::new(directory.join(folder::FENCES)),

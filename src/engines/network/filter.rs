@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! server/port-up               the script that sets up a new port
+//! server/lease                 exists while the script must give a port the deadline of a lease
 //! server/ports/settings.json   what the server may send
 //! server/ports/N.sh            the commands and rules for the port of card N
 //! server/ports/N.port          the name of that port
@@ -32,6 +33,7 @@ use crate::records;
 use crate::stores::{CallContext, program};
 
 const SCRIPT: &str = "port-up";
+const SCRIPT_TEXT: &[u8] = include_bytes!("filter/port-up.sh");
 const FOLDER: &str = "ports";
 const SETTINGS: &str = "settings.json";
 const ERRORS: &str = "errors";
@@ -53,6 +55,12 @@ pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
     bridged
         .map(|(at, card)| format!("net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}", card.number))
         .collect()
+}
+
+/// Whether LXC makes ports for this configuration without the script, as for an earlier version's.
+pub(crate) fn lacks_script(config: &str) -> bool {
+    let has = |key| config.lines().any(|line| line.starts_with("lxc.net.") && line.contains(key));
+    has(".link = ") && !has(".script.up = ")
 }
 
 /// The files about the ports of the server with this folder.
@@ -84,7 +92,7 @@ impl PortFiles<'_> {
         if !self.0.join(FOLDER).exists() {
             fs::create_dir(self.0.join(FOLDER)).doing("make the folder of the server's ports")?;
         }
-        records::provide(&self.0.join(SCRIPT), include_bytes!("filter/port-up.sh"))?;
+        records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
         for rules in cards {
             records::provide(&self.path(&format!("{}.sh", rules.card.number)), script(rules).as_bytes())?;
         }
@@ -95,6 +103,15 @@ impl PortFiles<'_> {
         }
         let json = serde_json::to_vec(settings).doing("describe the server's filter")?;
         records::provide(&self.path(SETTINGS), &json)
+    }
+
+    /// Replaces the script of an earlier version.
+    pub(crate) fn update_script(self) -> Result<(), Problem> {
+        if self.has_old_script() { records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT) } else { Ok(()) }
+    }
+
+    pub(crate) fn has_old_script(self) -> bool {
+        fs::read(self.0.join(SCRIPT)).is_ok_and(|text| text != SCRIPT_TEXT)
     }
 
     pub(crate) fn remove(self) -> Result<(), Problem> {

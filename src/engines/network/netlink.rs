@@ -73,7 +73,7 @@ pub(crate) struct Link {
     pub(super) alias: String,
     pub(super) mac: Option<Mac>,
     pub(super) mtu: u32,
-    pub(super) is_up: bool,
+    pub(crate) is_up: bool,
     /// The interface index of the bridge that this interface is a port of.
     pub(super) master: Option<u32>,
     /// The STP forward delay in hundredths of a second, if the interface is a bridge.

@@ -39,7 +39,7 @@ pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
     ip(&format!("link delete dev {}", port.name)).map(drop)
 }
 
-pub(super) fn is_server_port(link: &Link) -> bool {
+pub(crate) fn is_server_port(link: &Link) -> bool {
     let is_named = |(start, more)| link.name.strip_prefix(start).is_some_and(|rest| rest.len() == more);
     (link.kind == "tun" && is_named(TAP_NAME_FORMAT)) || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
 }

@@ -7,7 +7,7 @@ mod setup;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Ask, Contents, EngineRequest, NicConfig, Question, RunConfig};
+use engine_protocol::{Ask, Contents, EngineRequest, LeaseGrant, NicConfig, Question, RunConfig};
 use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
 use crate::guest::time_zone;
@@ -47,7 +47,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
             Err(invalid(format!("a lease of {millis} ms is longer than a day")))
         }
-        EngineRequest::Lease { renewed, .. } => {
+        EngineRequest::Lease { renewed, .. } | EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => {
             renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
         }
         EngineRequest::Counters(servers) if servers.len() > MAX_QUESTIONS => {
@@ -58,7 +58,6 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         }
         // Pools validate their own names and locations; the other values are only numbers.
         EngineRequest::Version
-        | EngineRequest::LeaseFrom(_)
         | EngineRequest::ShutDown
         | EngineRequest::Survey
         | EngineRequest::Observe

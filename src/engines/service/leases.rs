@@ -1,5 +1,5 @@
-//! Leases: how long a server may run without a renewal from the cluster. They keep a host that is
-//! cut off from running a server that another host has taken over.
+//! Leases: how long a server may be on the network without a renewal from the cluster. They keep a
+//! host that is cut off from serving with a server that another host has taken over.
 //!
 //! The list of leased servers changes seldom and is synced to disk, so that no crash lets one run
 //! without a lease. The expiry times change every few seconds and are not synced: they are times of
@@ -15,6 +15,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
+use super::DEFAULT_GRACE_PERIOD;
 use crate::problem::{IoContext, invalid};
 use crate::process::since_boot;
 use crate::records::{self, held};
@@ -29,73 +30,167 @@ pub(super) struct Leases {
     boot: String,
     /// The leases in force. The lock is never held during a write, since a busy disk would then
     /// keep the watchdog from stopping a server in time.
-    current: Mutex<BTreeMap<VpsId, Lease>>,
+    current: Mutex<Table>,
     /// The grace periods as they are on disk, so that their file is synced only when they change.
     saved: Mutex<Vec<(VpsId, Duration)>>,
+}
+
+/// What happens to a running server when its lease ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expiry {
+    /// The watchdog stops it.
+    Stop,
+    /// The kernel unplugs its ports.
+    Unplug,
+}
+
+/// The changes of one request. A server in several lists counts as being in the last of them.
+pub(super) struct Change<'a> {
+    /// When the host made the request, by the boot clock; `None` for the request `Lease`.
+    pub(super) sequence: Option<Duration>,
+    pub(super) end: Duration,
+    pub(super) expiry: Expiry,
+    pub(super) released: &'a [VpsId],
+    pub(super) renewed: &'a [(VpsId, u32)],
+    pub(super) revoked: &'a [VpsId],
+}
+
+#[derive(Clone, Default)]
+struct Table {
+    leases: BTreeMap<VpsId, Lease>,
+    /// The highest sequence that was applied in this boot.
+    sequence: Duration,
+    /// Counts the changes that did more than extend leases.
+    revision: u64,
 }
 
 #[derive(Clone, Copy)]
 struct Lease {
     end: Duration,
     grace: Duration,
+    expiry: Expiry,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct ExpiryTimes {
     boot: String,
     ends: Vec<(VpsId, Duration)>,
+    #[serde(default)]
+    sequence: Duration,
+    /// The servers with [`Expiry::Unplug`], sorted.
+    #[serde(default)]
+    unplugs: Vec<VpsId>,
+}
+
+pub(super) fn boot_id() -> Result<String, Problem> {
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")
+}
+
+/// The deadline of a server's ports as it is on disk; `None` if they have none.
+pub(super) fn saved_deadline(directory: &Path, vps: VpsId) -> Result<Option<Duration>, Problem> {
+    let times = ExpiryTimes::read(directory, &boot_id()?)?;
+    let end = times.ends.iter().find_map(|(leased, end)| (*leased == vps).then_some(*end));
+    Ok(end.filter(|_| times.unplugs.contains(&vps)))
+}
+
+impl ExpiryTimes {
+    fn read(directory: &Path, boot: &str) -> Result<Self, Problem> {
+        let times = records::read::<Self>(&directory.join(EXPIRY_TIMES_FILE))?;
+        Ok(times.filter(|times| times.boot == boot).unwrap_or_default())
+    }
+}
+
+impl Table {
+    fn apply(&mut self, change: &Change<'_>, now: Duration) -> Result<(), Problem> {
+        if let Some(late) = change.sequence.filter(|sequence| *sequence < self.sequence) {
+            let (late, last) = (late.as_nanos(), self.sequence.as_nanos());
+            let detail = format!("a later request has changed the leases (sequence {late} < {last})");
+            return Err(Problem::new(ProblemCode::Fenced, detail));
+        }
+        let (mut leases, end, expiry) = (self.leases.clone(), change.end, change.expiry);
+        change.released.iter().for_each(|vps| _ = leases.remove(vps));
+        for (vps, seconds) in change.renewed {
+            leases.insert(*vps, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
+        }
+        for vps in change.revoked {
+            let lease = leases.entry(*vps).or_insert(Lease { end: now, grace: DEFAULT_GRACE_PERIOD, expiry });
+            // A server that the kernel has unplugged must not return to the network for its stop.
+            let expiry = if lease.expiry == Expiry::Unplug { Expiry::Unplug } else { expiry };
+            *lease = Lease { end: lease.end.min(now), expiry, ..*lease };
+        }
+        if leases.len() > MAX_LEASES {
+            return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
+        }
+        let is_extended = |(vps, old): (&VpsId, &Lease)| {
+            let new = leases.get(vps);
+            new.is_some_and(|new| new.end >= old.end && (new.grace, new.expiry) == (old.grace, old.expiry))
+        };
+        let is_extension = leases.len() == self.leases.len() && self.leases.iter().all(is_extended);
+        self.revision += u64::from(!is_extension);
+        (self.leases, self.sequence) = (leases, change.sequence.unwrap_or(self.sequence));
+        Ok(())
+    }
 }
 
 impl Leases {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
-        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
+        let boot = boot_id()?;
         let saved: Vec<(VpsId, Duration)> =
             records::read(&directory.join(GRACE_PERIODS_FILE))?.unwrap_or_default();
-        let ends = records::read::<ExpiryTimes>(&directory.join(EXPIRY_TIMES_FILE))
-            .ok()
-            .flatten()
-            .filter(|ends| ends.boot == boot);
-        let ends: BTreeMap<_, _> = ends.into_iter().flat_map(|ends| ends.ends).collect();
-        let lease = |&(vps, grace)| (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace });
-        let current = Mutex::new(saved.iter().map(lease).collect());
-        Ok(Self { directory: directory.to_owned(), boot, current, saved: Mutex::new(saved) })
+        let times = ExpiryTimes::read(directory, &boot).unwrap_or_default();
+        let ends = BTreeMap::from_iter(times.ends);
+        let lease = |&(vps, grace)| {
+            let expiry = times.unplugs.binary_search(&vps).map_or(Expiry::Stop, |_| Expiry::Unplug);
+            (vps, Lease { end: ends.get(&vps).copied().unwrap_or_default(), grace, expiry })
+        };
+        let table =
+            Table { leases: saved.iter().map(lease).collect(), sequence: times.sequence, revision: 0 };
+        Ok(Self {
+            directory: directory.to_owned(),
+            boot,
+            current: Mutex::new(table),
+            saved: Mutex::new(saved),
+        })
     }
 
-    pub(super) fn renew(
-        &self,
-        length: Duration,
-        renewed: &[(VpsId, u32)],
-        released: &[VpsId],
-    ) -> Result<(), Problem> {
-        let end = since_boot() + length;
-        let mut current = held(&self.current);
-        released.iter().for_each(|vps| _ = current.remove(vps));
-        if current.len() + renewed.iter().filter(|(vps, _)| !current.contains_key(vps)).count() > MAX_LEASES {
-            return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
+    /// Changes the leases in memory, either as a whole or not at all.
+    pub(super) fn apply(&self, change: &Change<'_>) -> Result<(), Problem> {
+        held(&self.current).apply(change, since_boot())
+    }
+
+    /// Ends every lease in memory, and refuses the requests that were made before.
+    pub(super) fn end_all(&self) {
+        let (mut table, now) = (held(&self.current), since_boot());
+        table.leases.values_mut().for_each(|lease| lease.end = lease.end.min(now));
+        (table.sequence, table.revision) = (now, table.revision + 1);
+    }
+
+    /// Forgets the lease of a wiped server in memory if it has expired. A valid one is kept: it may
+    /// be for the server's next epoch here, which would otherwise run without a lease.
+    pub(super) fn forget_if_expired(&self, vps: VpsId) {
+        let mut table = held(&self.current);
+        if table.leases.get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
+            table.leases.remove(&vps);
+            table.revision += 1;
         }
-        let lease =
-            |&(vps, seconds): &(VpsId, u32)| (vps, Lease { end, grace: Duration::from_secs(seconds.into()) });
-        current.extend(renewed.iter().map(lease));
-        drop(current);
-        self.save()
     }
 
-    /// Forgets the lease of a wiped server if it has expired. A valid one is kept: it may be for
-    /// the server's next epoch here, which would otherwise run without a lease.
-    pub(super) fn forget_if_expired(&self, vps: VpsId) -> Result<(), Problem> {
-        held(&self.current).retain(|leased, lease| *leased != vps || lease.end > since_boot());
-        self.save()
+    /// A number that rises with every change but the extension of leases.
+    pub(super) fn revision(&self) -> u64 {
+        held(&self.current).revision
     }
 
-    fn save(&self) -> Result<(), Problem> {
+    pub(super) fn save(&self) -> Result<(), Problem> {
         let mut saved = held(&self.saved);
-        let current = held(&self.current).clone();
-        let ends = current.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
+        let Table { leases, sequence, .. } = held(&self.current).clone();
+        let ends = leases.iter().map(|(vps, lease)| (*vps, lease.end)).collect();
+        let unplugs = leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
+        let unplugs = unplugs.map(|(vps, _)| *vps).collect();
         records::replace_without_sync(
             &self.directory.join(EXPIRY_TIMES_FILE),
-            &ExpiryTimes { boot: self.boot.clone(), ends },
+            &ExpiryTimes { boot: self.boot.clone(), ends, sequence, unplugs },
         )?;
-        let graces: Vec<_> = current.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
+        let graces: Vec<_> = leases.iter().map(|(vps, lease)| (*vps, lease.grace)).collect();
         if graces != *saved {
             records::write(&self.directory.join(GRACE_PERIODS_FILE), &graces)?;
             *saved = graces;
@@ -104,27 +199,89 @@ impl Leases {
     }
 
     pub(super) fn allow_start(&self, vps: VpsId) -> Result<(), Problem> {
-        if held(&self.current).get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
+        if held(&self.current).leases.get(&vps).is_some_and(|lease| lease.end <= since_boot()) {
             let detail = format!("the lease of {vps} has run out; another host may run it now");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         Ok(())
     }
 
-    /// The expired leases, each with what is left of its grace period. That period counts from the
-    /// expiry, so that a late stop does not overlap the start on another host.
-    pub(super) fn expired(&self) -> Vec<(VpsId, Duration)> {
-        let now = since_boot();
-        let current = held(&self.current);
-        let expired = current.iter().filter(|(_, lease)| lease.end <= now);
-        expired.map(|(vps, lease)| (*vps, (lease.end + lease.grace).saturating_sub(now))).collect()
+    pub(super) fn expired(&self) -> Vec<VpsId> {
+        let (table, now) = (held(&self.current), since_boot());
+        table.leases.iter().filter(|(_, lease)| lease.end <= now).map(|(vps, _)| *vps).collect()
+    }
+
+    /// The servers that the watchdog must stop, each with what is left of its grace period. That
+    /// period counts from the expiry, so that a late stop does not overlap the start on another host.
+    pub(super) fn to_stop(&self) -> Vec<(VpsId, Duration)> {
+        let (table, now) = (held(&self.current), since_boot());
+        let due = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);
+        due.map(|(vps, lease)| (*vps, (lease.end + lease.grace).saturating_sub(now))).collect()
+    }
+
+    /// The servers that the kernel must unplug, each with the time for that.
+    pub(super) fn deadlines(&self) -> BTreeMap<VpsId, Duration> {
+        let table = held(&self.current);
+        let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
+        unplugs.map(|(vps, lease)| (*vps, lease.end)).collect()
+    }
+
+    pub(super) fn has_deadline(&self, vps: VpsId) -> bool {
+        held(&self.current).leases.get(&vps).is_some_and(|lease| lease.expiry == Expiry::Unplug)
     }
 
     pub(super) fn grace(&self, vps: VpsId) -> Option<Duration> {
-        held(&self.current).get(&vps).map(|lease| lease.grace)
+        held(&self.current).leases.get(&vps).map(|lease| lease.grace)
     }
 
     pub(super) fn all(&self) -> Vec<VpsId> {
-        held(&self.current).keys().copied().collect()
+        held(&self.current).leases.keys().copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ONE: VpsId = VpsId::new([1; 16]);
+
+    fn renewal(sequence: u64, end: u64) -> Change<'static> {
+        let (sequence, end) = (Some(Duration::from_secs(sequence)), Duration::from_secs(end));
+        Change { sequence, end, expiry: Expiry::Unplug, released: &[], renewed: &[(ONE, 60)], revoked: &[] }
+    }
+
+    #[test]
+    fn only_an_extension_keeps_the_revision() {
+        let mut table = Table::default();
+        let revoked = |sequence| Change { renewed: &[], revoked: &[ONE], ..renewal(sequence, 0) };
+        let released = |sequence| Change { renewed: &[], released: &[ONE], ..renewal(sequence, 0) };
+        let changes = [
+            (renewal(1, 20), 1),
+            (renewal(2, 3_600), 1),
+            (renewal(3, 20), 2),
+            (Change { expiry: Expiry::Stop, ..renewal(4, 30) }, 3),
+            (revoked(5), 4),
+            (revoked(6), 4),
+            (released(7), 5),
+            (released(8), 5),
+        ];
+        for (change, revision) in changes {
+            table.apply(&change, change.sequence.unwrap()).unwrap();
+            assert_eq!(table.revision, revision, "{:?}", change.sequence);
+        }
+    }
+
+    #[test]
+    fn a_refused_request_changes_nothing() {
+        let mut table = Table::default();
+        table.apply(&renewal(5, 20), Duration::ZERO).unwrap();
+        let crowd = Vec::from_iter((0..=MAX_LEASES as u128).map(|id| VpsId::new(id.to_be_bytes())));
+        for change in [renewal(4, 99), Change { revoked: &crowd, ..renewal(6, 99) }] {
+            table.apply(&change, Duration::ZERO).unwrap_err();
+            assert_eq!(
+                (table.leases.len(), table.leases[&ONE].end.as_secs(), table.sequence.as_secs()),
+                (1, 20, 5)
+            );
+        }
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, Fence, RunConfig, Running, VERSION};
-use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode};
-use log_format::ids::PointId;
+use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
+use log_format::ids::{PointId, VpsId};
 
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
@@ -83,20 +83,12 @@ impl Service {
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.pools.get(&pool)?.drop_snapshot(vps, point).map(done)
             }
-            EngineRequest::LeaseFrom(_) | EngineRequest::ShutDown => {
-                Err(Problem::new(ProblemCode::Invalid, crate::UNKNOWN_REQUEST))
-            }
             EngineRequest::Lease { millis, renewed, released } => {
-                self.forget_leases_of_wiped_servers()?;
-                self.leases.renew(Duration::from_millis(millis), &renewed, &released).map(done)
+                self.lease(Duration::from_millis(millis), &renewed, &released).map(done)
             }
+            EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
+            EngineRequest::ShutDown => self.shut_down(),
         }
-    }
-
-    /// Forgets the expired leases of wiped servers, since no request will name them again.
-    fn forget_leases_of_wiped_servers(&self) -> Result<(), Problem> {
-        let mut wiped = self.leases.expired().into_iter().filter(|(vps, _)| self.fences.is_wiped(*vps));
-        wiped.try_for_each(|(vps, _)| self.leases.forget_if_expired(vps))
     }
 
     fn survey(&self) -> HostCapabilities {
@@ -177,7 +169,7 @@ impl Service {
 
     fn start(&self, fence: Fence, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        self.leases.allow_start(fence.vps)?;
+        self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
         let place = self.places.of(fence.vps);
         if is_test_boot(&place) {
             end_test_boot(&place)?;
@@ -189,7 +181,17 @@ impl Service {
             }
             None => self.boot(fence, definition)?,
         };
+        self.take_over_deadlines(fence.vps);
         Ok(announce_and_get_state(&place, guest.as_ref(), definition))
+    }
+
+    /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
+    fn take_over_deadlines(&self, vps: VpsId) {
+        if self.leases.has_deadline(vps)
+            && let Err(problem) = self.deadlines.follow()
+        {
+            tracing::warn!(%vps, "cannot update the deadlines of the ports: {problem}");
+        }
     }
 
     /// Applies changed settings to a running server. It never starts a server, since the host has
@@ -206,6 +208,7 @@ impl Service {
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         let limited = self.change_limits(&place, definition);
         self.repair(&place, guest.as_ref(), definition).and(limited)?;
+        self.take_over_deadlines(fence.vps);
         Ok(announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
@@ -226,6 +229,8 @@ impl Service {
         bridges::ensure_all(definition.addresses())?;
         self.nat.apply(definition)?;
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+        self.shutdown.allow_start()?;
+        self.deadlines.prepare(&place)?;
         self.record_limits(&place, definition)?;
         health::record_bridges(&place, None)?;
         let _starting = self.filters.prepare(&place, definition)?;
@@ -246,13 +251,17 @@ impl Service {
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
-        let place = self.places.of(fence.vps);
-        self.runs.expect_end(fence.vps);
-        runs::remove_record(&place);
-        let stop = guest(&place).map(|guest| guest.stop(grace)).transpose()?;
-        self.runs.forget(&place);
-        clean_up(&place);
-        Ok(EngineResponse::Stopped(stop))
+        self.stop_locked(&self.places.of(fence.vps), grace).map(EngineResponse::Stopped)
+    }
+
+    /// Stops a server whose power lock the caller holds; `None` if it was not running.
+    pub(super) fn stop_locked(&self, place: &InstanceDir, grace: Duration) -> Result<Option<Stop>, Problem> {
+        self.runs.expect_end(place.vps);
+        runs::remove_record(place);
+        let stop = guest(place).map(|guest| guest.stop(grace)).transpose()?;
+        self.runs.forget(place);
+        clean_up(place);
+        Ok(stop)
     }
 
     fn set_mac(&self, fence: Fence, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
@@ -291,7 +300,9 @@ impl Service {
             tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");
         }
         self.meters.forget(vps);
-        self.fences.record_volume(fence, None).and(self.leases.forget_if_expired(vps))
+        self.leases.forget_if_expired(vps);
+        let _removed_at_the_next_renewal = self.deadlines.follow();
+        self.fences.record_volume(fence, None).and(self.leases.save())
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this

@@ -1,4 +1,5 @@
 //! Stops the servers whose leases have expired, so that none runs on two hosts after a takeover.
+//! It leaves alone those that the kernel unplugs.
 //!
 //! It takes no lock of a server: a slow request could otherwise delay the stop beyond the grace
 //! period, after which another host starts the server.
@@ -26,7 +27,7 @@ fn watch(places: &InstanceDirs, leases: &Leases, runs: &Runs) {
     let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
-        for (vps, grace) in leases.expired() {
+        for (vps, grace) in leases.to_stop() {
             let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
                 continue;
             };

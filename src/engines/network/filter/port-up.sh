@@ -10,3 +10,7 @@ cd "${0%/*}"
 exec 2>ports/errors
 . "./ports/$card.sh"
 echo "$port" >"ports/$card.port"
+# The port is noted first, so that the service finds it if the lease changes from here on.
+[ -e lease ] || exit 0
+{ read -r program; read -r directory; read -r server; } <lease
+exec "$program" engines --directory "$directory" --deadline-of "$server" --port "$port"

@@ -38,7 +38,7 @@ pub(crate) fn make(port: &str, card: &NicConfig, mac: Mac) -> Result<OwnedFd, Pr
     Ok(network.into())
 }
 
-fn new_namespace() -> Result<File, Problem> {
+pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
     let mut command = program::command("unshare");
     command.args(["--net", "sh", "-c", "echo; read -r _"]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut holder = command.spawn().doing("start unshare")?;

@@ -44,13 +44,15 @@ nft 'add table netdev ask; add chain netdev ask answers { type filter hook ingre
 # The host's end takes no part in IPv6 itself.
 on_host sh -c "echo 1 >/proc/sys/net/ipv6/conf/$link/disable_ipv6" 2>/dev/null || true
 on_host ip link set dev "$link" alias "questions to $port" up
-# An earlier link may have left its filters.
+# An earlier link may have left its filters, and an earlier version the qdisc `ingress`. The port's
+# `clsact` must stay: its filters of priority 1 end the lease.
 on_host tc qdisc delete dev "$port" ingress 2>/dev/null || true
+on_host tc filter delete dev "$port" ingress prio 2 2>/dev/null || true
 on_host tc -batch - <<END
 qdisc add dev $link ingress
-qdisc add dev $port ingress
+qdisc replace dev $port clsact
 filter add dev $link ingress protocol $protocol u32 match $header dst $address action mirred egress redirect dev $port
-filter add dev $port ingress prio 1 protocol $protocol u32 match $to 17 $answer action mirred egress redirect dev $link
-filter add dev $port ingress prio 1 protocol $protocol u32 match $to 6 $answer action mirred egress redirect dev $link
-filter add dev $port ingress prio 1 protocol $protocol u32 match $to $refusal action mirred egress redirect dev $link
+filter add dev $port ingress prio 2 protocol $protocol u32 match $to 17 $answer action mirred egress redirect dev $link
+filter add dev $port ingress prio 2 protocol $protocol u32 match $to 6 $answer action mirred egress redirect dev $link
+filter add dev $port ingress prio 2 protocol $protocol u32 match $to $refusal action mirred egress redirect dev $link
 END

@@ -16,6 +16,7 @@ use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
 use log_format::ids::{Epoch, PointId, VpsId};
 use rustix::fs::Uid;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::layout::Layout;
 
@@ -121,6 +122,10 @@ impl Host {
             service.kill().unwrap();
             service.wait().unwrap();
         }
+    }
+
+    pub(crate) fn signal_service(&self, signal: Signal) {
+        kill_process(Pid::from_child(self.service.as_ref().unwrap()), signal).unwrap();
     }
 
     pub(crate) fn has_service_ended(&mut self) -> bool {
@@ -316,6 +321,7 @@ impl Drop for Host {
         if self.has_service_ended() {
             self.start_engine_service(&[]);
         }
+        self.signal_service(Signal::CONT);
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
             let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
             let _ = self.order(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));

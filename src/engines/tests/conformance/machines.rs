@@ -13,6 +13,7 @@ use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
     vps, wait_until,
 };
+use crate::leases::{HOUR, SOON, renew, wait_for_clock};
 use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
 use crate::questions::{ask, count_on_bridge, is_bridge_quiet, sip};
 
@@ -75,7 +76,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     if !kernel.join("vmlinuz").exists() {
         return not_run("`make setup-test` on Debian fetches the kernel");
     }
-    let host = Host::new(StoreKind::Qcow2);
+    let mut host = Host::new(StoreKind::Qcow2);
     output_of(
         Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
     );
@@ -84,10 +85,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     assert_eq!(host.start(1), running(1));
     let status = fs::read_to_string(format!("/proc/{}/status", host.process(1, "qemu.pid"))).unwrap();
     assert!(status.contains("Uid:\t1879113728\t1879113728\t1879113728"), "{status}");
-    let in_guest = |script: &str| {
-        let send = r#"echo "$0; exit" | busybox nc -w 5 10.9.0.1 23"#;
-        String::from_utf8(host.command("sh").args(["-c", send, script]).output().unwrap().stdout).unwrap()
-    };
+    let in_guest = |script: &str| in_machine(&host, script);
     wait_until("the guest has the address", || {
         in_guest("cat /sys/class/net/eth0/address").trim() == mac(1).to_string()
     });
@@ -101,17 +99,39 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
 
     its_filter_follows_its_options(&host, &in_guest);
+    // The questions must leave the deadline on the port.
+    renew(&host, HOUR, &[1]);
     it_is_asked_for_sip_by_a_host_without_an_address(&host, &in_guest);
+    it_is_unplugged_at_the_end_of_its_lease(&mut host);
 
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     host.refuses(EngineRequest::SetMac(fence(1), mac(7)), ProblemCode::Invalid, "at its next start");
-    in_guest(&format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
+    in_machine(&host, &format!("(sleep 1; ip link set eth0 address {}) <&- >&- 2>&- & true", mac(88)));
     wait_until("the guest's change shows", || {
         host.running() == [Running { vps: vps(1), mac: Some(mac(88)), is_impaired: false }]
     });
     assert!(host.stop(1, 120).unwrap().is_graceful);
     host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
     assert_eq!((start_of_disk(&host, 1), start_of_disk(&host, 2)), ("flushed".into(), "booted".into()));
+}
+
+fn in_machine(host: &Host, script: &str) -> String {
+    let send = r#"echo "$0; exit" | busybox nc -w 5 10.9.0.1 23"#;
+    String::from_utf8(host.command("sh").args(["-c", send, script]).output().unwrap().stdout).unwrap()
+}
+
+fn it_is_unplugged_at_the_end_of_its_lease(host: &mut Host) {
+    let (qemu, question) =
+        (host.process(1, "qemu.pid"), [(1, sip(&host.definition(1).card.unwrap(), 5_060))]);
+    let end = renew(host, SOON, &[1]);
+    host.kill_service();
+    wait_for_clock(end);
+    assert!(!host.reaches("10.9.0.1"));
+    host.start_engine_service(&[]);
+    assert_eq!((host.running(), ask(host, &question)), (vec![running(1)], vec![Unknown]));
+    renew(host, HOUR, &[1]);
+    wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
+    assert_eq!(host.process(1, "qemu.pid"), qemu);
 }
 
 /// A router is the gateway, the filter is on, and every private network is closed to the machine.

@@ -21,6 +21,7 @@ mod image_pools;
 mod images;
 mod isolation;
 mod layout;
+mod leases;
 mod limits;
 mod machines;
 mod nat;

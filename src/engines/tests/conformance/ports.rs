@@ -74,7 +74,7 @@ fn has_dropped_the_claim(host: &Host) {
     assert!(host.run("nft list table bridge seen").contains("packets 0 "));
 }
 
-fn reboot(host: &Host) {
+pub(crate) fn reboot(host: &Host) {
     let boots = host.read(1, "boots");
     output_of(std::process::Command::new("busybox").args(["kill", &init_of(host, 1)]));
     wait_until("it has booted again", || host.read(1, "boots") != boots);

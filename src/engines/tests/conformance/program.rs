@@ -1,4 +1,4 @@
-//! Stands in for `palisade` in the tests, with the two commands that the service itself starts.
+//! Stands in for `palisade` in the tests, with the commands that the service itself starts.
 
 #![expect(clippy::disallowed_methods, clippy::print_stderr, reason = "this is a command line")]
 
@@ -32,6 +32,9 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     }
     let lifetime = if has("--until-idle") { Lifetime::UntilIdle } else { Lifetime::Endless };
     let directory = Path::new(value("--directory")?);
+    if has("--deadline-of") {
+        return Ok(engines::set_port_deadline(directory, value("--deadline-of")?, value("--port")?)?);
+    }
     if has("--stop-servers") {
         return Ok(engines::stop_servers(directory)?);
     }

@@ -1,0 +1,229 @@
+//! Keeps the deadlines of the ports in step with the leases.
+//!
+//! The script `port-up` gives a new port a classifier of its own, with the deadline that is on
+//! disk. The service replaces that with its own classifier, whose map it can change. A new service
+//! does the same, so it never has to find the map of an earlier one.
+//!
+//! ```text
+//! port-up:   notes the port, then reads the deadline
+//! service:   saves the deadline, then looks for ports
+//! ```
+//! With this order, either the script reads the new deadline or the service finds the port.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::leases::{self, Expiry, Leases};
+use super::{InstanceDirs, guest};
+use crate::engine::InstanceDir;
+use crate::network::deadline::{self, Classifier, Existing};
+use crate::network::filter::{self, PortFiles};
+use crate::network::netlink::{self, Link};
+use crate::network::ports;
+use crate::problem::{IoContext, invalid, missing, quoted};
+use crate::process::since_boot;
+use crate::records::{self, held};
+
+/// The file in a server's folder that makes `port-up` call [`set_port_deadline`]. Its lines are
+/// this program, the service's folder and the server's id.
+const HOOK_FILE: &str = "lease";
+/// The most ports with a deadline: many times those of a full host.
+const MAX_PORTS: u32 = 16_384;
+/// How long after a failure the classifier is not loaded again.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+pub(super) struct Deadlines {
+    places: InstanceDirs,
+    leases: Arc<Leases>,
+    /// This program's path. It is read at the start, since an upgrade unlinks the running file.
+    program: PathBuf,
+    /// The lock is never held during a write, so that a busy disk delays no renewal.
+    state: Mutex<State>,
+    /// Held while a server's [`HOOK_FILE`] is changed.
+    writing: Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    classifier: Option<Classifier>,
+    failed_at: Option<Instant>,
+    /// The ports that have this service's classifier, by interface index.
+    attached: BTreeMap<u32, VpsId>,
+    /// The running containers that LXC would reboot without this version's `port-up`.
+    without_script: Vec<InstanceDir>,
+}
+
+/// Gives a new port the deadline of its server's lease, as the service in `directory` has saved it.
+/// The script `port-up` calls this, so it must work while no service runs.
+pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(), Problem> {
+    let not_an_id = || invalid(format!("{} is not a server's id, which has 32 hex digits", quoted(server)));
+    let vps = VpsId::parse(server).ok_or_else(not_an_id)?;
+    let Some(end) = leases::saved_deadline(directory, vps)? else { return Ok(()) };
+    let links = netlink::links().doing("list the host's interfaces")?;
+    let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
+    let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
+    let mut classifier = Classifier::load(1)?;
+    // A classifier that the service has attached meanwhile has the newer deadline.
+    let attached = classifier.set(port, end).and_then(|()| classifier.attach(port, Existing::Keep));
+    attached.doing("give the port the deadline of its lease")?;
+    // The service may have released the lease before the classifier was there.
+    if leases::saved_deadline(directory, vps)?.is_none() {
+        deadline::detach(port).doing("remove the deadline of a port")?;
+    }
+    Ok(())
+}
+
+impl Deadlines {
+    pub(super) fn new(places: &InstanceDirs, leases: &Arc<Leases>) -> Result<Self, Problem> {
+        let mut without_script = places.all();
+        for place in &without_script {
+            let _retried_with_the_filters = PortFiles(&place.folder).update_script();
+        }
+        without_script.retain(runs_without_script);
+        Ok(Self {
+            places: places.clone(),
+            leases: Arc::clone(leases),
+            program: std::env::current_exe().doing("find this program")?,
+            state: Mutex::new(State { without_script, ..State::default() }),
+            writing: Mutex::default(),
+        })
+    }
+
+    /// What this host can promise for the end of a lease. It only ever changes to `Unplug`.
+    pub(super) fn expiry(&self) -> Expiry {
+        let mut state = held(&self.state);
+        state.without_script.retain(runs_without_script);
+        if state.without_script.is_empty() && state.load() { Expiry::Unplug } else { Expiry::Stop }
+    }
+
+    /// Makes the kernel follow the leases. It writes no file.
+    pub(super) fn follow(&self) -> Result<(), Problem> {
+        let mut state = held(&self.state);
+        let wanted = self.leases.deadlines();
+        if wanted.is_empty() && state.attached.is_empty() {
+            return Ok(());
+        }
+        state.load();
+        let State { classifier: Some(classifier), attached, .. } = &mut *state else {
+            return self.set_expired_ports_down(&wanted);
+        };
+        // The known ports go first, since the list of interfaces waits for a busy kernel.
+        attached.retain(|port, vps| wanted.get(vps).is_none_or(|end| classifier.set(*port, *end).is_ok()));
+        let links = netlink::links().doing("list the host's interfaces")?;
+        let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
+        let is_done = |port: &u32, vps: &mut VpsId| {
+            !present.contains(port) || (!wanted.contains_key(vps) && deadline::detach(*port).is_ok())
+        };
+        attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
+        let mut outcome = Ok(());
+        for (vps, end) in wanted {
+            for port in ports_of(&self.places.of(vps), &links) {
+                if attached.contains_key(&port.number) {
+                    continue;
+                }
+                let set = classifier.set(port.number, end);
+                match set.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
+                    Ok(()) => drop(attached.insert(port.number, vps)),
+                    Err(error) => {
+                        classifier.forget(port.number);
+                        outcome = outcome.and(fail_closed(vps, port, &error));
+                    }
+                }
+            }
+        }
+        outcome
+    }
+
+    /// Stands in for a classifier that an earlier service could load, and this one cannot.
+    fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Duration>) -> Result<(), Problem> {
+        let links = netlink::links().doing("list the host's interfaces")?;
+        let expired = wanted.iter().filter(|(_, end)| **end <= since_boot());
+        let found = expired.flat_map(|(vps, _)| ports_of(&self.places.of(*vps), &links));
+        found.filter(|port| port.is_up).try_for_each(ports::unplug)
+    }
+
+    /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
+    pub(super) fn prepare(&self, place: &InstanceDir) -> Result<(), Problem> {
+        let (_turn, path) = (held(&self.writing), place.folder.join(HOOK_FILE));
+        if !self.leases.has_deadline(place.vps) {
+            return records::remove(&path).doing("remove the note of a lease");
+        }
+        let paths = [&self.program, &self.places.directory].map(|path| path.as_os_str().as_encoded_bytes());
+        let text = [paths.join(&b'\n'), format!("\n{}\n", place.vps).into_bytes()].concat();
+        let written = records::provide(&path, &text);
+        // The server may have been wiped meanwhile.
+        written.or_else(|problem| if place.folder.exists() { Err(problem) } else { Ok(()) })
+    }
+
+    /// Brings the files and ports of all servers in line with the saved leases.
+    pub(super) fn settle(&self) -> Result<(), Problem> {
+        let places = self.places.all();
+        let prepared = places.iter().try_for_each(|place| self.prepare(place));
+        self.follow().and(self.detach_released(&places)).and(prepared)
+    }
+
+    /// Removes the classifiers of `port-up` and of earlier services where no lease needs them.
+    fn detach_released(&self, places: &[InstanceDir]) -> Result<(), Problem> {
+        let links = netlink::links().doing("list the host's interfaces")?;
+        for place in places {
+            let mut state = held(&self.state);
+            if self.leases.has_deadline(place.vps) {
+                continue;
+            }
+            for port in ports_of(place, &links) {
+                deadline::detach(port.number).doing("remove the deadline of a port")?;
+                if let (Some(_), Some(classifier)) =
+                    (state.attached.remove(&port.number), &mut state.classifier)
+                {
+                    classifier.forget(port.number);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl State {
+    /// Loads the classifier unless it is loaded, and returns whether it is there.
+    fn load(&mut self) -> bool {
+        if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY) {
+            match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check().map(|()| loaded)) {
+                Ok(classifier) => self.classifier = Some(classifier),
+                Err(problem) => {
+                    if self.failed_at.replace(Instant::now()).is_none() {
+                        tracing::warn!("a server is stopped, not unplugged, when its lease ends: {problem}");
+                    }
+                }
+            }
+        }
+        self.classifier.is_some()
+    }
+}
+
+/// Sets a port down that cannot get its deadline.
+fn fail_closed(vps: VpsId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
+    if deadline::has_gone(error) || !port.is_up {
+        return Ok(());
+    }
+    tracing::warn!(%vps, "a port is set down, since it cannot get the deadline of its lease: {error}");
+    ports::unplug(port)
+}
+
+fn ports_of<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
+    let noted = PortFiles(&place.folder).ports(links);
+    if !noted.is_empty() {
+        return noted;
+    }
+    // An earlier version has noted no ports.
+    guest(place).and_then(|guest| guest.ports(links).ok()).unwrap_or_default()
+}
+
+fn runs_without_script(place: &InstanceDir) -> bool {
+    let config = std::fs::read_to_string(place.folder.join("config")).unwrap_or_default();
+    (filter::lacks_script(&config) || PortFiles(&place.folder).has_old_script()) && guest(place).is_some()
+}

@@ -1,0 +1,136 @@
+//! The requests that change leases. A change goes to memory, then to the kernel, then to disk.
+
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
+
+use engine_protocol::{EngineResponse, LeaseGrant};
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::leases::{Change, Expiry};
+use super::locks::LockKind;
+use super::{Service, guest, spawn_background};
+use crate::problem::invalid;
+use crate::process::{millis, since_boot};
+use crate::records::held;
+
+const MAX_AHEAD: Duration = Duration::from_secs(25 * 3_600);
+/// How long the extension of leases waits for the disk. An old end on disk is only too early.
+const SAVE_PATIENCE: Duration = Duration::from_millis(250);
+/// The most saves in the background: one that writes, and one that will write the newest ends.
+const MAX_SAVES: usize = 2;
+/// The most threads that announce the servers of one request.
+const MAX_ANNOUNCERS: usize = 16;
+
+#[derive(Default)]
+pub(super) struct Renewals {
+    /// The leases of all lower revisions are on disk and on every port.
+    unsettled: AtomicU64,
+    settling: Mutex<()>,
+    saves: AtomicUsize,
+}
+
+impl Service {
+    /// The request `Lease`, at whose end the watchdog stops a server.
+    pub(super) fn lease(
+        self: &Arc<Self>,
+        length: Duration,
+        renewed: &[(VpsId, u32)],
+        released: &[VpsId],
+    ) -> Result<(), Problem> {
+        let (end, expiry) = (since_boot() + length, Expiry::Stop);
+        self.change_leases(&Change { sequence: None, end, expiry, released, renewed, revoked: &[] })
+    }
+
+    pub(super) fn lease_from(self: &Arc<Self>, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
+        let LeaseGrant { sequence, until_millis, renewed, released, revoked } = grant;
+        let (made, end, now) =
+            (Duration::from_nanos(*sequence), Duration::from_millis(*until_millis), since_boot());
+        if made > now {
+            let now = now.as_nanos();
+            return Err(invalid(format!(
+                "the sequence {sequence} is in the future; the boot clock shows {now} ns"
+            )));
+        }
+        if end > now + MAX_AHEAD {
+            return Err(invalid(format!(
+                "a lease until {until_millis} ms ends more than 25 hours ahead; the boot clock shows {} ms",
+                millis(now)
+            )));
+        }
+        let expiry = self.deadlines.expiry();
+        self.change_leases(&Change { sequence: Some(made), end, expiry, released, renewed, revoked })?;
+        Ok(EngineResponse::Leased { unplugs: expiry == Expiry::Unplug })
+    }
+
+    fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
+        let before = self.leases.deadlines();
+        self.leases.apply(change)?;
+        let followed = self.deadlines.follow();
+        let now = since_boot();
+        self.forget_leases_of_wiped_servers(change);
+        let saved = self.save_leases();
+        let is_back = |(vps, end): (VpsId, Duration)| {
+            (end <= now && self.leases.allow_start(vps).is_ok()).then_some(vps)
+        };
+        self.announce_all(&Vec::from_iter(before.into_iter().filter_map(is_back)));
+        followed.and(saved)
+    }
+
+    /// Forgets the expired leases of wiped servers once the host no longer names them.
+    fn forget_leases_of_wiped_servers(&self, change: &Change<'_>) {
+        let is_named = |vps: &VpsId| {
+            change.revoked.contains(vps) || change.renewed.iter().any(|(named, _)| named == vps)
+        };
+        let unnamed = self.leases.expired().into_iter().filter(|vps| !is_named(vps));
+        unnamed.filter(|vps| self.fences.is_wiped(*vps)).for_each(|vps| self.leases.forget_if_expired(vps));
+    }
+
+    fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {
+        if self.renewals.unsettled.load(Ordering::SeqCst) <= self.leases.revision() {
+            return self.settle_leases();
+        }
+        let saves = &self.renewals.saves;
+        let one_more = |count| (count < MAX_SAVES).then_some(count + 1);
+        if saves.fetch_update(Ordering::SeqCst, Ordering::SeqCst, one_more).is_err() {
+            return Ok(());
+        }
+        let (done, outcome) = mpsc::channel();
+        let started = spawn_background(self, move |service| {
+            let saved = service.leases.save();
+            service.renewals.saves.fetch_sub(1, Ordering::SeqCst);
+            let _too_late = done.send(saved);
+        });
+        started.inspect_err(|_| _ = saves.fetch_sub(1, Ordering::SeqCst))?;
+        outcome.recv_timeout(SAVE_PATIENCE).unwrap_or(Ok(()))
+    }
+
+    /// Saves the leases and brings every port in line with them, however long the disk takes.
+    pub(super) fn settle_leases(&self) -> Result<(), Problem> {
+        let _turn = held(&self.renewals.settling);
+        let revision = self.leases.revision();
+        self.leases.save().and(self.deadlines.settle())?;
+        self.renewals.unsettled.store(revision + 1, Ordering::SeqCst);
+        Ok(())
+    }
+
+    /// Announces the addresses of servers that are plugged in again, in the background.
+    fn announce_all(self: &Arc<Self>, servers: &[VpsId]) {
+        for share in servers.chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1)).map(<[_]>::to_vec) {
+            let _found_by_arp_later = spawn_background(self, move |service| {
+                share.into_iter().for_each(|vps| service.announce(vps))
+            });
+        }
+    }
+
+    fn announce(&self, vps: VpsId) {
+        // A request that holds the lock either announces the server itself, or stops it.
+        let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { return };
+        let Some(guest) = guest(&self.places.of(vps)) else { return };
+        tracing::info!(%vps, "plugged in a server whose lease had run out");
+        if let Err(problem) = guest.announce() {
+            tracing::warn!(%vps, "cannot announce a server: {problem}");
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The request `ShutDown`: stops all servers while the host can still report that to its cluster.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use engine_protocol::EngineResponse;
+use log_format::event::{Problem, ProblemCode};
+
+use super::leases::boot_id;
+use super::locks::LockKind;
+use super::{DEFAULT_GRACE_PERIOD, Service, guest};
+use crate::engine::InstanceDir;
+use crate::problem::IoContext;
+use crate::records;
+use crate::stores::{CallContext, program};
+
+/// The file in the service's folder with the id of the boot whose shutdown has begun.
+const FILE: &str = "shutdown";
+/// How many seconds `systemctl` may take.
+const SYSTEMCTL_SECONDS: &str = "3";
+
+pub(super) struct Shutdown {
+    path: PathBuf,
+    has_begun: AtomicBool,
+}
+
+impl Shutdown {
+    pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
+        let (path, boot) = (directory.join(FILE), boot_id()?);
+        let has_begun = fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
+        if !has_begun {
+            records::remove(&path).doing("remove the note of a shutdown")?;
+        }
+        Ok(Self { path, has_begun: AtomicBool::new(has_begun) })
+    }
+
+    pub(super) fn allow_start(&self) -> Result<(), Problem> {
+        if self.has_begun.load(Ordering::SeqCst) {
+            return Err(Problem::new(ProblemCode::Fenced, "this machine shuts down, and starts no server"));
+        }
+        Ok(())
+    }
+
+    fn begin(&self) -> Result<(), Problem> {
+        self.has_begun.store(true, Ordering::SeqCst);
+        records::provide(&self.path, boot_id()?.as_bytes())
+    }
+}
+
+fn is_system_stopping() -> bool {
+    // The exit code of `systemctl` is not 0 for any state but `running`.
+    let script = r#"[ "$(timeout --signal KILL "$0" systemctl is-system-running)" = stopping ]"#;
+    let mut command = program::command("sh");
+    program::run(command.args(["-c", script, SYSTEMCTL_SECONDS]), &CallContext::default()).is_ok()
+}
+
+impl Service {
+    /// This cannot be cancelled, like the stop of one server.
+    pub(super) fn shut_down(&self) -> Result<EngineResponse, Problem> {
+        if self.shutdown.allow_start().is_ok() && !is_system_stopping() {
+            return Ok(EngineResponse::ShutDown { has_stopped: false });
+        }
+        let noted = self.shutdown.begin();
+        // A start checks the flag after it has made its folder, so it is refused or listed here.
+        let places = self.places.all();
+        thread::scope(|scope| {
+            for place in &places {
+                if thread::Builder::new().spawn_scoped(scope, || self.stop_for_shutdown(place)).is_err() {
+                    self.stop_for_shutdown(place);
+                }
+            }
+        });
+        self.leases.end_all();
+        self.settle_leases().and(noted)?;
+        Ok(EngineResponse::ShutDown { has_stopped: places.iter().all(|place| guest(place).is_none()) })
+    }
+
+    fn stop_for_shutdown(&self, place: &InstanceDir) {
+        let grace = self.leases.grace(place.vps).unwrap_or(DEFAULT_GRACE_PERIOD);
+        let lock = self.locks.take(place.vps, LockKind::Power, &CallContext::default());
+        if let Err(problem) = lock.and_then(|_lock| self.stop_locked(place, grace)) {
+            tracing::warn!(vps = %place.vps, "cannot stop a server for the shutdown: {problem}");
+        }
+    }
+}

@@ -1,0 +1,321 @@
+//! The kernel unplugs a server at the end of its lease, whatever happens to the service.
+
+use std::fs;
+use std::net::UdpSocket;
+use std::process::Command;
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, NicConfig};
+use log_format::event::{AddressFilter, ProblemCode, StoreKind, VpsOption};
+use rustix::process::Signal;
+use rustix::time::{ClockId, clock_gettime};
+
+use crate::host::{Host, fence, mac, need_root, output_of, running, vps, wait_until};
+use crate::ports::{in_guest, in_mode, init_of, reboot, reconfigure};
+
+pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
+pub(crate) const SOON: Duration = Duration::from_millis(500);
+/// Notes each boot, reboots at `SIGTERM`, and ends in order at `SIGUSR1`.
+const GUEST: &str = "trap 'busybox reboot -f -n' TERM; trap 'echo stopped >/last; exit' USR1
+    echo >>/boots; while :; do sleep 999 & wait; done";
+const ADDRESS: &str = "10.9.0.1";
+
+fn since_boot() -> Duration {
+    clock_gettime(ClockId::Boottime).try_into().unwrap()
+}
+
+pub(crate) fn wait_for_clock(end: Duration) {
+    wait_until("the lease has ended", || since_boot() > end);
+}
+
+/// A grant that is made now.
+fn grant(length: Duration, renewed: &[u8]) -> LeaseGrant {
+    let now = since_boot();
+    LeaseGrant {
+        sequence: now.as_nanos().try_into().unwrap(),
+        until_millis: (now + length).as_millis().try_into().unwrap(),
+        renewed: renewed.iter().map(|number| (vps(*number), 60)).collect(),
+        ..LeaseGrant::default()
+    }
+}
+
+#[track_caller]
+fn send(host: &Host, grant: LeaseGrant) {
+    assert_eq!(host.ok(EngineRequest::LeaseFrom(grant)), EngineResponse::Leased { unplugs: true });
+}
+
+/// Returns the end of the leases.
+#[track_caller]
+pub(crate) fn renew(host: &Host, length: Duration, servers: &[u8]) -> Duration {
+    let grant = grant(length, servers);
+    send(host, grant.clone());
+    Duration::from_millis(grant.until_millis)
+}
+
+fn revoke(host: &Host, number: u8) {
+    send(host, LeaseGrant { revoked: vec![vps(number)], ..grant(HOUR, &[]) });
+}
+
+fn release(host: &Host, number: u8) {
+    send(host, LeaseGrant { released: vec![vps(number)], ..grant(HOUR, &[]) });
+}
+
+fn host_with(servers: &[u8]) -> Host {
+    let host = Host::new(StoreKind::Btrfs);
+    servers.iter().for_each(|number| host.make_script(*number, GUEST, "USR1"));
+    host
+}
+
+/// Whether a broadcast passes from server 1 to the host, and from the host to that server. It needs
+/// no ARP, so each direction is tested alone.
+fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
+    let bind = |port: u16| UdpSocket::bind(("0.0.0.0", port)).unwrap();
+    let (outside, inside) = (host.as_user(|| bind(4_000)), in_guest(host, 1, || bind(4_001)));
+    for (socket, port) in [(&inside, 4_000), (&outside, 4_001)] {
+        socket.set_broadcast(true).unwrap();
+        socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+        let _dropped = socket.send_to(b"?", (broadcast, port));
+    }
+    [outside, inside].map(|socket| socket.recv(&mut [0]).is_ok())
+}
+
+#[track_caller]
+fn is_plugged(host: &Host) {
+    wait_until("frames pass", || passes(host, "10.9.0.255") == [true; 2]);
+}
+
+#[track_caller]
+fn is_unplugged(host: &Host) {
+    assert_eq!(passes(host, "10.9.0.255"), [false; 2]);
+}
+
+fn port(host: &Host) -> String {
+    host.process(1, "ports/0.port")
+}
+
+fn classifiers(host: &Host) -> usize {
+    let shown = |side: &str| host.run(&format!("tc filter show dev {} {side}", port(host)));
+    ["ingress", "egress"].into_iter().filter(|side| shown(side).contains("palisade_lease")).count()
+}
+
+#[test]
+fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back() {
+    need_root!();
+    let mut host = host_with(&[1, 2]);
+    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    definition.options.push(VpsOption::Bandwidth(100));
+    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    host.start(2);
+    assert_eq!(classifiers(&host), 0);
+    let init = init_of(&host, 1);
+    renew(&host, HOUR, &[1, 2]);
+    is_plugged(&host);
+
+    let end = renew(&host, SOON, &[1]);
+    host.signal_service(Signal::STOP);
+    wait_for_clock(end);
+    is_unplugged(&host);
+    wait_until("a lease in no list is unchanged", || host.reaches("10.9.0.2"));
+    host.signal_service(Signal::CONT);
+    assert_eq!(host.running(), [running(1), running(2)]);
+    assert_eq!(host.shell(1, "cat /sys/class/net/eth0/carrier"), "1\n");
+    host.refuses(EngineRequest::Start(fence(1), definition), ProblemCode::Fenced, "lease");
+
+    let rules = format!(
+        "table bridge seen {{ chain one {{
+            type filter hook prerouting priority 0; arp saddr ip {ADDRESS} arp daddr ip {ADDRESS} counter;
+        }}; }}"
+    );
+    output_of(host.command("nft").arg(rules));
+    renew(&host, HOUR, &[1]);
+    wait_until("it is announced", || !host.run("nft list table bridge seen").contains("packets 0 "));
+    is_plugged(&host);
+
+    let end = renew(&host, SOON, &[1]);
+    host.kill_service();
+    host.run("nft flush ruleset");
+    wait_for_clock(end);
+    is_unplugged(&host);
+    host.start_engine_service(&[]);
+    renew(&host, HOUR, &[2]);
+    is_unplugged(&host);
+    renew(&host, HOUR, &[1]);
+    is_plugged(&host);
+    assert_eq!((init_of(&host, 1), host.read(1, "boots")), (init, "\n".to_owned()));
+
+    revoke(&host, 1);
+    is_unplugged(&host);
+    assert!(host.stop(1, 120).unwrap().is_graceful);
+}
+
+#[test]
+fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
+    need_root!();
+    let mut host = host_with(&[1]);
+    renew(&host, HOUR, &[1]);
+    host.start(1);
+    is_plugged(&host);
+    host.kill_service();
+    reboot(&host);
+    is_plugged(&host);
+
+    // The next service shortens the deadline that the script has set.
+    host.start_engine_service(&[]);
+    let end = renew(&host, SOON, &[1]);
+    host.kill_service();
+    wait_for_clock(end);
+    is_unplugged(&host);
+    reboot(&host);
+    is_unplugged(&host);
+
+    host.start_engine_service(&[]);
+    let mut definition = host.definition(1);
+    let (address, gateway) = ("10.8.0.1/24".parse().unwrap(), "10.8.0.254".parse().unwrap());
+    let (bridge, first) = (Some("br8".to_owned()), definition.card.clone().unwrap());
+    definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
+    reconfigure(&host, 1, definition);
+    assert_eq!(passes(&host, "10.8.0.255"), [false; 2]);
+    renew(&host, HOUR, &[1]);
+    wait_until("the new card works", || passes(&host, "10.8.0.255") == [true; 2]);
+
+    // A new service also removes the classifiers of an earlier one.
+    revoke(&host, 1);
+    host.start_engine_service(&[]);
+    release(&host, 1);
+    is_plugged(&host);
+    assert_eq!(classifiers(&host), 0);
+    reboot(&host);
+    assert_eq!(classifiers(&host), 0);
+}
+
+#[test]
+fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing() {
+    need_root!();
+    let mut host = host_with(&[1]);
+    host.start(1);
+    let (overtaken, late) = (grant(HOUR, &[1]), grant(SOON, &[1]));
+    wait_for_clock(Duration::from_millis(late.until_millis));
+    send(&host, late.clone());
+    is_unplugged(&host);
+    send(&host, late);
+    host.start_engine_service(&[]);
+    let refused = [
+        (
+            LeaseGrant { renewed: Vec::new(), released: vec![vps(1)], ..overtaken.clone() },
+            ProblemCode::Fenced,
+            "a later",
+        ),
+        (overtaken, ProblemCode::Fenced, "a later request"),
+        (grant(26 * HOUR, &[1]), ProblemCode::Invalid, "more than 25 hours ahead"),
+        (LeaseGrant { until_millis: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "25 hours"),
+        (LeaseGrant { sequence: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "in the future"),
+        (LeaseGrant { renewed: vec![(vps(1), 601)], ..grant(HOUR, &[]) }, ProblemCode::Invalid, "0 to 600"),
+    ];
+    for (grant, code, words) in refused {
+        host.refuses(EngineRequest::LeaseFrom(grant), code, words);
+    }
+    is_unplugged(&host);
+
+    release(&host, 1);
+    is_plugged(&host);
+    // A server without a lease gets an ended one.
+    revoke(&host, 1);
+    is_unplugged(&host);
+
+    // The older request takes the deadline away, and gives the server back to the watchdog.
+    let older = |millis| EngineRequest::Lease { millis, renewed: vec![(vps(1), 60)], released: Vec::new() };
+    host.ok(older(3_600_000));
+    is_plugged(&host);
+    assert_eq!(classifiers(&host), 0);
+    host.ok(older(0));
+    wait_until("the watchdog stops it", || host.running().is_empty());
+}
+
+#[test]
+fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
+    need_root!();
+    let host = host_with(&[1, 2]);
+    host.start(1);
+    // Another program's filter has the classifier's priority.
+    host.run(&format!("tc qdisc add dev {} clsact", port(&host)));
+    host.run(&format!("tc filter add dev {} egress prio 1 protocol ip u32 match u32 0 0", port(&host)));
+    renew(&host, HOUR, &[1, 2]);
+    assert!(!host.reaches(ADDRESS) && host.running()[0].is_impaired);
+    let start = |number| EngineRequest::Start(fence(number), host.definition(number));
+    host.refuses(start(1), ProblemCode::EngineFailed, "the deadline of its lease");
+    assert!(!host.reaches(ADDRESS));
+    host.run(&format!("tc filter delete dev {} egress prio 1", port(&host)));
+    assert_eq!(host.start(1), running(1));
+    is_plugged(&host);
+
+    fs::write(host.client.directory().join("lease-ends.json"), "{").unwrap();
+    host.refuses(start(2), ProblemCode::EngineFailed, "lease-ends.json");
+}
+
+#[test]
+fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
+    need_root!();
+    let mut host = host_with(&[1, 2]);
+    let folder = |number| host.client.directory().join(format!("servers/{}", vps(number)));
+    let (first, second) = (folder(1), folder(2));
+    host.start(1);
+    host.start(2);
+    host.kill_service();
+    // The first has a script that knows no leases, and the qdisc of an earlier version's questions.
+    let script = fs::read_to_string(first.join("port-up")).unwrap();
+    fs::write(first.join("port-up"), script.split_once("[ -e lease ]").unwrap().0).unwrap();
+    host.run(&format!("tc qdisc add dev {} ingress", port(&host)));
+    // The second has no script at all.
+    let config = fs::read_to_string(second.join("config")).unwrap();
+    fs::write(second.join("config"), config.replace("lxc.net.0.script.up", "# none")).unwrap();
+    host.start_engine_service(&[]);
+
+    let answer = host.ok(EngineRequest::LeaseFrom(grant(Duration::ZERO, &[2])));
+    assert_eq!(answer, EngineResponse::Leased { unplugs: false });
+    wait_until("the watchdog stops it", || host.running() == [running(1)]);
+    revoke(&host, 1);
+    is_unplugged(&host);
+    host.kill_service();
+    reboot(&host);
+    is_unplugged(&host);
+}
+
+/// Gives the service a `systemctl` that reports this state of the system.
+fn set_system_state(host: &Host, state: &str) {
+    // Another process writes it: a fork by some other test could keep it open for writing.
+    let write = r#"printf '#!/bin/sh\necho %s; exit 1\n' "$0" >bin/systemctl; chmod +x bin/systemctl"#;
+    output_of(Command::new("sh").args(["-c", write, state]).current_dir(&host.scratch.0));
+}
+
+#[test]
+fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
+    need_root!();
+    let mut host = host_with(&[1, 2]);
+    renew(&host, HOUR, &[1]);
+    for number in [1, 2] {
+        host.start(number);
+        host.read(number, "boots");
+    }
+    set_system_state(&host, "degraded");
+    assert_eq!(host.ok(EngineRequest::ShutDown), EngineResponse::ShutDown { has_stopped: false });
+    assert_eq!(host.running(), [running(1), running(2)]);
+    is_plugged(&host);
+
+    set_system_state(&host, "stopping");
+    let earlier = grant(HOUR, &[1]);
+    for _ in 0..2 {
+        assert_eq!(host.ok(EngineRequest::ShutDown), EngineResponse::ShutDown { has_stopped: true });
+        assert_eq!(host.running(), []);
+        host.refuses(EngineRequest::LeaseFrom(earlier.clone()), ProblemCode::Fenced, "a later request");
+        host.start_engine_service(&[]);
+        for start in [EngineRequest::Start, EngineRequest::TestBoot] {
+            host.refuses(start(fence(2), host.definition(2)), ProblemCode::Fenced, "shuts down");
+        }
+    }
+
+    set_system_state(&host, "running");
+    host.start_engine_service(&[]);
+    host.refuses(EngineRequest::Start(fence(1), host.definition(1)), ProblemCode::Fenced, "lease");
+    host.start(2);
+    assert_eq!(host.read(2, "last"), "stopped\n");
+}
