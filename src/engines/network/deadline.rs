@@ -32,6 +32,8 @@ const PRIORITY: u32 = 1;
 const HANDLE: u32 = 0x7061;
 /// The locked memory that a map and its program need at most before Linux 5.11.
 const LOCKED_BYTES: u64 = 64 << 20;
+/// The errors that mean no such filter, no qdisc, no port, and a kernel without `tc`.
+const NOTHING_TO_DETACH: [Errno; 4] = [Errno::NOENT, Errno::INVAL, Errno::NODEV, Errno::OPNOTSUPP];
 
 // These constants are from linux/rtnetlink.h, linux/pkt_sched.h and linux/pkt_cls.h.
 const RTM_NEWQDISC: u16 = 36;
@@ -56,7 +58,7 @@ const INGRESS_AND_EGRESS: [u32; 2] = [0xffff_fff2, 0xffff_fff3];
 pub(crate) struct Classifier {
     program: ProgramFd,
     deadlines: HashMap<MapData, u32, u64>,
-    /// By how many nanoseconds a time namespace puts this process's boot clock ahead of the kernel's.
+    /// The nanoseconds by which a time namespace puts this process's boot clock ahead.
     clock_offset: i128,
 }
 
@@ -92,7 +94,7 @@ impl Classifier {
         Ok(Self { program, deadlines, clock_offset: boot_clock_offset(&offsets).unwrap_or_default() })
     }
 
-    /// Fails unless this kernel can attach the classifier. It is tried in an empty network namespace.
+    /// Fails unless this kernel can attach the classifier. It is tried in a new network namespace.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         let network = private_link::new_namespace()?;
         let inside = || {
@@ -137,8 +139,7 @@ impl Classifier {
 pub(crate) fn detach(port: u32) -> io::Result<()> {
     INGRESS_AND_EGRESS.into_iter().try_for_each(|direction| {
         match change(RTM_DELTFILTER, 0, &filter(port, direction)) {
-            // The port lacks the filter or the qdisc, or has gone.
-            Err(error) if is(&error, Errno::NOENT) || is(&error, Errno::INVAL) || has_gone(&error) => Ok(()),
+            Err(error) if NOTHING_TO_DETACH.iter().any(|code| is(&error, *code)) => Ok(()),
             outcome => outcome,
         }
     })

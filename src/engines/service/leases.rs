@@ -212,7 +212,7 @@ impl Leases {
     }
 
     /// The servers that the watchdog must stop, each with what is left of its grace period. That
-    /// period counts from the expiry, so that a late stop does not overlap the start on another host.
+    /// period counts from the expiry, so that a late stop does not overlap a start elsewhere.
     pub(super) fn to_stop(&self) -> Vec<(VpsId, Duration)> {
         let (table, now) = (held(&self.current), since_boot());
         let due = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);

@@ -69,9 +69,13 @@ fn host_with(servers: &[u8]) -> Host {
 /// Whether a broadcast passes from server 1 to the host, and from the host to that server. It needs
 /// no ARP, so each direction is tested alone.
 fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
-    let bind = |port: u16| UdpSocket::bind(("0.0.0.0", port)).unwrap();
-    let (outside, inside) = (host.as_user(|| bind(4_000)), in_guest(host, 1, || bind(4_001)));
-    for (socket, port) in [(&inside, 4_000), (&outside, 4_001)] {
+    let bind = || UdpSocket::bind("0.0.0.0:0").unwrap();
+    let outside = host.as_user(bind);
+    // With the same port, each socket would receive its own broadcast.
+    let differs = |inside: &UdpSocket| inside.local_addr().unwrap() != outside.local_addr().unwrap();
+    let inside = in_guest(host, 1, || [bind(), bind()]).into_iter().find(differs).unwrap();
+    let [host_port, guest_port] = [&outside, &inside].map(|socket| socket.local_addr().unwrap().port());
+    for (socket, port) in [(&inside, host_port), (&outside, guest_port)] {
         socket.set_broadcast(true).unwrap();
         socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
         let _dropped = socket.send_to(b"?", (broadcast, port));
