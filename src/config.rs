@@ -61,6 +61,8 @@ pub struct Config {
     pub engines: PathBuf,
     /// How long replicated virtual servers run on while this host hears no majority.
     pub lease_seconds: u32,
+    /// The seconds for which replicated servers run on after Palisade has stopped in order.
+    pub long_lease_seconds: u32,
     /// How long a matter of set-up must last before its alert is recorded and mailed.
     pub alert_patience: Duration,
     /// From where files of others may come.

@@ -227,6 +227,7 @@ impl Host {
     fn stop(self, tokio: Runtime) -> anyhow::Result<()> {
         tracing::info!("stops");
         supervisor::stopping();
+        tokio.block_on(self.engines.leave());
         tokio.block_on(self.hand_over());
         self.sensors.stop();
         self.stop.send_replace(true);

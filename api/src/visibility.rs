@@ -137,6 +137,8 @@ impl Viewer<'_> {
             E::JobStepDone(event) => job(event.job),
             E::JobStepFailed(event) => job(event.job),
             E::JobHandedOver(event) => job(event.job),
+            E::JobDeadlineSet(event) => job(event.job),
+            E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
             E::LeftoversNoted(noted) => {
                 noted.job.map_or_else(|| noted.leftovers.iter().all(|left| server(left.vps)), job)
             }
@@ -158,6 +160,7 @@ impl Viewer<'_> {
             E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
+            E::FailoverSet(_) | E::LeaseTermsSet(_) | E::DrainSet(_) => true,
             E::PointMeasured(_) | E::GuestSetupSealed(_) => true,
         }
     }

@@ -151,6 +151,7 @@ pub(super) struct AlertsSection {
 pub(super) struct VpsSection {
     pub(super) engines: Option<PathBuf>,
     pub(super) lease_seconds: Option<Spanned<u32>>,
+    pub(super) long_lease_seconds: Option<Spanned<u32>>,
 }
 
 #[derive(Deserialize, Default)]

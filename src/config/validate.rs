@@ -84,6 +84,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
             |folder| context.resolve(folder),
         ),
         lease_seconds: context.lease(file.vps.lease_seconds.as_ref())?,
+        long_lease_seconds: context.long_lease(file.vps.long_lease_seconds.as_ref())?,
         alert_patience: Duration::from_secs(file.alerts.patience_seconds.unwrap_or(300).into()),
         license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {
@@ -457,7 +458,7 @@ impl Context<'_> {
 
     /// A lease outlasts an election and a restart of the host.
     fn lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
-        let Some(seconds) = seconds else { return Ok(20) };
+        let Some(seconds) = seconds else { return Ok(15) };
         if matches!(seconds.get_ref(), 0 | 10..=3_600) {
             return Ok(*seconds.get_ref());
         }
@@ -466,6 +467,16 @@ impl Context<'_> {
             seconds.span(),
             format!("{seconds} is neither 0 nor between 10 and 3600", seconds = seconds.get_ref()),
         ))
+    }
+
+    fn long_lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
+        match seconds {
+            Some(seconds) if 86_400 < *seconds.get_ref() => {
+                let detail = format!("{} is more than a day; use 0 to 86400", seconds.get_ref());
+                Err(self.refuse("vps.long_lease_seconds", seconds.span(), detail))
+            }
+            _ => Ok(seconds.map_or(3_600, |seconds| *seconds.get_ref())),
+        }
     }
 
     fn license_url(&self, url: &Spanned<String>) -> Result<String, ConfigError> {

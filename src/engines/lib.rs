@@ -30,6 +30,7 @@ mod wire;
 pub use client::{Client, UNKNOWN_REQUEST};
 pub use images::prefetch::fetch_template;
 pub use network::bridges::{BridgeView, Interface, inspect_bridge};
+pub use process::since_boot;
 pub use service::{Lifetime, serve, set_port_deadline, stop_servers};
 pub use spawn::{spawn, spawn_child};
 pub use user::User;

@@ -171,7 +171,7 @@ impl Stat {
 }
 
 /// The time since boot. This clock cannot be set, and keeps running during a suspend.
-pub(crate) fn since_boot() -> Duration {
+pub fn since_boot() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 

@@ -51,6 +51,7 @@ use log_format::envelope::Envelope;
 use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term};
 use log_format::time::Timestamp;
 use projections::decide::Model;
+use projections::plan::lapses::Lapses;
 use projections::projection::Folded;
 use projections::read::ReadModels;
 use sha2::{Digest, Sha256};
@@ -178,6 +179,7 @@ pub struct Node {
     /// Reads that consensus lost since the last tick.
     dropped_reads: Vec<Ticket>,
     peers: Peers,
+    lapses: Lapses,
     membership: Membership,
     /// Leadership that is being handed over on request.
     transfer: Option<Transfer>,
@@ -217,6 +219,7 @@ impl Node {
             reads: Reads::default(),
             dropped_reads: Vec::new(),
             peers,
+            lapses: Lapses::default(),
             membership: Membership::default(),
             transfer: None,
             tracker: ChapterTracker::default(),
@@ -371,6 +374,7 @@ impl Node {
     fn tick(&mut self, now: Now, outputs: &mut Vec<Output>) {
         self.drive(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
+        self.lapses.follow(self.model.compute(), now.monotonic);
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();
@@ -394,6 +398,7 @@ impl Node {
             _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
             PeerMessage::Raft(_) if self.is_too_old(from) => {}
             PeerMessage::Raft(message) => {
+                self.lapses.heard(from, now.monotonic);
                 self.replicate(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {
                     self.leader_heard = now.monotonic;

@@ -12,9 +12,10 @@ use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
 use projections::decide::{
-    self, Caller, Command, CommandBody, CommandPriority, Decision, HOUSEKEEPING, Model, Times,
+    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING, Model, Times,
 };
 use projections::host_status::DiskState;
+use projections::plan::lapses::Leader;
 
 use super::observations::Observations;
 use super::{Node, Now, Outcome, Output, PeerMessage, wire};
@@ -372,6 +373,10 @@ impl Node {
         if speculation.model.next_expiry().is_some_and(|expiry| expiry <= at) {
             bodies.push(CommandBody::ExpireBlocks);
         }
+        let leader =
+            Leader { host: self.identity.host, since: speculation.began.1, now: now.monotonic, log_now: at };
+        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter();
+        bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();
         bodies.extend(settings.geo_to_restore(at).map(|geo| CommandBody::ChangeSettings {
             expected_version: settings.version,

@@ -1,14 +1,15 @@
 //! Virtual servers on this host: the tasks that keep its engine service in step with the log, and
 //! the transfers to and from other hosts.
 
+mod actions;
 pub(crate) mod bridges;
 mod customer_sessions;
 pub(crate) mod host;
 mod images;
 pub(crate) mod isolation;
+mod leaving;
 pub(crate) mod points;
 pub(crate) mod reconciler;
-mod released;
 mod sessions;
 pub(crate) mod sip_reports;
 pub(crate) mod tasks;

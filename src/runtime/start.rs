@@ -28,7 +28,7 @@ use super::compute::bridges::BridgeTask;
 use super::compute::host::EngineHost;
 use super::compute::isolation::IsolationTask;
 use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
-use super::compute::reconciler::Reconciler;
+use super::compute::reconciler::ReconcilerTask;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
@@ -113,6 +113,7 @@ pub(crate) struct Host {
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
     pub(crate) spared: Exemptions,
+    pub(crate) engines: Arc<EngineHost>,
 }
 
 impl Host {
@@ -173,13 +174,25 @@ impl Host {
         startup.start_renewal(&services, &transport, &server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
-        startup.start_task(SipReportTask::new(&services.engines, &sensors));
+        let engines = startup.share_sensors(&services.engines, &sensors);
         startup.start_task(ServiceMonitor::new(config, Arc::clone(&services.health), Arc::clone(&sensors)));
         startup.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
         startup.start_task(HandoverTask::new(Arc::clone(&services.figures)));
         startup.start_reports(firewall, services, &sensors, &server)?;
         let (handle, firewall) = (host, firewall_thread);
-        Ok(Self { handle, driver, firewall, orders, sensors, transport, server, stop, signals, spared })
+        Ok(Self {
+            handle,
+            driver,
+            firewall,
+            orders,
+            sensors,
+            transport,
+            server,
+            stop,
+            signals,
+            spared,
+            engines,
+        })
     }
 }
 
@@ -360,12 +373,23 @@ impl Startup<'_> {
         let engines = || Arc::clone(engines);
         self.start_task(CapabilityReportTask { engines: engines(), misses: 0 });
         self.start_task(LeaseTask(engines()));
-        self.start_task(Reconciler::new(engines()));
+        self.start_task(ReconcilerTask::new(engines()));
         self.start_task(BridgeTask(engines()));
         self.start_task(IsolationTask::new(engines()));
         self.start_task(LostSnapshotCheckTask(engines()));
         self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
+    }
+
+    /// Lets the tasks for virtual servers count calls, and passes the guests' reports to the sensors.
+    fn share_sensors(
+        &self,
+        engines: &Arc<EngineHost>,
+        sensors: &Arc<sensor::SensorState>,
+    ) -> Arc<EngineHost> {
+        engines.sensors.get_or_init(|| Arc::clone(sensors));
+        self.start_task(SipReportTask::new(engines, sensors));
+        Arc::clone(engines)
     }
 
     fn start_task(&self, task: impl BackgroundTask) {

@@ -67,8 +67,12 @@ fn failed_run(
     alert: Alert,
     findings: &mut Findings,
 ) {
-    let failing =
-        || plan.failing.iter().filter_map(|id| shown.compute.vps(*id)).filter(|vps| plan.copies(vps));
+    let failing = || {
+        plan.failing
+            .iter()
+            .filter_map(|id| shown.compute.vps(*id))
+            .filter(|vps| shown.compute.copies(plan, vps))
+    };
     if failing().next().is_none() {
         return;
     }
@@ -108,7 +112,7 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
         plan.failing.contains(&vps.id) || target_of(shown, plan).is_some_and(|host| !is_working(shown, host))
     };
     let is_explained = !is_working(shown, vps.place.host)
-        || shown.compute.plans().filter(|plan| plan.copies(vps)).any(is_hindered);
+        || shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
     let gap = shown.compute.protection_gap(vps);
     if let Some(failed @ ProtectionGap::CheckFailed(..)) = shown.compute.failed_check(vps) {
         findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_in_words(&failed)));
@@ -138,7 +142,8 @@ fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
 }
 
 fn has_late_backup(shown: ComputeView<'_>, vps: &Vps) -> bool {
-    let plans = shown.compute.plans().filter(|plan| !plan.is_replication() && plan.copies(vps));
+    let plans =
+        shown.compute.plans().filter(|plan| !plan.is_replication() && shown.compute.copies(plan, vps));
     let (goal, newest) = (plans.map(|plan| plan.goal(shown.now)).min(), shown.backups(vps).next_back());
     goal.zip(newest).is_some_and(|(goal, point)| goal < shown.now.since(point.taken_at))
 }

@@ -114,6 +114,11 @@ pub enum JobKind {
     Restart,
     /// Grow or remove the job's pool.
     ChangePool(PoolChange),
+    /// Switch a virtual server off at a moment without a call.
+    Stop {
+        /// The seconds that the server gets to shut down before it is killed.
+        grace_seconds: u32,
+    },
 }
 
 /// What happens to a pool that exists.
@@ -143,6 +148,7 @@ impl JobKind {
             Self::Snapshot { .. } => "snapshot",
             Self::Rollback { .. } => "rollback",
             Self::Restart => "restart",
+            Self::Stop { .. } => "stop",
             Self::ChangePool(PoolChange::Grow(_)) => "grow_pool",
             Self::ChangePool(PoolChange::Remove) => "remove_pool",
         }
@@ -203,6 +209,9 @@ impl JobStarted {
         if let JobKind::ChangePool(PoolChange::Grow(bytes)) = work {
             out.word("bytes", bytes);
         }
+        if let JobKind::Stop { grace_seconds } = work {
+            out.word("grace_seconds", grace_seconds);
+        }
         if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = work {
             out.string("label", label);
         }
@@ -253,6 +262,8 @@ named! {
         RecoverVolume = "recover_volume",
         /// Grow or remove the pool.
         ChangePool = "change_pool",
+        /// Wait until the server has no call, or until the job's deadline.
+        AwaitIdle = "await_idle",
     }
 }
 
@@ -293,6 +304,8 @@ pub enum Output {
     Tried(bool),
     /// The image is unpacked. The number is the size of its files in bytes.
     Unpacked(u64),
+    /// The job's deadline came before a moment without a call.
+    Overdue,
 }
 
 /// A step is done.
@@ -321,6 +334,7 @@ impl JobStepDone {
             Output::Lapsed => out.word("lapsed", true),
             Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
             Output::Unpacked(bytes) => out.word("bytes", bytes),
+            Output::Overdue => out.word("overdue", true),
         }
     }
 }

@@ -78,6 +78,8 @@ vps_options! {
     Check(ServiceCheck) = check, level 10;
     /// Whether the server is restarted when it stays silent.
     RestartWhenSilent(bool) = restart_when_silent, level 10;
+    /// The place of the server in a failover and at a boot of its host: a higher one comes first.
+    Priority(u32) = priority, level 11;
 }
 
 impl VpsSpec {
@@ -88,10 +90,16 @@ impl VpsSpec {
         self.options.sort();
     }
 
+    /// The place of the server in a failover and at a boot of its host: a higher one comes first.
+    pub fn priority(&self) -> u32 {
+        VpsOption::priority(&self.options).copied().unwrap_or_default()
+    }
+
     /// The options that the engine service applies. The host keeps the others to itself.
     pub fn engine_options(&self) -> impl Iterator<Item = &VpsOption> {
-        let is_of_host =
-            |option: &VpsOption| matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_));
+        let is_of_host = |option: &VpsOption| {
+            matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
+        };
         self.options.iter().filter(move |option| !is_of_host(option))
     }
 }

@@ -435,5 +435,15 @@ events! {
         0x0c2b SnapshotRemoved(SnapshotRemoved), schema 1, Audit, level 9;
         /// A server has answered its host's OPTIONS on a port for the first time.
         0x0c2c SipAnswered(SipAnswered), schema 1, Control, level 10;
+        /// The failover settings of a replication job changed.
+        0x0c2d FailoverSet(FailoverSet), schema 1, Audit, level 11;
+        /// A host has set the terms of its leases.
+        0x0c2e LeaseTermsSet(LeaseTermsSet), schema 1, Control, level 11;
+        /// Replicated servers may run without a lease, or have one again.
+        0x0c2f LeasesWaived(LeasesWaived), schema 1, Control, level 11;
+        /// A job waits for a moment without a call until a deadline.
+        0x0c30 JobDeadlineSet(JobDeadlineSet), schema 1, Control, level 11;
+        /// A host is to be emptied of its servers, or to get them back.
+        0x0c31 DrainSet(DrainSet), schema 1, Audit, level 11;
     }
 }

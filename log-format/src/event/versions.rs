@@ -9,7 +9,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(10);
+pub const LEVEL: Level = Level::new(11);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -116,6 +116,7 @@ impl Step {
             | Self::StopAtTarget => 5,
             Self::Unpack | Self::ReplaceVolume | Self::RecoverVolume => 8,
             Self::ChangePool => 9,
+            Self::AwaitIdle => 11,
         })
     }
 }
@@ -149,6 +150,7 @@ impl JobKind {
             | Self::Rollback { .. }
             | Self::Restart => Some(Level::new(8)),
             Self::ChangePool(_) => Some(Level::new(9)),
+            Self::Stop { .. } => Some(Level::new(11)),
         }
     }
 }

@@ -122,6 +122,9 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::DatasetDefined => ("dataset.add", &[("name", "dataset")]),
         Kind::DatasetRemoved => ("dataset.remove", &[("name", "dataset")]),
         Kind::ScheduleDefined => ("schedule.define", SCHEDULE),
+        Kind::FailoverSet => ("schedule.set-failover", SCHEDULE),
+        Kind::DrainSet => ("host.drain", HOST),
+        Kind::LeaseTermsSet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
         Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,
@@ -219,7 +222,11 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::Snapshot { .. } => "vps.snapshot",
             JobKind::Rollback { .. } => "vps.rollback",
             JobKind::Restart => "vps.restart",
+            JobKind::Stop { .. } => "vps.stop",
         });
+    }
+    if matches!(event, ComputeEvent::DrainSet(set) if !set.is_draining) {
+        return Some("host.undrain");
     }
     matches!(event, ComputeEvent::VpsPowerSet(set) if !set.is_on).then_some("vps.stop")
 }

@@ -2,4 +2,7 @@
 
 pub mod firewall;
 pub mod isolation;
+pub mod lapses;
+pub mod leases;
+pub mod reconciler;
 pub mod servers;

@@ -16,9 +16,6 @@ use engine_protocol::{
     TransferRequest,
 };
 
-/// Extra time that a takeover waits after lease and grace period, for killing the server and for
-/// clock drift.
-const TAKEOVER_SAFETY_MARGIN: Duration = Duration::from_secs(10);
 /// Seconds before the second, third and fourth attempt at a step.
 const RETRY_DELAYS_SECONDS: [u64; 3] = [2, 5, 10];
 /// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
@@ -52,6 +49,8 @@ pub enum Action {
     Probed(EngineRequest, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
+    /// Wait until this server has no call.
+    AwaitIdle(VpsId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
 }
@@ -123,7 +122,7 @@ impl PlannedAction {
 /// `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let steps = compute.open_jobs().filter_map(|job| plan_job_step(compute, job, host));
-    let own = compute.servers().filter(|vps| vps.place.host == host);
+    let own = compute.servers_by_priority(host).into_iter();
     let powers = own
         .filter_map(|vps| plan_power_action(compute, vps, running?.iter().find(|found| found.vps == vps.id)));
     let own = compute.leftovers().filter(|(leftover, _)| leftover.place.host == host);
@@ -133,50 +132,17 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
         .collect()
 }
 
-/// The request that renews a host's leases (time-limited permissions to run replicated servers).
-/// Send it only once a majority has confirmed this state.
-pub fn lease(compute: &Compute, host: HostId, lasts: Duration) -> EngineRequest {
-    // A takeover ends the lease only from its stop step on, so that a failed check of the target
-    // leaves the server running.
-    let takes = |job: &Job| matches!(job.work, JobKind::Takeover { .. }) && !job.is_before(Step::Stop);
-    let is_taken = |vps: &Vps| compute.open_jobs().any(|job| job.vps() == Some(vps.id) && takes(job));
-    let own = compute.servers().filter(|vps| vps.place.host == host && !is_taken(vps));
-    let (leased, free): (Vec<_>, Vec<_>) = own.partition(|vps| compute.is_leased(vps));
-    // Release the leases of servers that moved away: an expired lease would stay for ever, and
-    // block the first start if the server came back.
-    let has_left = |vps: &&Vps| {
-        let is_here = |(left, _): (&Leftover, _)| (left.vps, left.place.host) == (vps.id, host);
-        vps.former_place.as_ref().is_some_and(|place| place.host == host) && !compute.leftovers().any(is_here)
-    };
-    EngineRequest::Lease {
-        millis: u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX),
-        renewed: leased.into_iter().map(|vps| (vps.id, vps.profile.grace_seconds)).collect(),
-        released: free.into_iter().chain(compute.servers().filter(has_left)).map(|vps| vps.id).collect(),
-    }
-}
-
-/// The request that releases the leases of all servers of a host that does not use leases. Send it
-/// only once a majority has confirmed this state.
-pub fn release(compute: &Compute, host: HostId) -> EngineRequest {
-    let released = compute.servers().filter(|vps| vps.place.host == host).map(|vps| vps.id).collect();
-    EngineRequest::Lease { millis: 0, renewed: Vec::new(), released }
-}
-
-/// Whether the state from which [`lease`] was just computed still allows an
-/// [`Action::StartLeased`]. If a takeover has begun meanwhile, the server got no lease, and an
-/// engine that never had a lease for it would run it with no time limit.
+/// Whether the state of a renewal, or a later one, still allows an [`Action::StartLeased`]. If a
+/// takeover has begun meanwhile, the server got no lease, and an engine that never had a lease for
+/// it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
     matches!(start, EngineRequest::Start(given, _) if fence(compute, given.vps) == Some(*given))
 }
 
-/// How long a takeover must wait until an unreachable host has certainly stopped the server.
+/// How long the target of a takeover waits from the moment at which it sees the job. The leader
+/// often knows sooner that the lease has ended: see [`super::lapses`].
 pub fn takeover_wait(compute: &Compute, vps: &Vps) -> Duration {
-    // The server's host has confirmed the stop, and needs a majority to start it again.
-    if !vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)) {
-        return Duration::ZERO;
-    }
-    let lease = compute.host(vps.place.host).map_or(0, |host| host.lease_seconds);
-    Duration::from_secs(u64::from(lease) + u64::from(vps.longest_grace)) + TAKEOVER_SAFETY_MARGIN
+    compute.wait_after_renewal(vps).max(compute.wait_after_stop(vps))
 }
 
 /// The snapshot transfer that a job's current step needs. A target host accepts no other.
@@ -231,8 +197,8 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
     let step = job.step().filter(|_| compute.host_with_blocking_leftover(job).is_none())?;
     let name = ActionKey::Step(job.id, step, job.failures);
     if let JobKind::Takeover { to, is_forced, .. } = &job.work
-        && (step, to.host, job.failures) == (Step::Stop, host, 0)
-        && (*is_forced || compute.has_leases(job.at.host))
+        && to.host == host
+        && compute.may_lapse(job)
     {
         let after =
             if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.vps(job.vps()?)?) };
@@ -282,7 +248,10 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
         (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_request(compute, vps()?))),
-        (Step::Start, _) => {
+        (Step::AwaitIdle, _) if vps()?.is_on && matches!(vps()?.condition.0, Condition::Running(_)) => {
+            return job.vps().map(Action::AwaitIdle);
+        }
+        (Step::Start | Step::AwaitIdle, _) => {
             let result = Ok(Output::Done);
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }
@@ -361,6 +330,7 @@ fn make_volume(job: &Job) -> Option<Action> {
         | JobKind::AddImage { .. }
         | JobKind::Snapshot { .. }
         | JobKind::Rollback { .. }
+        | JobKind::Stop { .. }
         | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
@@ -439,11 +409,14 @@ fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<Plann
     let Leftover { place, vps, remains } = leftover.clone();
     let action = match remains {
         LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(Fence { vps, epoch }), None),
-        // The server may already run on its new host, so this old instance is killed at once.
-        LeftoverKind::Diverged(epoch, point) => Action::Both(
-            EngineRequest::Stop(Fence { vps, epoch }, 0),
-            EngineRequest::Snapshot(Fence { vps, epoch }, point),
-        ),
+        LeftoverKind::Diverged(epoch, point) => {
+            // The server may already run on its new host, so this old instance is killed at once,
+            // unless the kernel can keep it off the network while it stops.
+            let unplugs = compute.leases_of(place.host).terms.unplugs;
+            let grace = compute.vps(vps).filter(|_| unplugs).map_or(0, |vps| vps.profile.grace_seconds);
+            let fence = Fence { vps, epoch };
+            Action::Both(EngineRequest::Stop(fence, grace), EngineRequest::Snapshot(fence, point))
+        }
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a job may use it as a transfer's base or to create a volume.
             let uses = |job: &Job| {

@@ -2,8 +2,8 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted,
-    PoolChange, Resource, RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
+    Absence, BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome,
+    JobStarted, PoolChange, Resource, RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
 };
 use log_format::ids::{HostId, JobId};
 
@@ -69,6 +69,28 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::SipAnswered(answered) => {
             format!("The server {} answers SIP on port {}.", named(&answered.subject.name), answered.port)
         }
+        ComputeEvent::FailoverSet(set) => {
+            format!("The failover of the job {} is {}.", named(&set.schedule), set.policy.mode.name())
+        }
+        ComputeEvent::LeaseTermsSet(set) => match set.terms.absence {
+            None => format!("{} renews its leases.", host(set.host)),
+            Some(Absence::Stopped(seconds)) => {
+                format!("Palisade stops on {}, whose servers may run on for {seconds} s.", host(set.host))
+            }
+            Some(Absence::ShutDown) => format!("{} has stopped its servers, and shuts down.", host(set.host)),
+        },
+        ComputeEvent::LeasesWaived(waived) => {
+            let servers = counted(waived.servers.len() as u64, "virtual server");
+            let state = if waived.is_waived { "is not needed for now" } else { "is in force again" };
+            format!("The lease of {servers} {state}.")
+        }
+        ComputeEvent::JobDeadlineSet(set) => {
+            format!("{} waits up to {} s for a moment without a call.", task_phrase(set.job), set.seconds)
+        }
+        ComputeEvent::DrainSet(set) if set.is_draining => {
+            format!("{} is emptied, and takes no new servers.", host(set.host))
+        }
+        ComputeEvent::DrainSet(set) => format!("{} gets its servers back.", host(set.host)),
         ComputeEvent::OverbookingSet(set) => {
             format!("The servers of a host may have {} % of its memory.", set.memory_percent)
         }
@@ -307,6 +329,7 @@ fn describe_job_start(
         JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
         JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
         JobKind::Restart => format!("restart {name}"),
+        JobKind::Stop { .. } => format!("stop {name}"),
     };
     did(by, &format!("started {} to {what}", task_phrase(*job).to_lowercase()))
 }

@@ -2,7 +2,7 @@
 //! tasks, the API and other hosts.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use api::ports::{Engines, GuestSession, Secrets, SubmitError};
@@ -10,23 +10,24 @@ use bytes::Bytes;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
-use engines::{Client, streams};
+use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{HostCapabilities, HostRole, Problem, ProblemCode, Rate, Transfer};
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
+use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use super::customer_sessions::CustomerSessions;
-use super::released::ConfirmedLeaseReleases;
 use crate::config::Config;
 use crate::runtime::handle::HostHandle;
+use crate::runtime::sensing::sensor::SensorState;
 
 /// The prefix that marks another host's request on the bulk connection as one for this module.
 const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
@@ -52,12 +53,15 @@ enum PeerEngineRequest {
     Bridges,
 }
 
-/// This host's client for its engine service. It also renews leases and transfers snapshots.
+/// This host's client for its engine service. It also transfers snapshots.
 pub(crate) struct EngineHost {
     pub(super) host: Arc<HostHandle>,
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
     lease_seconds: u32,
+    pub(super) long_lease_seconds: u32,
+    /// The sensors, which count the calls of servers. They start after this.
+    pub(crate) sensors: OnceLock<Arc<SensorState>>,
     /// The ports on which this host listens for its peers, and for console and API.
     pub(super) own_ports: (u16, u16),
     incoming_transfers: Semaphore,
@@ -67,23 +71,29 @@ pub(crate) struct EngineHost {
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     pub(super) reporting_bridges: tokio::sync::Mutex<()>,
-    leasing: tokio::sync::Mutex<ConfirmedLeaseReleases>,
+    /// The reconciler, with its effects that have yet to be carried out.
+    pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
+    /// Changes whenever the reconciler has been told a result.
+    pub(super) results: watch::Sender<()>,
 }
 
 impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
         Self {
+            reconciler: Mutex::new((Reconciler::new(host.identity.host, since_boot()), Vec::new())),
+            results: watch::Sender::new(()),
             host,
             client: Client::at(config.engines.clone()),
             secrets,
             lease_seconds: config.lease_seconds,
+            long_lease_seconds: config.long_lease_seconds,
+            sensors: OnceLock::new(),
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),
-            leasing: tokio::sync::Mutex::default(),
         }
     }
 
@@ -150,8 +160,11 @@ impl EngineHost {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
-        if survey.is_some() && 0 < lease && !self.has_leases() {
-            self.renew_leases().await.map_err(|problem| problem.detail)?;
+        if survey.is_some() && 0 < lease && !self.host.views().compute.has_leases(self.local_host_id()) {
+            let since = since_boot();
+            let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
+            let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;
+            renewal.map_err(|problem| problem.detail)?;
         }
         self.report(Report::Survey(survey, lease)).await
     }
@@ -159,50 +172,9 @@ impl EngineHost {
     /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
     /// fewer. There, the failure of another host ends the majority, which must not stop this host's
     /// servers.
-    fn wanted_lease_seconds(&self) -> u32 {
+    pub(super) fn wanted_lease_seconds(&self) -> u32 {
         let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
         if is_fragile { 0 } else { self.lease_seconds }
-    }
-
-    /// Whether the log records that this host runs its replicated servers under leases.
-    pub(super) fn has_leases(&self) -> bool {
-        self.host.views().compute.has_leases(self.local_host_id())
-    }
-
-    /// Renews the leases of this host's servers, after confirming that a majority is reachable. A
-    /// lease counts from before that confirmation, so it expires before any later takeover starts
-    /// the server elsewhere.
-    pub(super) async fn renew_leases(&self) -> Result<(), Problem> {
-        let mut last = self.leasing.lock().await;
-        let asked = self.host.clocks.now().monotonic;
-        let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
-        self.host.confirm().await.ok_or_else(unconfirmed)?;
-        let order = self.build_lease_request(asked);
-        // Reset the state first: a request that gets no answer may still have started a lease.
-        let confirmed = std::mem::take(&mut *last).after_confirmation(&order);
-        self.query(order).await?;
-        *last = confirmed;
-        Ok(())
-    }
-
-    /// Whether no server needs a lease, and the engine service has confirmed that it holds none.
-    pub(super) async fn are_all_leases_released(&self) -> bool {
-        let last = self.leasing.lock().await;
-        let order = self.build_lease_request(self.host.clocks.now().monotonic);
-        last.makes_redundant(&order)
-    }
-
-    fn build_lease_request(&self, asked: Duration) -> EngineRequest {
-        let (this, wanted) = (self.local_host_id(), self.wanted_lease_seconds());
-        let compute = &self.host.views().compute;
-        let passed = self.host.clocks.now().monotonic.saturating_sub(asked);
-        // Hold leases as soon as they are wanted, and until the log records that they have ended.
-        match (compute.host(this).map_or(0, |host| host.lease_seconds), wanted) {
-            (0, 0) => servers::release(compute, this),
-            (0, seconds) | (seconds, _) => {
-                servers::lease(compute, this, Duration::from_secs(seconds.into()).saturating_sub(passed))
-            }
-        }
     }
 
     pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
@@ -212,9 +184,6 @@ impl EngineHost {
         let sent = if transfer.to_host == self.local_host_id() {
             streams::copy(&self.client, transfer, report).await
         } else {
-            // Hold a lease first: once a recovery point exists, another host can take the server
-            // over.
-            self.renew_leases().await?;
             streams::ship(&self.client, || self.open_stream_to(transfer.to_host), transfer, report).await
         };
         // The engine service knows only host ids, so add the target's name to the error.

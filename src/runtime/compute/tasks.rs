@@ -1,5 +1,5 @@
-//! The small background tasks for virtual servers: they report the host's capabilities, renew
-//! leases, and advance schedules.
+//! The small background tasks for virtual servers: they report the host's capabilities and the
+//! state of its leases, and advance schedules.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use engine_protocol::EngineRequest;
-use engines::Client;
+use engines::{Client, since_boot};
+use log_format::event::ProblemCode;
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
@@ -21,9 +22,8 @@ const CAPABILITY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How many capability queries in a row may fail before the log records the engine service as down.
 /// A quick restart of the service is thus not recorded.
 const MAX_FAILED_CAPABILITY_QUERIES: u32 = 5;
-/// How often leases are renewed. Several renewals may fail before the shortest lease expires, so a
-/// short outage stops no server.
-const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often the outcome of the last renewal of leases is shown.
+const LEASE_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts the engine service for a host that root runs without the systemd unit, if `storage init`
 /// has created the service's folder and the service is not running. Call this before the process
@@ -68,11 +68,21 @@ impl BackgroundTask for CapabilityReportTask {
     const NAME: &'static str = "engine_survey";
 
     async fn run_once(&mut self) -> TaskOutcome {
+        let asked = since_boot();
         let mut surveyed = self.engines.refresh_capabilities().await;
+        let was_slow = asked + ENGINE_QUERY_TIMEOUT <= since_boot();
         self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
-        if MAX_FAILED_CAPABILITY_QUERIES <= self.misses
-            && self.engines.host.views().compute.host(self.engines.local_host_id()).is_some()
-        {
+        // A service that still renews leases is only slow. One that is frozen lets each query run
+        // into its timeout, so the count alone would take minutes.
+        let is_down =
+            match self.engines.reconcile(|reconciler, _, _| reconciler.leases.last_outcome().cloned()) {
+                Some(Ok(())) => false,
+                Some(Err(problem)) if problem.code == ProblemCode::EnginesUnreachable && was_slow => {
+                    0 < self.misses
+                }
+                Some(Err(_)) | None => MAX_FAILED_CAPABILITY_QUERIES <= self.misses,
+            };
+        if is_down && self.engines.host.views().compute.host(self.engines.local_host_id()).is_some() {
             let reported = self.engines.report_capabilities(None).await;
             surveyed = reported.and(Err("the engine service does not answer".to_owned()));
         }
@@ -87,25 +97,26 @@ impl BackgroundTask for CapabilityReportTask {
     }
 }
 
-/// Renews the leases of this host's replicated servers while it reaches a majority. On a host that
-/// is cut off they expire, so the servers stop before another host takes them over.
+/// Shows among the background tasks whether the reconciler can renew the leases of this host's
+/// servers.
 pub(crate) struct LeaseTask(pub(crate) Arc<EngineHost>);
 
 impl BackgroundTask for LeaseTask {
     const NAME: &'static str = "vps_leases";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let has_servers =
-            self.0.host.views().compute.servers().any(|vps| vps.place.host == self.0.local_host_id());
-        let is_due = has_servers && !self.0.are_all_leases_released().await;
-        let renewed = if is_due { self.0.renew_leases().await } else { Ok(()) };
-        let next = Next::After(LEASE_RENEWAL_INTERVAL);
-        renewed.map_or_else(|problem| TaskOutcome::failed(next, problem.detail), |()| TaskOutcome::ok(next))
+        let this = self.0.local_host_id();
+        let problem = self.0.reconcile(|reconciler, at, _| {
+            let has_servers = at.compute.servers().any(|vps| vps.place.host == this);
+            reconciler.leases.last_outcome().filter(|_| has_servers)?.clone().err()
+        });
+        let next = Next::After(LEASE_LOOK_INTERVAL);
+        problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
     }
 }
 
-/// Triggers the leader's timed work: starting scheduled runs, starting a run's next copy, and
-/// ending or reassigning the tasks of unreachable hosts.
+/// Triggers the leader's timed work: starting scheduled runs, a run's next copy or a drain's
+/// next move, and ending or reassigning the tasks of unreachable hosts.
 pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
@@ -115,7 +126,7 @@ pub(crate) struct ScheduleTask {
 impl BackgroundTask for ScheduleTask {
     const NAME: &'static str = "schedules";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
-    const PAUSE: Duration = Duration::from_millis(100);
+    const PAUSE: Duration = Duration::from_millis(5);
 
     async fn run_once(&mut self) -> TaskOutcome {
         let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));

@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
 /// What waits for the upgrade of a host of each level. Add a row with each new level.
-const HELD_UP: [(u32, &str); 8] = [
+const HELD_UP: [(u32, &str); 9] = [
     (2, "mail cannot be set up, and no licence can be applied"),
     (3, "no host can have virtual servers"),
     (
@@ -51,6 +51,11 @@ const HELD_UP: [(u32, &str); 8] = [
          hosts report no capacity",
     ),
     (9, "alerts are neither recorded nor mailed, silent servers raise none, and checks cannot be chosen"),
+    (
+        10,
+        "no server fails over by itself, a takeover waits for lease and grace period, a stop of Palisade takes no \
+         long lease, and hosts cannot be drained",
+    ),
 ];
 const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
 

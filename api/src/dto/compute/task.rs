@@ -249,10 +249,11 @@ fn can_cancel(job: &Job) -> bool {
     job.end.is_none()
         && !job.has_switched()
         && !job.is_replacing_volume()
-        && !matches!(
-            job.work,
-            JobKind::Delete | JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Restart
-        )
+        && (job.awaits_idle()
+            || !matches!(
+                job.work,
+                JobKind::Delete | JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Restart
+            ))
 }
 
 fn stop_result(output: &Output) -> Option<VpsStop> {

@@ -292,7 +292,8 @@ impl ComputeView<'_> {
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
-        let plans = self.compute.plans().filter(|plan| plan.is_replication() && plan.copies(vps));
+        let plans =
+            self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
         let (goal, newest) =
             (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
         let age = newest.map(|point| self.now.since(point.taken_at));

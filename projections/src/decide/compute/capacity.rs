@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Capacity, CapacityMeasured, Event, JobKind, Mac, OverbookingSet, PoolJudged, PoolRef, PoolRoom,
-    Privilege, StoreKind, Topic, VpsOption, VpsSpec,
+    Capacity, CapacityMeasured, Event, Mac, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege,
+    StoreKind, Topic, VpsOption, VpsSpec,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -91,9 +91,9 @@ impl Compute {
         Some(percent_of(self.capacity_of(host)?.memory_bytes, self.memory_percent().into()))
     }
 
-    /// The bytes of memory of a host's servers, running or not, and of those that move there.
+    /// The bytes of memory of a host's servers, running or not, and of those on their way there.
     pub fn booked_memory(&self, host: HostId) -> u64 {
-        let comes = |job: &&Job| matches!(&job.work, JobKind::Move { to } if to.host == host);
+        let comes = |job: &&Job| job.changes_host() && job.work.target().is_some_and(|to| to.host == host);
         let coming = self.open_jobs().filter(comes).filter_map(|job| self.vps(job.vps()?));
         let there = self.servers().filter(|vps| vps.place.host == host);
         there.chain(coming.filter(|vps| vps.place.host != host)).map(|vps| vps.profile.memory_bytes).sum()
@@ -142,6 +142,16 @@ impl Compute {
     /// `None` if the host has not reported.
     pub(super) fn unbooked_memory(&self, host: HostId) -> Option<i128> {
         Some(i128::from(self.capacity_of(host)?.memory_bytes) - i128::from(self.booked_memory(host)))
+    }
+
+    /// Whether a further server fits into the memory of a host and into its pool. A host that has
+    /// not reported its capacity takes every server.
+    pub(super) fn has_room(&self, place: &PoolRef, spec: &VpsSpec) -> bool {
+        let wanted = self.booked_memory(place.host).saturating_add(spec.memory_bytes);
+        #[cfg(bug = "failover_without_room")]
+        let wanted = if log_format::planted::is_on("failover_without_room") { 0 } else { wanted };
+        self.bookable_memory(place.host).is_none_or(|bookable| wanted <= bookable)
+            && !self.room_in(place).is_some_and(is_full)
     }
 
     fn room_in(&self, place: &PoolRef) -> Option<&PoolRoom> {

@@ -5,10 +5,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, Filtered,
-    GuestAccess, HostCapabilities, ImageOffer, Leftover, Mac, NetworkPolicy, NetworkServices, Output,
-    OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind,
-    VpsNetwork, VpsOption,
+    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
+    Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac, NetworkPolicy,
+    NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed,
+    Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -156,6 +156,17 @@ pub struct PolicyChange {
     pub reaches_console: Option<bool>,
 }
 
+/// Work that interrupts a server, and so may wait for a moment without a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum IdleWork {
+    /// Move the server to this host; `None`: back to its previous host.
+    Move(Option<HostId>),
+    /// Stop the server, with this grace period in seconds or else its configured one.
+    Stop(Option<u32>),
+    /// Stop the server and start it again.
+    Restart,
+}
+
 /// A host's report about its own work. A late or duplicate report changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
@@ -212,6 +223,18 @@ pub enum Report {
     SipAnswered(VpsId, u16),
     /// A server of the reporting host stays silent in the run that the log knows since this time.
     Silent(VpsId, Timestamp),
+    /// New terms for the leases of the reporting host. They replace only the terms that the log has
+    /// since this time, so a late report changes nothing.
+    Terms(Timestamp, LeaseTerms),
+    /// These servers of the reporting host need no lease.
+    Waive(Vec<VpsId>),
+    /// These servers of the reporting host have a lease again. The log has waived each since the
+    /// given time.
+    Leased(Vec<(VpsId, Timestamp)>),
+    /// The leader knows that the lease which this takeover waits for has ended.
+    Lapsed(JobId),
+    /// The leader knows that the lease of this server has ended, and its host is down.
+    FailOver(VpsId),
 }
 
 /// A command about virtual servers.
@@ -354,6 +377,24 @@ pub enum ComputeCommand {
     SetOverbooking(u32),
     /// Grow or remove a pool.
     ChangePool(PoolRef, PoolChange),
+    /// Add or change a replication job, with its failover settings.
+    DefineReplication {
+        /// The job.
+        schedule: Schedule,
+        /// Whether the job is added rather than changed.
+        is_new: bool,
+        /// Whether all runs until the job's configured start time are skipped.
+        awaits_start_time: bool,
+        /// The job's failover settings.
+        failover: FailoverPolicy,
+    },
+    /// Interrupt a virtual server at a moment without a call, or after so many seconds.
+    WhenIdle(VpsId, IdleWork, u32),
+    /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
+    /// call, or after so many seconds.
+    Drain(HostId, u32),
+    /// End the drain of a host, and move its servers back in the same way.
+    Undrain(HostId, u32),
 }
 
 impl ComputeCommand {
@@ -424,8 +465,20 @@ impl ComputeCommand {
     }
 
     /// The log format level that all hosts need before this command is accepted.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each level")]
     pub fn level(&self) -> Level {
         match self {
+            Self::Report(
+                Report::Terms(..)
+                | Report::Waive(_)
+                | Report::Leased(_)
+                | Report::Lapsed(_)
+                | Report::FailOver(_),
+            )
+            | Self::DefineReplication { .. }
+            | Self::WhenIdle(..)
+            | Self::Drain(..)
+            | Self::Undrain(..) => Level::new(11),
             Self::Report(Report::SipAnswered(..) | Report::Silent(..)) => Level::new(10),
             Self::Report(Report::Capacity(_) | Report::Filtered(_))
             | Self::AddNetworkWithPolicy(..)

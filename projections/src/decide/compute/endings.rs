@@ -48,14 +48,22 @@ impl Rules<'_> {
             | JobKind::Drill { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
+            JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
             JobKind::AddImage { .. } => Privilege::StorageEdit,
-            JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Delete | JobKind::Restart => {
+            JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
+            | JobKind::Delete
+            | JobKind::Restart
+            | JobKind::Stop { .. } => {
                 return refuse("cannot be undone; wait for its end");
             }
         })?;
         match &job.end {
             None if job.has_switched() => {
                 refuse("has given the server to its new host; move it back afterwards")
+            }
+            None if job.work == JobKind::Restart && !job.awaits_idle() => {
+                refuse("is stopping the server already")
             }
             None if job.is_replacing_volume() => {
                 refuse("is replacing the data already; roll back again afterwards")
@@ -102,6 +110,10 @@ impl Rules<'_> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
             | JobKind::Restart => {}
+            JobKind::Stop { grace_seconds } => {
+                let (subject, grace_seconds) = (vps.subject(), *grace_seconds);
+                events.extend(vps.is_on.then(|| VpsPowerSet { subject, is_on: false, grace_seconds }.into()));
+            }
             JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_all_endpoints(&vps.profile)),
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));
@@ -119,6 +131,7 @@ impl Rules<'_> {
                 }
             }
             JobKind::Copy { to, keeper, .. } => {
+                leftovers.extend(self.left_by_former_targets(vps, to, keeper));
                 let copies = [(to, keeper.clone()), (&job.at, SnapshotPurpose::Base(to.clone()))];
                 for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
                     let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
@@ -187,6 +200,7 @@ impl Rules<'_> {
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
+            | JobKind::Stop { .. }
             | JobKind::Restart => {}
             JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
@@ -304,6 +318,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         | JobKind::ChangePool(_)
         | JobKind::AddImage { .. }
         | JobKind::Restart
+        | JobKind::Stop { .. }
         | JobKind::Create { .. }
         | JobKind::Restore { .. }
         | JobKind::Delete

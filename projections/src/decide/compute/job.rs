@@ -59,6 +59,8 @@ pub struct Job {
     pub problem: Option<Problem>,
     /// If a takeover had to assign a new MAC address: the name of the server that uses the old one.
     pub mac_held_by: Option<String>,
+    /// When the job stops waiting for a moment without a call.
+    pub deadline: Option<Timestamp>,
     /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }
@@ -176,11 +178,23 @@ impl Job {
 
     /// Whether only this job may start or stop its virtual server now.
     pub fn controls_start_and_stop(&self) -> bool {
-        let is_before_stop = matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. })
-            && self.is_before(Step::Stop);
+        let is_before_stop =
+            matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. } | JobKind::Restart)
+                && self.is_before(Step::Stop);
         self.creates_server()
-            || matches!(self.work, JobKind::Delete | JobKind::Restart)
-            || (self.has_own_epoch() && !is_before_stop)
+            || self.work == JobKind::Delete
+            || ((self.has_own_epoch() || self.work == JobKind::Restart) && !is_before_stop)
+    }
+
+    /// Whether the job is waiting for a moment at which its server has no call.
+    pub fn awaits_idle(&self) -> bool {
+        self.step() == Some(Step::AwaitIdle)
+    }
+
+    /// Whether the job is a takeover that has reached its stop. Its server's lease is not renewed
+    /// from then on, so a failed check of the target leaves the server running.
+    pub fn ends_lease(&self) -> bool {
+        matches!(self.work, JobKind::Takeover { .. }) && !self.is_before(Step::Stop)
     }
 
     /// Whether the job gives its server another volume. Such a job stops the server in a new epoch,

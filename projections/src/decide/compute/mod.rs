@@ -6,11 +6,16 @@ mod bridges;
 mod capacity;
 mod checks;
 mod command;
+mod drain;
 mod endings;
+mod failover;
+mod following;
 mod guests;
+mod idle;
 mod images;
 mod isolation;
 mod job;
+mod leases;
 mod moves;
 mod networks;
 mod nics;
@@ -36,11 +41,15 @@ mod switch;
 mod values;
 
 pub use command::{
-    ComputeCommand, NetworkChange, NewClone, NewImage, NewVps, NicRequest, PolicyChange, Report, SealedSetup,
-    VpsChange,
+    ComputeCommand, IdleWork, NetworkChange, NewClone, NewImage, NewVps, NicRequest, PolicyChange, Report,
+    SealedSetup, VpsChange,
 };
+pub use drain::{Drain, DrainState};
+pub use failover::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
+pub use idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use images::AddedImage;
 pub use job::{Job, Run, RunState, StepResult, Tally};
+pub use leases::HostLeases;
 pub use points::{Check, PointFacts};
 pub use protection::ProtectionGap;
 pub(in crate::decide) use quotas::check_account_quotas;

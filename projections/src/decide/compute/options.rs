@@ -20,6 +20,7 @@ const PROCESSES: std::ops::RangeInclusive<u32> = 32..=1 << 22;
 const MAX_SWAP_BYTES: u64 = 16 << 40;
 /// The highest limit for disk I/O and for bandwidth, far above what a disk or a card does.
 const MAX_MBPS: u32 = 1_000_000;
+const MAX_PRIORITY: u32 = 1_000;
 
 impl Rules<'_> {
     /// Sets options, if the server can have them and the caller may set them.
@@ -80,6 +81,7 @@ impl Rules<'_> {
         match option {
             VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
             VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) => false,
+            VpsOption::Priority(priority) => spec.priority() < *priority,
             VpsOption::Processes(count) => {
                 VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
             }
@@ -166,6 +168,9 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             (!check.is_valid()).then_some("is no check; use one such as sip:5060")
         }
         (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_), _) => None,
+        (VpsOption::Priority(priority), _) => {
+            (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
+        }
         (VpsOption::AllowedAddresses(AllowedAddresses(addresses)), _) => {
             let too_many = AllowedAddresses::MAX < addresses.len();
             let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");

@@ -52,6 +52,12 @@ impl<'a> Needs<'a> {
         }
     }
 
+    fn lacks_virtualization(&self, survey: &HostCapabilities) -> bool {
+        self.engine == EngineKind::Qemu
+            && !self.may_emulate
+            && survey.virtualization != Virtualization::Active
+    }
+
     /// What a server needs that is new on a host: that, and memory and room.
     pub(super) fn with_capacity(profile: &'a VpsSpec) -> Self {
         Self { must_fit: Some(profile), ..Self::of(profile) }
@@ -100,6 +106,17 @@ impl Compute {
             self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind),
             missing_pool(kind),
         )
+    }
+
+    /// The pool in which a host that answers could run a server now.
+    pub(super) fn usable_pool(&self, host: HostId, needs: Needs<'_>) -> Option<PoolRef> {
+        let can_run = !needs.lacks_virtualization(self.survey_of(host).ok()?);
+        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let mut networks = addresses.filter_map(|own| self.network(&own.network));
+        let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
+        let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
+        let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
+        (can_run && has_bridges && fits && !self.is_away(host)).then_some(place)
     }
 
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
@@ -175,10 +192,13 @@ impl Rules<'_> {
     /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
     pub(super) fn place_on(&self, host: HostId, needs: Needs<'_>) -> Result<PoolRef, Refused> {
         let survey = self.survey_of_active_host(host)?;
-        if needs.engine == EngineKind::Qemu
-            && !needs.may_emulate
-            && survey.virtualization != Virtualization::Active
-        {
+        if needs.must_fit.is_some() && self.compute.is_draining(host) {
+            let name = self.host_name(host);
+            let detail =
+                format!("host {name} is drained and takes no server; run `palisade cluster undrain {name}`");
+            return Err(Refused::Conflict("host_draining", detail));
+        }
+        if needs.lacks_virtualization(survey) {
             let (name, reason) = (self.host_name(host), &survey.virtualization);
             return Err(Refused::Conflict(
                 "no_virtualization",

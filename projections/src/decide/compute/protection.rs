@@ -80,7 +80,7 @@ impl Compute {
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
-        let replicating = job(&|plan| plan.is_replication() && plan.copies(vps));
+        let replicating = job(&|plan| plan.is_replication() && self.copies(plan, vps));
         let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
         let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
         let has_backup =
@@ -121,7 +121,7 @@ impl Compute {
         let is_left_out_once = |vps: &Vps| {
             !plan.is_replication() && plan.selects(vps) && vps.profile.exclusion == BackupExclusion::Next
         };
-        !self.servers().any(|vps| plan.copies(vps) || is_left_out_once(vps))
+        !self.servers().any(|vps| self.copies(plan, vps) || is_left_out_once(vps))
     }
 
     /// The id that a server, also a deleted one, had before any restore.

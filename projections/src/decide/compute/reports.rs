@@ -41,10 +41,16 @@ impl Rules<'_> {
             Report::Filtered(reports) => Some(self.record_filtered(reports)),
             Report::SipAnswered(vps, port) => self.record_sip_answer(vps, port),
             Report::Silent(vps, since) => self.restart_silent_server(vps, since),
+            Report::Terms(replaced, terms) => self.set_lease_terms(replaced, terms),
+            Report::Waive(servers) => Some(self.waive_leases(&servers)),
+            Report::Leased(servers) => Some(self.end_waivers(&servers)),
+            Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
+            Report::FailOver(vps) => self.fail_over(vps),
             Report::Due => self
                 .compute
                 .open_jobs()
-                .find_map(|job| self.hand_over_or_end_stuck_job(job))
+                .find_map(|job| self.hand_over_or_end_stuck_job(job).or_else(|| self.end_overdue_wait(job)))
+                .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_runs()),
         }
         .unwrap_or_default()
@@ -81,30 +87,20 @@ impl Rules<'_> {
         step: Step,
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
-        let is_lapse = result == Ok(Output::Lapsed);
-        let reporter = if is_lapse { job.work.target()?.host } else { job.host() };
-        // A host that reports a failed stop is alive, so its server may still be running.
-        let has_ended = matches!(job.work, JobKind::Takeover { is_forced, .. }
-            if is_forced || self.compute.has_leases(job.at.host));
-        let may_lapse = has_ended && step == Step::Stop && job.failures == 0;
-        if reporter != self.command.origin.host
-            || (is_lapse && !may_lapse)
-            || self.removed_target(job).is_some()
-        {
+        let reporter = self.command.origin.host;
+        if result == Ok(Output::Lapsed) {
+            return self
+                .record_lapse(job)
+                .filter(|_| job.work.target().is_some_and(|to| to.host == reporter));
+        }
+        // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
+        // for the end of the lease instead.
+        let outwaits = self.compute.may_lapse(job) && self.compute.leases_of(job.at.host).terms.unplugs;
+        if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
             return None;
         }
         Some(match result {
-            Ok(output) => {
-                let mut done = job.clone();
-                done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
-                let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
-                events.extend(self.keep_labelled_snapshot(job, step));
-                match self.outcome_after_step(&done, step) {
-                    Some(ending) => events.extend(self.end(&done, ending)),
-                    None => events.extend(self.events_after_move_step(&done, step)),
-                }
-                events
-            }
+            Ok(output) => self.step_done_events(job, step, output),
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
                 match job.failures < RETRIES && is_transient(code) {
@@ -116,6 +112,23 @@ impl Rules<'_> {
                 }
             }
         })
+    }
+
+    fn record_lapse(&self, job: &Job) -> Option<Vec<Event>> {
+        (self.compute.may_lapse(job) && self.removed_target(job).is_none())
+            .then(|| self.step_done_events(job, Step::Stop, Output::Lapsed))
+    }
+
+    pub(super) fn step_done_events(&self, job: &Job, step: Step, output: Output) -> Vec<Event> {
+        let mut done = job.clone();
+        done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
+        let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
+        events.extend(self.keep_labelled_snapshot(job, step));
+        match self.outcome_after_step(&done, step) {
+            Some(ending) => events.extend(self.end(&done, ending)),
+            None => events.extend(self.events_after_move_step(&done, step)),
+        }
+        events
     }
 
     /// Ends a job whose step has failed for good. A rollback may instead go on with other steps.

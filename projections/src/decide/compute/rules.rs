@@ -118,6 +118,18 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::ChangeSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::Changed),
         ComputeCommand::StartScheduleAt { schedule, is_new } => rules
             .start_schedule_at(schedule, if is_new { ScheduleChange::New } else { ScheduleChange::Changed }),
+        ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
+            let change = if is_new { ScheduleChange::New } else { ScheduleChange::Changed };
+            let set = rules.set_failover(&schedule, failover);
+            let defined = match awaits_start_time {
+                true => rules.start_schedule_at(schedule, change)?,
+                false => rules.define_schedule(schedule, change)?,
+            };
+            Ok([defined, set?].concat())
+        }
+        ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),
+        ComputeCommand::Drain(host, seconds) => rules.drain(host, seconds),
+        ComputeCommand::Undrain(host, seconds) => rules.undrain(host, seconds),
         ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
         ComputeCommand::Run(name) => rules.run_now(&name),
         ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),

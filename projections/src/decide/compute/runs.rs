@@ -1,5 +1,5 @@
 //! The rules for runs of schedules: each scheduled time (slot) starts at most one run, which copies
-//! its servers one after the other.
+//! a few of its servers at a time.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
     ProblemCode, RunClaimed, Skip, SnapshotPurpose, Text, Topic, VpsChanged, VpsSpec,
 };
-use log_format::ids::RunId;
+use log_format::ids::{HostId, RunId};
 use log_format::time::Timestamp;
 
 use super::job::{Job, Run};
@@ -26,6 +26,8 @@ const SLOW_LINK_WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
 const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 /// The most one-time backup exclusions that one log entry resets; an entry holds 1,024 events.
 const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
+/// The most copies that one host sends at once, and the most that it receives.
+const MAX_COPIES_PER_HOST: usize = 4;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -35,8 +37,9 @@ impl Compute {
             plan.open_run().is_some()
                 || plan.next_slot().is_some_and(|slot| slot <= now)
                 || (self.has_level_5() && plan.is_ahead_of_clock(now))
+                || self.awaiting_first_copy(plan).next().is_some()
         };
-        !self.open.is_empty() || self.plans().any(is_due)
+        !self.open.is_empty() || self.plans().any(is_due) || self.has_queued_moves()
     }
 }
 
@@ -76,10 +79,20 @@ impl Rules<'_> {
         let reset =
             self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
         reset.map(|reset| vec![reset]).or_else(|| {
-            self.compute
-                .plans()
-                .find_map(|plan| self.claim_slot(plan).or_else(|| self.next_copy(plan, plan.open_run()?)))
+            self.compute.plans().find_map(|plan| {
+                self.claim_slot(plan).or_else(|| match plan.open_run() {
+                    Some(run) => self.next_copy(plan, run),
+                    None => self.claim_run_for_moved_servers(plan),
+                })
+            })
         })
+    }
+
+    fn claim_run_for_moved_servers(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
+        let servers = Vec::from_iter(self.compute.awaiting_first_copy(plan).map(|vps| vps.id));
+        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
+        (!servers.is_empty())
+            .then(|| vec![RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()])
     }
 
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
@@ -113,7 +126,7 @@ impl Rules<'_> {
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
-        let mut servers: Vec<&Vps> = selected().filter(|vps| plan.copies(vps)).collect();
+        let mut servers: Vec<&Vps> = selected().filter(|vps| self.compute.copies(plan, vps)).collect();
         servers.sort_by_cached_key(newest);
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         let servers = servers.into_iter().map(|vps| vps.id).collect();
@@ -135,10 +148,15 @@ impl Rules<'_> {
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
         let is_free =
             |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
-        let waiting = run.is_idle().then_some(&run.waiting)?;
-        let vps = waiting.iter().filter_map(|id| self.compute.vps(*id)).find(is_free)?;
         let (destination, limit_mbps) = &run.settings;
-        let (to, problem) = self.target_of(vps, destination)?;
+        // Copies side by side would each use the whole of a limited rate.
+        let waiting = (run.is_idle() || limit_mbps.is_none()).then_some(&run.waiting)?;
+        let mut free = waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free);
+        let (vps, (to, problem)) = free.find_map(|vps| {
+            self.has_turn(|job| Some(job.at.host), vps.place.host).then_some(())?;
+            let target = self.target_of(plan, vps, destination)?;
+            self.has_turn(|job| Some(job.work.target()?.host), target.0.host).then_some((vps, target))
+        })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
         let work =
@@ -150,20 +168,44 @@ impl Rules<'_> {
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
 
+    /// Whether a host may send or receive a further copy. `side` says which of the two.
+    fn has_turn(&self, side: impl Fn(&Job) -> Option<HostId>, host: HostId) -> bool {
+        let copies = self.compute.open_jobs().filter(|job| job.run().is_some() && side(job) == Some(host));
+        #[cfg(bug = "copies_unbounded")]
+        let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
+        copies.count() < MAX_COPIES_PER_HOST
+    }
+
+    /// How many copies have shared a copy's link, itself included.
+    fn copies_beside(&self, job: &Job) -> u32 {
+        let overlaps = |other: &&Job| other.end.as_ref().is_none_or(|(at, _)| job.started_at < *at);
+        let shares = |other: &&Job| other.run().is_some() && other.work.target() == job.work.target();
+        let beside = self.compute.jobs().take_while(overlaps).filter(shares).take(MAX_COPIES_PER_HOST);
+        u32::try_from(beside.count().max(1)).unwrap_or(u32::MAX)
+    }
+
     /// The target pool of a copy, and the problem if the copy cannot even begin.
-    fn target_of(&self, vps: &Vps, destination: &Destination) -> Option<(PoolRef, Option<Problem>)> {
+    fn target_of(
+        &self,
+        plan: &ScheduleState,
+        vps: &Vps,
+        destination: &Destination,
+    ) -> Option<(PoolRef, Option<Problem>)> {
         let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         Some(match (destination, kind) {
-            (Destination::Host(host, _), Some(kind)) if *host != vps.place.host => {
-                match self.compute.pool_of(*host, kind) {
-                    Ok(pool) => (PoolRef { host: *host, pool: pool.name.clone() }, None),
+            (Destination::Host(..), Some(kind)) if let Some(host) = self.compute.copy_host(plan, vps) => {
+                match self.compute.pool_of(host, kind) {
+                    Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
                     Err(lack) => {
-                        (vps.place.clone(), missing(self.host_not_ready_error(*host, &lack).to_string()))
+                        (vps.place.clone(), missing(self.host_not_ready_error(host, &lack).to_string()))
                     }
                 }
             }
-            (Destination::Host(..), _) => {
+            (Destination::Host(..), Some(_)) => {
+                (vps.place.clone(), missing("no other host can take the copy".to_owned()))
+            }
+            (Destination::Host(..), None) => {
                 (vps.place.clone(), missing("the server has left its pool".to_owned()))
             }
             (Destination::Dataset(name), kind) => {
@@ -185,7 +227,9 @@ impl Rules<'_> {
             return;
         };
         let target = match &run.settings.0 {
-            Destination::Host(host, _) => self.host_name(*host),
+            Destination::Host(host, _) => {
+                self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
+            }
             Destination::Dataset(name) => format!("the dataset {name}"),
         };
         let text = |text: &str| Text::new(text.as_bytes());
@@ -198,7 +242,8 @@ impl Rules<'_> {
             _ => Vec::new(),
         };
         if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
-            let is_slow = rate.limiter == Limiter::Link && link_mbps(&rate) < SLOW_LINK_MBPS;
+            let is_slow = rate.limiter == Limiter::Link
+                && link_mbps(&rate) * f64::from(self.copies_beside(job)) < SLOW_LINK_MBPS;
             let is_news = match plan.is_slow {
                 true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
                 false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),

@@ -311,6 +311,7 @@ impl<'a> Rules<'a> {
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
+            | JobKind::Stop { .. }
             | JobKind::Restart => job.vps() == Some(vps),
         };
         self.compute.open_jobs().filter(uses_volume)

@@ -83,7 +83,7 @@ impl<'a> Rules<'a> {
         self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
     }
 
-    fn server_of_reporter(&self, id: VpsId) -> Option<&'a Vps> {
+    pub(super) fn server_of_reporter(&self, id: VpsId) -> Option<&'a Vps> {
         self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)
     }
 }

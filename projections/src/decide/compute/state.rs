@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    BackupExclusion, Condition, Dataset, Destination, Filtered, HostCapabilities, JobKind, Leftover,
-    LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule, Selection,
-    Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    BackupExclusion, Condition, Dataset, Destination, FailoverPolicy, Filtered, HostCapabilities, JobKind,
+    Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule,
+    Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -18,8 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use super::bridges::Bridges;
 use super::capacity::Capacities;
+use super::drain::Drain;
 use super::images::AddedImage;
 use super::job::{Job, Run};
+use super::leases::HostLeases;
 use super::points::PointFacts;
 use super::protection::{Deleted, History};
 use super::service::ServiceFacts;
@@ -33,6 +35,8 @@ pub struct EngineHost {
     pub survey: HostCapabilities,
     /// Whether the engine service answers.
     pub is_answering: bool,
+    /// When the log last recorded that the engine service does not answer.
+    pub failed_at: Timestamp,
     /// The seconds for which the host keeps replicated servers running after it loses contact with
     /// the cluster's majority; 0: no limit.
     pub lease_seconds: u32,
@@ -77,6 +81,11 @@ pub struct Vps {
     pub drilled_at: Option<Timestamp>,
     /// The server from which this one was restored, and whether it ever had schedules and copies.
     pub(super) history: History,
+    /// Since when the server may run without a lease although it is replicated.
+    pub waived_at: Option<Timestamp>,
+    /// When the cluster began a failover of the server, and to which host, since a person last
+    /// moved it.
+    pub(super) failovers: Vec<(Timestamp, HostId)>,
 }
 
 impl Vps {
@@ -149,6 +158,10 @@ pub struct ScheduleState {
     pub is_slow: bool,
     /// When the link was last found to be too slow.
     pub slow_at: Timestamp,
+    /// How the schedule's servers are taken over.
+    pub failover: FailoverPolicy,
+    /// The host to which the schedule last tried to copy each server since that server last moved.
+    pub(super) copied_to: BTreeMap<VpsId, HostId>,
 }
 
 impl ScheduleState {
@@ -172,8 +185,8 @@ impl ScheduleState {
         vps.is_in(&self.schedule.selection)
     }
 
-    /// Whether the schedule's next run copies this server.
-    pub fn copies(&self, vps: &Vps) -> bool {
+    /// Whether the schedule copies this server to its own destination.
+    pub(super) fn copies_to_destination(&self, vps: &Vps) -> bool {
         self.selects(vps)
             && match self.schedule.destination {
                 Destination::Host(host, _) => host != vps.place.host,
@@ -197,6 +210,11 @@ impl ScheduleState {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Compute {
     pub(super) hosts: BTreeMap<HostId, EngineHost>,
+    pub(super) leases: BTreeMap<HostId, HostLeases>,
+    /// The hosts that do not answer, each with the time at which it was last heard.
+    pub(super) silent: BTreeMap<HostId, Timestamp>,
+    /// The hosts that are emptied, or that get their servers back.
+    pub(super) drains: BTreeMap<HostId, Drain>,
     pub(super) networks: BTreeMap<String, VpsNetwork>,
     /// The state of each network's bridge, keyed like `networks` by the lower-case name.
     pub(super) bridges: BTreeMap<String, Bridges>,
@@ -258,12 +276,23 @@ impl Compute {
         Level::new(10) <= self.level
     }
 
+    /// Whether all hosts can read the events of log format level 11: failovers, terms of leases,
+    /// and drains.
+    pub fn has_level_11(&self) -> bool {
+        Level::new(11) <= self.level
+    }
+
+    /// The hosts that have, or had, an engine service.
+    pub fn engine_hosts(&self) -> impl Iterator<Item = HostId> {
+        self.hosts.keys().copied()
+    }
+
     /// The engine service of a host.
     pub fn host(&self, host: HostId) -> Option<&EngineHost> {
         self.hosts.get(&host)
     }
 
-    /// Whether a host stops its replicated servers when it loses contact with the majority. If not,
+    /// Whether a host takes its replicated servers off the network when it loses contact with the majority. If not,
     /// its servers may still be running while it is unreachable.
     pub fn has_leases(&self, host: HostId) -> bool {
         self.host(host).is_some_and(|known| 0 < known.lease_seconds)
@@ -321,7 +350,8 @@ impl Compute {
     /// The state of a virtual server, as its host last reported it.
     pub fn state_of(&self, vps: &Vps) -> VpsState {
         let mut own = self.open_jobs().filter(|job| job.vps() == Some(vps.id));
-        let job = own.rfind(|job| job.controls_start_and_stop() || job.changes_host());
+        let job =
+            own.rfind(|job| job.controls_start_and_stop() || (job.changes_host() && !job.awaits_idle()));
         match (job, &vps.condition.0) {
             (Some(job), _) if job.creates_server() => VpsState::Creating,
             (Some(job), _) if job.changes_host() => VpsState::Moving,
@@ -394,19 +424,6 @@ impl Compute {
             .iter()
             .filter(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)))
             .filter(is_elsewhere)
-    }
-
-    /// Whether another host could take a server over, now or after a running job. Such a server
-    /// runs only under a lease, a time-limited permission that needs the cluster's majority.
-    pub fn is_leased(&self, vps: &Vps) -> bool {
-        let is_replicating = |job: &Job| {
-            job.vps() == Some(vps.id)
-                && matches!(
-                    job.work,
-                    JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. } | JobKind::Takeover { .. }
-                )
-        };
-        self.replicas(vps).next().is_some() || self.open_jobs().any(is_replicating)
     }
 
     /// Every dataset, in order of name.

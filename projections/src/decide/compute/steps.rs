@@ -29,11 +29,12 @@ pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
         JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
         JobKind::Restart => &[Stop],
+        JobKind::Stop { .. } => &[Step::AwaitIdle],
     }
 }
 
 /// The steps of a job that starts now. A step occurs once in a job.
-fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+pub(super) fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
     match work {
         JobKind::Move { .. } => &[
             Step::CheckTarget,
@@ -60,6 +61,7 @@ fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         | JobKind::AddImage { .. }
         | JobKind::Snapshot { .. }
         | JobKind::Rollback { .. }
+        | JobKind::Stop { .. }
         | JobKind::Restart => default_steps(work, at),
     }
 }

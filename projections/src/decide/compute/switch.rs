@@ -51,10 +51,7 @@ impl<'a> Rules<'a> {
         // Ignore `--force` if the source host answers: it can stop the server itself, which is
         // safer.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
-        if !is_forced
-            && self.silent_since(vps.place.host).is_some()
-            && !self.compute.has_leases(vps.place.host)
-        {
+        if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_lease(vps) {
             let detail = format!(
                 "host {} does not answer, and has no lease that would stop {}; switch that machine off, and add \
                  --force --i-know-the-source-is-off",
@@ -73,7 +70,8 @@ impl<'a> Rules<'a> {
             JobKind::Rollback { .. } => {
                 !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
             }
-            JobKind::Copy { .. } | JobKind::Move { .. } | JobKind::Snapshot { .. } | JobKind::Restart => true,
+            JobKind::Copy { .. } | JobKind::Move { .. } | JobKind::Snapshot { .. } => true,
+            JobKind::Restart | JobKind::Stop { .. } => true,
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
             | JobKind::AddImage { .. }

@@ -1,13 +1,13 @@
 //! Applies events to the state of virtual servers. No decisions are made here.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, HostEvent, HostSurveyed, JobEnded,
-    JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind, LeftoversNoted, MembershipEvent,
-    NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded, VpsChanged,
-    VpsMoved, VpsObserved, VpsOption, VpsSpec,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, HostEvent,
+    HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind,
+    LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection,
+    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -34,6 +34,12 @@ impl Compute {
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
             self.revision += 1;
             self.forget_host(removed.host);
+        } else if let Event::Host(HostEvent::Inactive(inactive)) = event {
+            self.revision += 1;
+            self.silent.insert(inactive.host, inactive.last_heard);
+        } else if let Event::Host(HostEvent::Active(active)) = event {
+            self.revision += 1;
+            self.silent.remove(&active.host);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             self.level = self.level.max(raised.level);
@@ -51,7 +57,14 @@ impl Compute {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
-            ComputeEvent::HostSurveyed(surveyed) => self.apply_host_surveyed(surveyed),
+            ComputeEvent::HostSurveyed(surveyed) => self.apply_host_surveyed(surveyed, at),
+            ComputeEvent::LeaseTermsSet(set) => self.apply_lease_terms(set, at),
+            ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
+            ComputeEvent::FailoverSet(set) => {
+                self.plans.entry(set.schedule.clone()).and_modify(|plan| plan.failover = set.policy);
+            }
+            ComputeEvent::JobDeadlineSet(set) => self.apply_deadline(set, at),
+            ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
             ComputeEvent::NetworkDefined(defined) => {
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
@@ -181,6 +194,9 @@ impl Compute {
 
     fn forget_host(&mut self, host: HostId) {
         self.capacities.forget_host(host);
+        self.leases.remove(&host);
+        self.silent.remove(&host);
+        self.drains.remove(&host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         if let Some(known) = self.hosts.get_mut(&host) {
             known.is_answering = false;
@@ -192,12 +208,13 @@ impl Compute {
         }
     }
 
-    fn apply_host_surveyed(&mut self, HostSurveyed { host, survey, lease_seconds }: &HostSurveyed) {
-        if let Some(survey) = survey.clone() {
-            self.hosts
-                .insert(*host, EngineHost { survey, is_answering: true, lease_seconds: *lease_seconds });
-        } else if let Some(known) = self.hosts.get_mut(host) {
-            known.is_answering = false;
+    fn apply_host_surveyed(&mut self, surveyed: &HostSurveyed, at: Timestamp) {
+        let HostSurveyed { host, survey, lease_seconds } = surveyed.clone();
+        if let Some(survey) = survey {
+            let failed_at = Timestamp::ZERO;
+            self.hosts.insert(host, EngineHost { survey, is_answering: true, failed_at, lease_seconds });
+        } else if let Some(known) = self.hosts.get_mut(&host) {
+            (known.is_answering, known.failed_at) = (false, at);
         }
     }
 
@@ -220,8 +237,10 @@ impl Compute {
             last_stop: None,
             drilled_at: None,
             history: History::new(*id),
+            waived_at: None,
+            failovers: Vec::new(),
         };
-        vps.history.had_job = self.plans().any(|plan| plan.copies(&vps));
+        vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
         self.servers.insert(*id, vps);
     }
@@ -264,6 +283,7 @@ impl Compute {
     }
 
     fn apply_vps_moved(&mut self, VpsMoved { subject, to, mac_held_by }: &VpsMoved, at: Timestamp) {
+        self.note_move_in_drains(subject.id, to.host);
         self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
         // job.
@@ -302,7 +322,9 @@ impl Compute {
         self.change_desired_state(id, |vps| {
             vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
             (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
+            vps.waived_at = None;
         });
+        self.plans.values_mut().for_each(|plan| _ = plan.copied_to.remove(&id));
         // No server is replicated to its own host.
         let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
         self.plans.values_mut().filter(is_there).for_each(|plan| plan.remove_server_from_runs(id, at));
@@ -312,12 +334,14 @@ impl Compute {
         self.remember_deleted(id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);
+        self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);
             }
+            plan.copied_to.remove(&id);
             plan.remove_server_from_runs(id, at);
         }
     }
@@ -325,6 +349,9 @@ impl Compute {
     fn apply_job_started(&mut self, started: &JobStarted, command: CommandId, at: Timestamp) {
         self.count_restart(started, at);
         let job = self.job_from_start_event(started, command, at);
+        self.count_failover(&job);
+        self.note_copy_target(&job);
+        self.note_attempt_in_drains(&job);
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());
             run.jobs.push(job.id);
@@ -386,6 +413,7 @@ impl Compute {
             failures: 0,
             problem: None,
             mac_held_by: None,
+            deadline: None,
             end: None,
         };
         if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
@@ -453,9 +481,14 @@ impl Compute {
             failing: BTreeSet::new(),
             is_slow: false,
             slow_at: Timestamp::ZERO,
+            failover: FailoverPolicy::default(),
+            copied_to: BTreeMap::new(),
         });
         (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
-        self.servers.values_mut().filter(|vps| plan.copies(vps)).for_each(|vps| vps.history.had_job = true);
+        self.servers
+            .values_mut()
+            .filter(|vps| plan.copies_to_destination(vps))
+            .for_each(|vps| vps.history.had_job = true);
     }
 
     fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {

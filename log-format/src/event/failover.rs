@@ -1,0 +1,84 @@
+//! Events about what happens to the servers of a host that fails, or that is emptied for
+//! maintenance.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use super::named::named;
+use crate::ids::{HostId, JobId};
+
+named! {
+    /// How the servers of a replication job are taken over when their host is silent.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+    pub enum FailoverMode {
+        /// A person starts the takeover, which waits until the server's lease has ended.
+        #[default]
+        Manual = "manual",
+        /// The cluster starts the takeover.
+        Automatic = "automatic",
+        /// The server runs without a lease, so a person has to force the takeover.
+        Forced = "forced",
+    }
+}
+
+/// The failover settings of a replication job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct FailoverPolicy {
+    /// Who starts a takeover.
+    pub mode: FailoverMode,
+    /// The age of a recovery point, in seconds, above which a takeover needs a person; `None`: the
+    /// age follows from the job's cycle.
+    pub max_age_seconds: Option<u32>,
+}
+
+/// The failover settings of a replication job changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailoverSet {
+    /// The job's name.
+    pub schedule: String,
+    /// The new settings.
+    pub policy: FailoverPolicy,
+}
+
+impl FailoverSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("schedule", &self.schedule);
+        out.word("failover", self.policy.mode.name());
+        out.list("max_age_seconds", self.policy.max_age_seconds.iter());
+    }
+}
+
+/// A job waits for a moment without a call until a deadline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobDeadlineSet {
+    /// The job.
+    pub job: JobId,
+    /// The seconds from this event until the deadline.
+    pub seconds: u32,
+}
+
+impl JobDeadlineSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("job", self.job);
+        out.word("seconds", self.seconds);
+    }
+}
+
+/// A host is to be emptied of its servers, or to get them back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainSet {
+    /// The host.
+    pub host: HostId,
+    /// Whether the host is emptied, and takes no new servers.
+    pub is_draining: bool,
+    /// The seconds from this event until the servers move even if they have calls.
+    pub deadline_seconds: u32,
+}
+
+impl DrainSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.word("draining", self.is_draining);
+        out.word("deadline_seconds", self.deadline_seconds);
+    }
+}

@@ -1,0 +1,74 @@
+//! Events about leases: the time for which a host may keep a server on the network without hearing
+//! a majority. Other hosts learn from them how long a takeover has to wait.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use crate::ids::{HostId, VpsId};
+
+/// Why a host renews no leases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Absence {
+    /// Palisade has stopped in order, and the host's servers run on under a lease of so many
+    /// seconds.
+    Stopped(u32),
+    /// The machine has stopped its servers in order to shut down.
+    ShutDown,
+}
+
+/// What a host promises about its leases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct LeaseTerms {
+    /// The longest lease of a renewal, in seconds.
+    pub seconds: u32,
+    /// Whether the host's kernel unplugs a server when its lease ends.
+    pub unplugs: bool,
+    /// Why the host renews no leases; `None`: it renews them.
+    pub absence: Option<Absence>,
+}
+
+/// A host has set the terms of its leases.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseTermsSet {
+    /// The host.
+    pub host: HostId,
+    /// The new terms.
+    pub terms: LeaseTerms,
+}
+
+impl LeaseTermsSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let LeaseTerms { seconds, unplugs, absence } = self.terms;
+        out.word("host", self.host);
+        out.word("lease_seconds", seconds);
+        out.word("unplugs", unplugs);
+        match absence {
+            None => out.word("state", "running"),
+            Some(Absence::ShutDown) => out.word("state", "shut_down"),
+            Some(Absence::Stopped(seconds)) => {
+                out.word("state", "stopped");
+                out.word("long_lease_seconds", seconds);
+            }
+        }
+    }
+}
+
+/// Replicated servers may run without a lease, or have one again. A takeover of a server without a
+/// lease needs its host, or must be forced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeasesWaived {
+    /// The servers, at most [`Self::MAX`].
+    pub servers: Vec<VpsId>,
+    /// Whether the servers may run without a lease.
+    pub is_waived: bool,
+}
+
+impl LeasesWaived {
+    /// The most servers in one event.
+    pub const MAX: usize = 1_000;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.list("servers", self.servers.iter());
+        out.word("waived", self.is_waived);
+    }
+}

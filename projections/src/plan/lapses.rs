@@ -1,0 +1,109 @@
+//! How the leader knows that the leases of a silent host have ended.
+//!
+//! A host renews its leases from the moment at which it asks the leader to confirm its state. That
+//! question has reached this leader, or an earlier one before this one was elected. So no lease
+//! counts from later than the host's last message or the election. A renewal that is confirmed after
+//! a takeover is committed leaves its server out.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::JobKind;
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use crate::decide::{Compute, Job, Report, Vps};
+
+/// A host that leads the cluster, at one moment. The durations are times of its monotonic clock.
+#[derive(Debug, Clone, Copy)]
+pub struct Leader {
+    /// The host.
+    pub host: HostId,
+    /// When it began to lead.
+    pub since: Duration,
+    /// The present time.
+    pub now: Duration,
+    /// The present time of the log.
+    pub log_now: Timestamp,
+}
+
+/// What a host has seen of the others. It has at most one entry for each host of the cluster.
+#[derive(Debug, Clone, Default)]
+pub struct Lapses {
+    /// When each host last sent a message that could ask for a confirmation.
+    heard: BTreeMap<HostId, Duration>,
+    /// The terms of each host's leases by their time in the log, and when this host first saw them.
+    /// A long lease counts from before its entry, and so from before that.
+    seen: BTreeMap<HostId, (Timestamp, Duration)>,
+}
+
+impl Lapses {
+    /// Notes a message of consensus from a host.
+    pub fn heard(&mut self, host: HostId, now: Duration) {
+        self.heard.insert(host, now);
+    }
+
+    /// Notes the terms in the committed state. Every host does so, since it may become the leader.
+    pub fn follow(&mut self, compute: &Compute, now: Duration) {
+        let first_seen = |host| {
+            let since = compute.leases_of(host).since;
+            (host, self.seen.get(&host).copied().filter(|seen| seen.0 == since).unwrap_or((since, now)))
+        };
+        self.seen = compute.engine_hosts().map(first_seen).collect();
+    }
+
+    /// The takeovers that need wait no longer, and the failovers that can begin. `compute` must be
+    /// a committed state: a takeover that is only proposed stops no renewal.
+    pub fn due(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
+        if !compute.has_level_11() {
+            return Vec::new();
+        }
+        let has_lapsed = |job: &&Job| {
+            matches!(job.work, JobKind::Takeover { is_forced: false, .. })
+                && compute.may_lapse(job)
+                && job
+                    .vps()
+                    .and_then(|id| compute.vps(id))
+                    .is_some_and(|vps| self.has_ended(compute, vps, leader))
+        };
+        let lapsed = compute.open_jobs().filter(has_lapsed).map(|job| Report::Lapsed(job.id));
+        // A failover begins only once it need not wait, so a host that returns sooner keeps its
+        // servers.
+        let is_due = |vps: &&Vps| {
+            (self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader))
+                && matches!(compute.failover_of(vps, leader.log_now), Some(Ok(_)))
+        };
+        let down = compute.engine_hosts().filter(|host| compute.down_since(*host).is_some());
+        let failing = down.flat_map(|host| compute.servers_by_priority(host)).filter(is_due);
+        lapsed.chain(failing.map(|vps| Report::FailOver(vps.id))).collect()
+    }
+
+    fn has_ended(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
+        let (host, elected) = (vps.place.host, leader.since);
+        #[cfg(bug = "new_leader_trusts_its_silence")]
+        let elected = match log_format::planted::is_on("new_leader_trusts_its_silence") {
+            true => Duration::ZERO,
+            false => elected,
+        };
+        let heard = if host == leader.host { Some(&leader.now) } else { self.heard.get(&host) };
+        let renewed = heard.map_or(elected, |heard| elected.max(*heard));
+        #[cfg(bug = "renewals_ignored")]
+        let renewed = if log_format::planted::is_on("renewals_ignored") { elected } else { renewed };
+        renewed + compute.wait_after_renewal(vps) <= leader.now
+            && self.has_long_lease_ended(compute, vps, leader)
+    }
+
+    fn has_long_lease_ended(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
+        let (host, wait) = (vps.place.host, compute.wait_after_stop(vps));
+        let seen = self.seen.get(&host).filter(|seen| seen.0 == compute.leases_of(host).since);
+        wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
+    }
+
+    /// Whether a server is likely off the network since its host's engine service is down. That is
+    /// no proof, so its takeover waits for the lease once more.
+    fn is_unplugged(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
+        let failed = compute.host(vps.place.host).filter(|known| !known.is_answering);
+        failed.is_some_and(|known| compute.wait_after_renewal(vps) <= leader.log_now.since(known.failed_at))
+            && !compute.is_away(vps.place.host)
+    }
+}

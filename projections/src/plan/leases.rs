@@ -1,0 +1,384 @@
+//! When a host renews its leases, and what it tells the cluster about them. It does no IO, and its
+//! times are those of the machine's boot clock. See docs/internals/leases.md.
+//!
+//! ```text
+//! rest ──> a majority confirms the state ──> the engine service applies a grant ──> rest
+//! ```
+//!
+//! There is one grant at a time, so an older one cannot undo a newer one. The log learns of a
+//! stricter promise after the engine keeps it, and of a looser one before the engine uses it.
+
+mod grants;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
+use log_format::event::{Absence, LeaseTerms, LeasesWaived, Problem, ProblemCode};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+
+use self::grants::{ConfirmedReleases, Lists};
+use super::reconciler::Effect;
+use crate::decide::{Compute, HostLeases, Report};
+
+/// How often leases are renewed. Several renewals may fail before the shortest lease ends, so a
+/// short outage unplugs no server.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often a host that stops asks for a majority before it gives up its long lease.
+const MAX_ATTEMPTS_TO_LEAVE: u8 = 2;
+
+/// What a host knows at one moment.
+#[derive(Debug, Clone, Copy)]
+pub struct Situation<'a> {
+    /// Its state of the log, which is never older than in an earlier call.
+    pub compute: &'a Compute,
+    /// The lease that it wants, in seconds; 0: none.
+    pub lease_seconds: u32,
+    /// The present time.
+    pub now: Duration,
+}
+
+#[derive(Debug, Clone, Default)]
+enum Phase {
+    #[default]
+    Resting,
+    /// It waits for a majority, for which it asked at this time.
+    Confirming(Duration),
+    Granting(Sent),
+}
+
+/// A grant on its way to the engine service.
+#[derive(Debug, Clone)]
+struct Sent {
+    purpose: Purpose,
+    releases: ConfirmedReleases,
+}
+
+#[derive(Debug, Clone)]
+enum Purpose {
+    Renewal {
+        asked: Duration,
+        /// The terms in the confirmed state.
+        known: HostLeases,
+        /// The lease that the host wants to promise.
+        seconds: u32,
+        /// The waived servers that get a lease again.
+        resumed: Vec<(VpsId, Timestamp)>,
+    },
+    /// It only releases leases, which needs no majority.
+    Release,
+    /// It is the last one of this process.
+    Last,
+}
+
+/// A stop of the process in order.
+#[derive(Debug, Clone)]
+struct Leaving {
+    absence: Absence,
+    /// The terms that its report replaces, and when that report was first made.
+    reported: Option<(Timestamp, Duration)>,
+    failed_attempts: u8,
+    has_left: bool,
+}
+
+/// The leases of one host's process.
+#[derive(Debug, Clone)]
+pub struct Leases {
+    host: HostId,
+    phase: Phase,
+    /// When the last attempt began, and the time of the terms that it saw.
+    began: Option<(Duration, Timestamp)>,
+    /// An action waits for a renewal that begins at this time or later.
+    wanted: Option<Duration>,
+    /// When the last attempt with an outcome began, and that outcome.
+    outcome: Option<(Duration, Result<(), Problem>)>,
+    /// The time of the terms that a majority first confirmed to this process. While the log has
+    /// them, a report of an earlier process could still replace them.
+    inherited: Option<Timestamp>,
+    /// The waivers under which no lease may be released, since a report that ends them may be on
+    /// its way. It has at most one entry for each server of the host.
+    spent: BTreeMap<VpsId, Timestamp>,
+    /// What the engine service last said of its kernel; `None`: it has not answered, or is older.
+    unplugs: Option<bool>,
+    releases: ConfirmedReleases,
+    leaving: Option<Leaving>,
+}
+
+impl Leases {
+    pub(super) fn new(host: HostId) -> Self {
+        Self {
+            host,
+            phase: Phase::Resting,
+            began: None,
+            wanted: None,
+            outcome: None,
+            inherited: None,
+            spent: BTreeMap::new(),
+            unplugs: None,
+            releases: ConfirmedReleases::default(),
+            leaving: None,
+        }
+    }
+
+    /// The outcome of a renewal that began at `since` or later; `None`: there is none yet, and one
+    /// begins soon.
+    pub fn renewal_since(&mut self, since: Duration) -> Option<Result<(), Problem>> {
+        let outcome = self.outcome.as_ref().filter(|(asked, _)| since <= *asked);
+        if outcome.is_none() {
+            self.wanted = self.wanted.max(Some(since));
+        }
+        outcome.map(|(_, outcome)| outcome.clone())
+    }
+
+    /// The outcome of the last renewal, if the host has to renew any lease.
+    pub fn last_outcome(&self) -> Option<&Result<(), Problem>> {
+        self.outcome.as_ref().map(|(_, outcome)| outcome)
+    }
+
+    /// Begins a stop of the process in order.
+    pub(super) fn leave(&mut self, absence: Absence) {
+        self.leaving = Some(Leaving { absence, reported: None, failed_attempts: 0, has_left: false });
+        self.began = None;
+    }
+
+    /// Whether the process may end: the log knows of its stop and its servers have their long
+    /// lease, or no majority answers.
+    pub fn has_left(&self) -> bool {
+        self.leaving.as_ref().is_some_and(|leaving| leaving.has_left)
+    }
+
+    /// When there is something to do, unless the state changes or an answer comes before.
+    pub(super) fn next_time(&self) -> Option<Duration> {
+        let is_resting = matches!(self.phase, Phase::Resting) && !self.has_left();
+        is_resting.then(|| self.began.map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL))
+    }
+
+    pub(super) fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        if !matches!(self.phase, Phase::Resting) || self.has_left() || self.finish_leaving(at, effects) {
+            return;
+        }
+        let since = at.compute.leases_of(self.host).since;
+        let is_urgent = self.began.is_none_or(|(began, seen)| Some(began) < self.wanted || seen != since);
+        if is_urgent || self.next_time().is_some_and(|next| next <= at.now) {
+            self.began = Some((at.now, since));
+            if self.is_needed(at) {
+                self.phase = Phase::Confirming(at.now);
+                effects.push(Effect::Confirm);
+            } else {
+                self.outcome = None;
+            }
+        }
+    }
+
+    /// Whether a renewal would change anything. An idle host thus leaves the cluster in peace.
+    fn is_needed(&self, at: Situation<'_>) -> bool {
+        let known = at.compute.leases_of(self.host);
+        let has_news = !self.owns_terms(at.compute)
+            || (known.terms.absence, known.terms.seconds) != (None, self.seconds(at));
+        let has_leases = || {
+            let lists = self.lists(at);
+            !lists.revoked.is_empty()
+                || (at.compute.servers().any(|vps| vps.place.host == self.host)
+                    && !self.releases.cover(&lists))
+        };
+        self.wanted.is_some()
+            || self.leaving.is_some()
+            || (self.has_terms(at.compute) && has_news)
+            || has_leases()
+    }
+
+    fn has_terms(&self, compute: &Compute) -> bool {
+        compute.has_level_11() && compute.host(self.host).is_some()
+    }
+
+    /// Whether no report of an earlier process can change the terms any more. One that said that
+    /// the machine shuts down would let a takeover skip its wait.
+    fn owns_terms(&self, compute: &Compute) -> bool {
+        self.inherited.is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
+    }
+
+    /// The length of a lease. Leases are held as soon as they are wanted, and until the log records
+    /// that they have ended.
+    fn seconds(&self, at: Situation<'_>) -> u32 {
+        match (at.compute.host(self.host).map_or(0, |known| known.lease_seconds), at.lease_seconds) {
+            (0, seconds) | (seconds, 0) => seconds,
+            (logged, wanted) => logged.min(wanted),
+        }
+    }
+
+    fn lists(&self, at: Situation<'_>) -> Lists {
+        Lists::of(at.compute, self.host, self.seconds(at), &self.spent)
+    }
+
+    /// A majority has confirmed the state in `at`, or has not answered.
+    pub fn confirmed(&mut self, at: Situation<'_>, is_confirmed: bool, effects: &mut Vec<Effect>) {
+        let Phase::Confirming(asked) = self.phase else { return };
+        self.phase = Phase::Resting;
+        if !is_confirmed {
+            return self.go_on_alone(at, asked, effects);
+        }
+        let known = at.compute.leases_of(self.host);
+        if self.inherited.is_none() {
+            self.inherited = Some(known.since);
+            let own = at.compute.servers().filter(|vps| vps.place.host == self.host);
+            self.spent = own.filter_map(|vps| Some((vps.id, vps.waived_at?))).collect();
+        }
+        self.spent.retain(|id, spent| at.compute.vps(*id).is_some_and(|vps| vps.waived_at == Some(*spent)));
+        self.report_absence(at, effects);
+        if known.terms.absence != Some(Absence::ShutDown) && self.absence() != Some(Absence::ShutDown) {
+            self.renew(at, asked, effects);
+        }
+    }
+
+    fn absence(&self) -> Option<Absence> {
+        self.leaving.as_ref().map(|leaving| leaving.absence)
+    }
+
+    /// Takes the terms over from an earlier process, or tells the cluster that this one stops.
+    fn report_absence(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        let (HostLeases { terms, since }, seconds) = (at.compute.leases_of(self.host), self.seconds(at));
+        if !self.has_terms(at.compute) {
+            return;
+        }
+        let is_inherited = !self.owns_terms(at.compute);
+        let absence = match &mut self.leaving {
+            Some(leaving) if !is_inherited => {
+                // An older engine service could let a late request bring the long lease back.
+                if let Absence::Stopped(long) = &mut leaving.absence {
+                    *long = if self.unplugs.is_some() { seconds.max(*long) } else { seconds };
+                }
+                leaving.reported =
+                    leaving.reported.filter(|(replaced, _)| *replaced == since).or(Some((since, at.now)));
+                Some(leaving.absence)
+            }
+            _ if terms.absence == Some(Absence::ShutDown) => None,
+            _ if is_inherited => terms.absence,
+            _ => return,
+        };
+        effects.push(Effect::Report(Report::Terms(since, LeaseTerms { absence, ..terms })));
+    }
+
+    fn renew(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
+        let (known, seconds, mut lists) = (at.compute.leases_of(self.host), self.seconds(at), self.lists(at));
+        let promised = if known.terms.seconds == 0 { seconds } else { seconds.min(known.terms.seconds) };
+        // The lease counts from before the confirmation, so it ends before any later takeover has
+        // waited.
+        let begin = asked;
+        #[cfg(bug = "lease_counts_from_answer")]
+        let begin = if log_format::planted::is_on("lease_counts_from_answer") { at.now } else { begin };
+        lists.to_waive.truncate(LeasesWaived::MAX);
+        if !lists.to_waive.is_empty() {
+            effects.push(Effect::Report(Report::Waive(std::mem::take(&mut lists.to_waive))));
+        }
+        let resumed = std::mem::take(&mut lists.resumed);
+        let purpose = Purpose::Renewal { asked, known, seconds, resumed };
+        self.send(at, lists.into_grant(begin + Duration::from_secs(promised.into())), purpose, effects);
+    }
+
+    /// Without a majority no lease is renewed. Those that the log has waived are still released.
+    fn go_on_alone(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
+        let problem = Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
+        self.note_outcome(asked, Err(problem));
+        let lists = self.lists(at);
+        if let Some(leaving) = &mut self.leaving {
+            leaving.failed_attempts = match lists.renewed.is_empty() {
+                true => MAX_ATTEMPTS_TO_LEAVE,
+                false => leaving.failed_attempts.saturating_add(1),
+            };
+        }
+        if self.inherited.is_some() && !lists.waived.is_empty() && self.absence() != Some(Absence::ShutDown) {
+            let grant = LeaseGrant { released: lists.waived, ..LeaseGrant::default() };
+            self.send(at, grant, Purpose::Release, effects);
+        }
+    }
+
+    /// Takes the long lease once the log has this process's own report of its stop. The lease
+    /// counts from before that report, so it ends before any host has waited for it.
+    fn finish_leaving(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) -> bool {
+        let (known, lists) = (at.compute.leases_of(self.host), || self.lists(at));
+        let Some(leaving) = &self.leaving else { return false };
+        let is_logged = known.terms.absence == Some(leaving.absence);
+        let reported = leaving.reported.filter(|(replaced, _)| is_logged && *replaced != known.since);
+        #[cfg(bug = "long_lease_before_report")]
+        let reported = match log_format::planted::is_on("long_lease_before_report") {
+            true => Some((known.since, at.now)),
+            false => reported,
+        };
+        match (reported, leaving.absence) {
+            (Some((_, asked)), Absence::Stopped(seconds)) => {
+                let grant = lists().into_grant(asked + Duration::from_secs(seconds.into()));
+                self.send(at, grant, Purpose::Last, effects);
+            }
+            (None, _) if self.has_terms(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
+                return false;
+            }
+            (Some(_), Absence::ShutDown) | (None, _) => self.end_leaving(),
+        }
+        true
+    }
+
+    fn end_leaving(&mut self) {
+        self.leaving.iter_mut().for_each(|leaving| leaving.has_left = true);
+    }
+
+    fn send(
+        &mut self,
+        at: Situation<'_>,
+        mut grant: LeaseGrant,
+        purpose: Purpose,
+        effects: &mut Vec<Effect>,
+    ) {
+        // A request that gets no answer may still have started a lease.
+        let releases = std::mem::take(&mut self.releases).after(&grant);
+        self.phase = Phase::Granting(Sent { purpose, releases });
+        grant.sequence = u64::try_from(at.now.as_nanos()).unwrap_or(u64::MAX);
+        effects.push(Effect::Lease(match at.compute.has_level_11() {
+            true => EngineRequest::LeaseFrom(grant),
+            false => grant.into_older_request(at.now),
+        }));
+    }
+
+    /// The engine service has answered the request of [`Effect::Lease`].
+    pub fn granted(
+        &mut self,
+        at: Situation<'_>,
+        answer: Result<EngineResponse, Problem>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Phase::Granting(Sent { purpose, releases }) = self.phase.clone() else { return };
+        self.phase = Phase::Resting;
+        if let Ok(response) = &answer {
+            self.releases = releases;
+            self.unplugs =
+                if let EngineResponse::Leased { unplugs } = response { Some(*unplugs) } else { None };
+        }
+        match (purpose, answer) {
+            (Purpose::Release, _) => {}
+            (Purpose::Last, _) => self.end_leaving(),
+            (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
+            (Purpose::Renewal { asked, known, seconds, mut resumed }, Ok(_)) => {
+                resumed.truncate(LeasesWaived::MAX);
+                if !resumed.is_empty() {
+                    self.spent.extend(resumed.iter().copied());
+                    effects.push(Effect::Report(Report::Leased(resumed)));
+                }
+                let terms = LeaseTerms { seconds, unplugs: self.unplugs == Some(true), absence: None };
+                let is_own = self.inherited != Some(known.since);
+                if self.has_terms(at.compute) && is_own && terms != known.terms && self.leaving.is_none() {
+                    effects.push(Effect::Report(Report::Terms(known.since, terms)));
+                }
+                // No server may start on a promise that an earlier process could still replace, or
+                // that this kernel does not keep.
+                if !self.has_terms(at.compute) || (is_own && (terms.unplugs || !known.terms.unplugs)) {
+                    self.note_outcome(asked, Ok(()));
+                }
+            }
+        }
+    }
+
+    fn note_outcome(&mut self, asked: Duration, outcome: Result<(), Problem>) {
+        self.wanted = self.wanted.filter(|wanted| asked < *wanted);
+        self.outcome = Some((asked, outcome));
+    }
+}

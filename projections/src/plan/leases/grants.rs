@@ -1,0 +1,139 @@
+//! Which servers a grant renews, releases and revokes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine_protocol::LeaseGrant;
+use log_format::event::{Leftover, LeftoverKind};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::{Compute, Job, Vps};
+
+/// How many times in a row the engine service must confirm the same release. An older service may
+/// apply a delayed renewal after the first release, and would stop the server at its end.
+const REQUIRED_CONFIRMATIONS: u8 = 3;
+
+/// What happens to the lease of each server of a host.
+#[derive(Debug, Default)]
+pub(super) struct Lists {
+    pub(super) renewed: Vec<(VpsId, u32)>,
+    /// The servers that need no lease, and those that have left the host.
+    free: Vec<VpsId>,
+    /// The servers whose leases are released under a waiver.
+    pub(super) waived: Vec<VpsId>,
+    pub(super) revoked: Vec<VpsId>,
+    /// The renewed servers that need a new waiver.
+    pub(super) to_waive: Vec<VpsId>,
+    /// The renewed servers whose waivers can end, each with the time of its waiver.
+    pub(super) resumed: Vec<(VpsId, Timestamp)>,
+}
+
+impl Lists {
+    /// The lists for leases of so many seconds. No lease is released under a waiver in `spent`.
+    pub(super) fn of(
+        compute: &Compute,
+        host: HostId,
+        seconds: u32,
+        spent: &BTreeMap<VpsId, Timestamp>,
+    ) -> Self {
+        let (mut lists, terms) = (Self::default(), compute.leases_of(host).terms);
+        // A takeover ends the renewals. A longer lease from before has to end with them, or the
+        // server would outlive the shorter wait that the host promises next.
+        let may_have_longer = terms.absence.is_some() || seconds < terms.seconds;
+        #[cfg(bug = "long_lease_outlives_terms")]
+        let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
+        for vps in compute.servers().filter(|vps| vps.place.host == host) {
+            if compute.takeover_of(vps).is_some_and(Job::ends_lease) {
+                lists.revoked.extend(may_have_longer.then_some(vps.id));
+            } else if seconds == 0 || !compute.is_leased(vps) {
+                lists.free.push(vps.id);
+            } else {
+                lists.add_replicated(compute, vps, spent.get(&vps.id));
+            }
+        }
+        let left = || compute.leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
+        let is_taken = |left: &&Leftover| matches!(left.remains, LeftoverKind::Diverged(..));
+        lists.revoked.extend(left().filter(is_taken).map(|left| left.vps));
+        // An ended lease would stay for ever, and block the first start if the server came back.
+        let has_left = |vps: &&Vps| {
+            vps.former_place.as_ref().is_some_and(|place| place.host == host)
+                && left().all(|left| left.vps != vps.id)
+        };
+        lists.free.extend(compute.servers().filter(has_left).map(|vps| vps.id));
+        lists
+    }
+
+    fn add_replicated(&mut self, compute: &Compute, vps: &Vps, spent: Option<&Timestamp>) {
+        let (may_waive, is_waived) =
+            (compute.may_waive(vps), vps.waived_at.is_some_and(|at| Some(&at) != spent));
+        #[cfg(bug = "released_before_waiver")]
+        let is_waived = is_waived || log_format::planted::is_on("released_before_waiver");
+        if may_waive && is_waived {
+            return self.waived.push(vps.id);
+        }
+        self.renewed.push((vps.id, vps.profile.grace_seconds));
+        if may_waive {
+            self.to_waive.push(vps.id);
+        } else {
+            self.resumed.extend(vps.waived_at.map(|at| (vps.id, at)));
+        }
+    }
+
+    fn released(&self) -> Vec<VpsId> {
+        [self.free.as_slice(), &self.waived].concat()
+    }
+
+    pub(super) fn into_grant(self, until: Duration) -> LeaseGrant {
+        let (until_millis, released) =
+            (u64::try_from(until.as_millis()).unwrap_or(u64::MAX), self.released());
+        LeaseGrant { sequence: 0, until_millis, renewed: self.renewed, released, revoked: self.revoked }
+    }
+}
+
+/// The servers whose leases the last confirmed grant released while it renewed none, and how many
+/// such grants were confirmed in a row.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ConfirmedReleases {
+    servers: Vec<VpsId>,
+    times: u8,
+}
+
+impl ConfirmedReleases {
+    /// The state once the engine service has confirmed this grant.
+    pub(super) fn after(self, grant: &LeaseGrant) -> Self {
+        let times = if grant.released == self.servers { self.times.saturating_add(1) } else { 1 };
+        if grant.renewed.is_empty() {
+            Self { servers: grant.released.clone(), times }
+        } else {
+            Self::default()
+        }
+    }
+
+    /// Whether a grant with these lists would only repeat a release that is certain.
+    pub(super) fn cover(&self, lists: &Lists) -> bool {
+        REQUIRED_CONFIRMATIONS <= self.times && lists.renewed.is_empty() && lists.released() == self.servers
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_grants() {
+        let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
+        let lists = |renewed, free| Lists { renewed, free, ..Lists::default() };
+        let release = &|| lists(vec![], vec![one]);
+        let (other, renewal) = (&|| lists(vec![], vec![one, two]), &|| lists(vec![(two, 60)], vec![one]));
+        let after = |all: &[&dyn Fn() -> Lists]| {
+            let grants = all.iter().map(|lists| lists().into_grant(Duration::ZERO));
+            grants.fold(ConfirmedReleases::default(), |known, grant| known.after(&grant))
+        };
+        let certain = after(&[release, release, release]);
+        assert_eq!([release(), other(), renewal()].map(|next| certain.cover(&next)), [true, false, false]);
+        assert!(!after(&[renewal, renewal, renewal]).cover(&renewal()));
+        assert!(!after(&[release, release, release, other, release, release]).cover(&release()));
+        assert!(!after(&[release, release, release, renewal, release, release]).cover(&release()));
+    }
+}

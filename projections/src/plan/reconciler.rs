@@ -1,0 +1,258 @@
+//! Which of a host's planned actions run, which wait, and for what. It does no IO: the runtime and
+//! the simulator carry out its [`Effect`]s, and tell it the results.
+//!
+//! ```text
+//! planned ──> waits for its time ──> waits for a renewal ──> runs ──> has ended ──> rests
+//! ```
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, Running};
+use log_format::event::{Absence, Condition, Problem, ProblemCode};
+use log_format::ids::HostId;
+
+use super::leases::{Leases, Situation};
+use super::servers::{Action, ActionKey, PlannedAction, may_start, planned_actions};
+use crate::decide::Report;
+
+/// How often the engine service is asked which servers run, while the log does not change.
+const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The delay before the same start, stop or removal is tried again, so that a server that exits at
+/// once does not fill the log.
+const RETRY_DELAY: Duration = Duration::from_secs(15);
+/// The shorter retry delay: after an attempt that reached no engine or found a bridge or a pool
+/// missing, and after a report that changed nothing.
+const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The most actions of one kind at once, so a booting host starts its servers in batches.
+const MAX_ACTIONS_PER_KIND: usize = 16;
+/// How long after its start a host waits for a majority before it starts replicated servers that
+/// have no lease. It waits because another host may have taken one of them over by force.
+const STARTUP_QUORUM_WAIT: Duration = Duration::from_secs(30);
+
+/// What the reconciler asks of its shell.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Effect {
+    /// Ask the engine service which servers run, and call [`Reconciler::observed`].
+    Observe,
+    /// Carry an action out, submit its report, and call [`Reconciler::ended`].
+    Run(Box<PlannedAction>),
+    /// Give up an action that runs.
+    Abort(ActionKey),
+    /// Have a majority confirm the host's state, and call [`Leases::confirmed`].
+    Confirm,
+    /// Send this request to the engine service, and call [`Leases::granted`].
+    Lease(EngineRequest),
+    /// Submit a report once.
+    Report(Report),
+}
+
+#[derive(Debug, Clone)]
+enum Stage {
+    /// It begins at this time.
+    Waits(Duration),
+    /// It needs a renewal that begins at this time or later.
+    AwaitsRenewal(Duration),
+    Runs,
+    /// Its effect may be missing from the last list of running servers. It then rests for so long.
+    Ended(Duration),
+    /// It is not repeated for the same generation until this time.
+    Rests(Duration),
+}
+
+/// The actions and the leases of one host's process.
+#[derive(Debug, Clone)]
+pub struct Reconciler {
+    host: HostId,
+    started: Duration,
+    /// The host's leases.
+    pub leases: Leases,
+    /// It has at most one entry for each action that is planned, or was a moment ago.
+    actions: BTreeMap<ActionKey, (PlannedAction, Stage)>,
+    /// The revision of the state, and the time, when the engine service was last asked.
+    observed: Option<(u64, Duration)>,
+    is_observing: bool,
+    /// Whether the process stops, and so begins no further action.
+    is_stopping: bool,
+}
+
+impl Reconciler {
+    /// The reconciler of a process that starts now.
+    pub fn new(host: HostId, now: Duration) -> Self {
+        let (leases, actions) = (Leases::new(host), BTreeMap::new());
+        Self { host, started: now, leases, actions, observed: None, is_observing: false, is_stopping: false }
+    }
+
+    /// Does what is due. Call it when the state has changed, after each result, and at
+    /// [`Self::next_time`].
+    pub fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        if !self.is_stopping && at.compute.host(self.host).is_some() {
+            self.observe_if_due(at, effects);
+            for name in Vec::from_iter(self.actions.keys().cloned()) {
+                self.advance_action(&name, at, effects);
+            }
+        }
+        self.leases.advance(at, effects);
+    }
+
+    /// When there is something to do, unless the state changes or a result comes before.
+    pub fn next_time(&self) -> Option<Duration> {
+        let ends = self.actions.values().filter_map(|(_, stage)| match stage {
+            Stage::Waits(until) => Some(*until),
+            Stage::AwaitsRenewal(_) | Stage::Runs | Stage::Ended(_) | Stage::Rests(_) => None,
+        });
+        let observe = self.observed.filter(|_| !self.is_observing).map(|(_, at)| at + OBSERVE_INTERVAL);
+        ends.chain(observe).filter(|_| !self.is_stopping).chain(self.leases.next_time()).min()
+    }
+
+    /// Begins no further action, since the process stops. Leases are still renewed.
+    pub fn stop(&mut self) {
+        self.is_stopping = true;
+    }
+
+    /// Tells the cluster why the process stops. It may end once [`Leases::has_left`] holds.
+    pub fn leave(&mut self, absence: Absence) {
+        self.stop();
+        self.leases.leave(absence);
+    }
+
+    /// Whether an action is known, and has not begun to run.
+    pub fn is_waiting(&self, name: &ActionKey) -> bool {
+        matches!(self.actions.get(name), Some((_, Stage::Waits(_) | Stage::AwaitsRenewal(_))))
+    }
+
+    fn observe_if_due(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        let has_ended = self.actions.values().any(|(_, stage)| matches!(stage, Stage::Ended(_)));
+        let is_fresh =
+            |(revision, asked)| revision == at.compute.revision() && at.now < asked + OBSERVE_INTERVAL;
+        if self.is_observing || (self.observed.is_some_and(is_fresh) && !has_ended) {
+            return;
+        }
+        for (_, stage) in self.actions.values_mut() {
+            if let Stage::Ended(rest) = *stage {
+                *stage = Stage::Rests(at.now + rest);
+            }
+        }
+        (self.observed, self.is_observing) = (Some((at.compute.revision(), at.now)), true);
+        effects.push(Effect::Observe);
+    }
+
+    /// The engine service runs these servers; `None`: it does not answer.
+    pub fn observed(&mut self, at: Situation<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
+        self.is_observing = false;
+        let wanted = planned_actions(at.compute, self.host, running);
+        let by_name = BTreeMap::from_iter(wanted.iter().map(|planned| (&planned.name, planned)));
+        self.actions.retain(|name, (known, stage)| {
+            let (wanted, is_power) = (by_name.get(name), matches!(name, ActionKey::Power(_)));
+            match stage {
+                Stage::Runs if wanted.is_none() && !is_power => {
+                    effects.push(Effect::Abort(name.clone()));
+                    false
+                }
+                Stage::Runs | Stage::Ended(_) => true,
+                Stage::Rests(until) => {
+                    at.now < *until && wanted.is_none_or(|wanted| wanted.generation == known.generation)
+                }
+                Stage::Waits(_) | Stage::AwaitsRenewal(_) => {
+                    wanted.is_some_and(|wanted| !is_power || **wanted == *known)
+                }
+            }
+        });
+        for planned in wanted {
+            if !self.actions.contains_key(&planned.name) && self.has_room_for(&planned) {
+                let stage = Stage::Waits(at.now + planned.after);
+                self.actions.insert(planned.name.clone(), (planned, stage));
+            }
+        }
+    }
+
+    /// Actions that only wait or report are cheap and exempt from the limit, so that they cannot
+    /// delay a takeover.
+    fn has_room_for(&self, new: &PlannedAction) -> bool {
+        let is_cheap =
+            |planned: &PlannedAction| matches!(planned.action, Action::Report(_) | Action::AwaitIdle(_));
+        let counts = |(planned, stage): &&(PlannedAction, Stage)| {
+            discriminant(&planned.name) == discriminant(&new.name)
+                && !is_cheap(planned)
+                && !matches!(stage, Stage::Ended(_) | Stage::Rests(_))
+        };
+        is_cheap(new) || self.actions.values().filter(counts).count() < MAX_ACTIONS_PER_KIND
+    }
+
+    fn advance_action(&mut self, name: &ActionKey, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        let is_alone = self.started + STARTUP_QUORUM_WAIT <= at.now;
+        let Some((planned, stage)) = self.actions.get_mut(name) else { return };
+        if matches!(stage, Stage::Waits(until) if *until <= at.now) {
+            *stage = Stage::AwaitsRenewal(at.now);
+        }
+        let Stage::AwaitsRenewal(since) = *stage else { return };
+        let renewal = if needs_renewal(&planned.action, self.host) {
+            self.leases.renewal_since(since)
+        } else {
+            Some(Ok(()))
+        };
+        let Some(renewal) = renewal else { return };
+        match action_after_renewal(planned, renewal, at, is_alone) {
+            Some(action) => {
+                (planned.action, *stage) = (action, Stage::Runs);
+                effects.push(Effect::Run(Box::new(planned.clone())));
+            }
+            None => *stage = Stage::Rests(at.now + SHORT_RETRY_DELAY),
+        }
+    }
+
+    /// An action has ended, with this report to the cluster.
+    pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
+        let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
+        let is_power = matches!(name, ActionKey::Power(_));
+        let is_waiting = matches!(report, Some(Report::Condition { condition: Condition::Failed(problem), .. })
+            if problem.code == ProblemCode::Missing);
+        let rests_long = match report {
+            Some(_) => is_power && !is_waiting && !matches!(planned.action, Action::Report(_)),
+            None => !is_power,
+        };
+        *stage = Stage::Ended(if rests_long { RETRY_DELAY } else { SHORT_RETRY_DELAY });
+    }
+}
+
+/// Whether an action must follow a renewal of the leases.
+fn needs_renewal(action: &Action, host: HostId) -> bool {
+    match action {
+        #[cfg(bug = "start_before_renewal")]
+        Action::StartLeased(_) if log_format::planted::is_on("start_before_renewal") => false,
+        // Another host could take the server over, so it must not run without a lease.
+        Action::StartLeased(_) => true,
+        // The lease has to exist before the first recovery point does.
+        Action::Transfer(transfer) => transfer.to_host != host,
+        // A server that was taken over is unplugged before it gets time to stop.
+        Action::Both(first, _) => matches!(first, EngineRequest::Stop(_, 1..)),
+        Action::Request(..) | Action::Probed(..) | Action::AwaitIdle(_) | Action::Report(_) => false,
+    }
+}
+
+/// What an action becomes after this renewal; `None`: it is tried again later. `is_alone`: the host
+/// has waited long enough for a majority.
+fn action_after_renewal(
+    planned: &PlannedAction,
+    renewal: Result<(), Problem>,
+    at: Situation<'_>,
+    is_alone: bool,
+) -> Option<Action> {
+    match (&planned.action, renewal) {
+        // A move must not wait for ever for a target whose engine service is gone.
+        (Action::StartLeased(_), Err(problem)) if problem.code == ProblemCode::EnginesUnreachable => {
+            planned.report(Err(problem)).map(Action::Report)
+        }
+        (Action::StartLeased(start @ EngineRequest::Start(fence, _)), renewal) => {
+            let needs_no_lease = at.compute.vps(fence.vps).is_some_and(|vps| !at.compute.has_lease(vps));
+            let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
+            (may_run && may_start(at.compute, start)).then(|| planned.action.clone())
+        }
+        (Action::Both(EngineRequest::Stop(fence, _), second), Err(_)) => {
+            Some(Action::Both(EngineRequest::Stop(*fence, 0), second.clone()))
+        }
+        (_, Err(problem)) => planned.report_step(Err(problem)).map(Action::Report),
+        (action, Ok(())) => Some(action.clone()),
+    }
+}

@@ -1,0 +1,174 @@
+//! Carries out one planned action: a step of a job, a start or a stop, or the removal of a leftover.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use api::ports::{GUEST_SETUP, ROOT_PASSWORD};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Password};
+use futures_util::FutureExt;
+use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
+use log_format::ids::VpsId;
+use projections::decide::Report;
+use projections::plan::servers::{Action, ActionKey, PlannedAction};
+use tokio::time::sleep;
+
+use super::host::EngineHost;
+
+/// How many times a server's state is reported before giving up. The limit lets a server start
+/// without a majority.
+const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
+const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How often the calls of a server are counted while a task waits for a moment without one.
+const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
+/// How many counts in a row must find no call. The sensors tell of calls twice a second, so a
+/// shorter gap may be over already.
+const IDLE_COUNTS: u32 = 10;
+
+/// Runs an action, and submits the report that it returns.
+pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
+    let report = match &planned.action {
+        Action::Report(report) => Some(report.clone()),
+        Action::Transfer(transfer) => {
+            planned.report_step(engines.send_snapshot(transfer).await.map(Output::Sent))
+        }
+        Action::Request(order, secret) => {
+            planned.report(send_engine_request(engines, planned, order.clone(), secret.clone()).await)
+        }
+        Action::StartLeased(order) => {
+            planned.report(send_engine_request(engines, planned, order.clone(), None).await)
+        }
+        Action::Both(first, second) => {
+            drop(engines.client.order(first.clone()).await);
+            planned.report(engines.client.order(second.clone()).await)
+        }
+        Action::Probed(probe, snapshot) => {
+            let answers_sip =
+                engines.query(probe.clone()).await == Ok(EngineResponse::Tried { answers_sip: true });
+            let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
+            planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
+        }
+        Action::AwaitIdle(vps) => {
+            await_idle(engines, *vps).await;
+            planned.report_step(Ok(Output::Done))
+        }
+    }?;
+    // Retry a step's report until the log accepts it. That is safe: the leader ignores late
+    // reports.
+    for _ in 0..if matches!(planned.name, ActionKey::Power(_)) { MAX_STATE_REPORT_ATTEMPTS } else { u32::MAX }
+    {
+        match engines.report(report.clone()).await {
+            Ok(()) => break,
+            Err(_) => sleep(REPORT_RETRY_DELAY).await,
+        }
+    }
+    Some(report)
+}
+
+/// Waits until a server has had no call for a second. The job's deadline aborts the wait.
+async fn await_idle(engines: &EngineHost, vps: VpsId) {
+    let mut idle_counts = 0;
+    while idle_counts < IDLE_COUNTS {
+        idle_counts = if is_idle(engines, vps) { idle_counts + 1 } else { 0 };
+        sleep(CALL_COUNT_INTERVAL).await;
+    }
+}
+
+/// A telephone system whose calls are unknown is not idle. A server that never spoke SIP is.
+fn is_idle(engines: &EngineHost, id: VpsId) -> bool {
+    let (addresses, is_telephone_system) = {
+        let compute = &engines.host.views().compute;
+        let Some(vps) = compute.vps(id) else { return true };
+        let addresses: Vec<IpAddr> = vps.profile.addresses().map(|own| own.address).collect();
+        (addresses, compute.required_check(vps).is_some())
+    };
+    let Some(sensors) = engines.sensors.get() else { return false };
+    let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
+    let speaks_sip = !addresses.is_empty() && (is_telephone_system || summary.served.is_some());
+    summary.calls.map_or(!speaks_sip, |calls| calls == 0)
+}
+
+/// Puts root's password, and the keys, variables and accounts of a new guest, into the request that
+/// makes its volume. The log has them only encrypted.
+async fn add_secrets(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    order: &mut EngineRequest,
+    sealed_password: Option<Sealed>,
+) -> Result<(), Problem> {
+    let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(job, ..)) =
+        (order, &planned.name)
+    else {
+        return Ok(());
+    };
+    let open = |sealed, purpose: &str| {
+        let opening = engines.secrets.open(sealed, purpose.to_owned());
+        opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
+    };
+    if let Some(sealed) = sealed_password {
+        *password = Some(Password(String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned()));
+    }
+    let sealed_setup = engines.host.views().compute.job(*job).and_then(|job| job.setup.clone());
+    if let Some(sealed) = sealed_setup {
+        let unreadable =
+            |_| Problem::new(ProblemCode::Invalid, "this host cannot read the set-up of the new server");
+        *setup = serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+    }
+    Ok(())
+}
+
+async fn send_engine_request(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    mut order: EngineRequest,
+    secret: Option<Sealed>,
+) -> Result<EngineResponse, Problem> {
+    add_secrets(engines, planned, &mut order, secret).await?;
+    if let Some(vps) = order.snapshot_owner() {
+        // Report lost snapshots first, which also fails any task that needs one of them.
+        engines.report_lost_snapshots(vps).await;
+    }
+    if let (EngineRequest::Start(fence, _), true) =
+        (&order, planned.is_restart && engines.host.leader().is_some())
+    {
+        let (vps, turn) = (fence.vps, planned.generation);
+        drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
+    }
+    let report = |progress| {
+        if let ActionKey::Step(job, ..) = planned.name {
+            engines.progress().insert(job, progress);
+        }
+    };
+    let is_check = matches!(order, EngineRequest::Check(_));
+    let mut answer = engines.client.order_with_progress(order.clone(), report).await;
+    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, .. }, Err(problem)) =
+        (&order, &answer)
+        && problem.code == ProblemCode::Missing
+    {
+        engines.fetch_image(*image, pool, report).await?;
+        answer = engines.client.order_with_progress(order, report).await;
+    }
+    match &answer {
+        // Record a new pool in the log before the task that created it ends.
+        Ok(EngineResponse::Survey(_)) => drop(engines.refresh_capabilities().await),
+        Ok(_) => {}
+        // An engine service that was not restarted after an upgrade cannot parse the check. Skip
+        // it, so that a takeover still works.
+        Err(problem) if is_check && problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
+            return Ok(EngineResponse::Done);
+        }
+        Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
+        Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
+    }
+    answer
+}
+
+/// Whether the log already records this problem for the server. This avoids a warning at every
+/// retry, such as while a server waits for its bridge.
+fn is_problem_already_recorded(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
+    let ActionKey::Power(vps) = planned.name else { return false };
+    let views = engines.host.views();
+    views
+        .compute
+        .vps(vps)
+        .is_some_and(|vps| matches!(&vps.condition.0, Condition::Failed(known) if known == problem))
+}

@@ -1,0 +1,79 @@
+//! What a host does for its virtual servers when Palisade stops in order.
+
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, EngineResponse};
+use log_format::event::Absence;
+use node::HostPicture;
+use tokio::time::{sleep, timeout};
+
+use super::host::EngineHost;
+
+/// How long the engine service may take to show that it answers.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long it may take to stop all servers: the longest grace period, and a minute.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
+/// How long the host tries to take its long lease.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long the host stays for the others, and how often it looks at them.
+const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(50));
+
+impl EngineHost {
+    /// Takes a long lease, or stops the servers if the machine shuts down, and tells the cluster.
+    /// A cluster without replicated servers has no use for that.
+    pub(crate) async fn leave(&self) {
+        let is_of_use = self.reconcile(|reconciler, at, _| {
+            reconciler.stop();
+            let is_known = at.compute.has_level_11() && at.compute.host(self.local_host_id()).is_some();
+            is_known && at.compute.servers().any(|vps| at.compute.is_leased(vps))
+        });
+        if !is_of_use {
+            return;
+        }
+        let absence = if self.stop_servers_at_shutdown().await {
+            Absence::ShutDown
+        } else {
+            Absence::Stopped(self.long_lease_seconds)
+        };
+        self.tell(|reconciler, _, _| reconciler.leave(absence));
+        drop(
+            timeout(LEAVE_TIMEOUT, self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())))
+                .await,
+        );
+        let terms = self.host.views().compute.leases_of(self.local_host_id()).terms;
+        match terms.absence {
+            Some(Absence::Stopped(seconds)) => {
+                tracing::info!("replicated servers run on for up to {seconds} s")
+            }
+            Some(Absence::ShutDown) => {
+                tracing::info!("has stopped its servers, since the machine shuts down")
+            }
+            None => return tracing::warn!("no majority answers, so servers with a lease get no long one"),
+        }
+        drop(timeout(LINGER.0, self.await_other_hosts()).await);
+    }
+
+    /// Whether the machine shuts down, and its servers have stopped.
+    async fn stop_servers_at_shutdown(&self) -> bool {
+        if !matches!(timeout(ENGINE_TIMEOUT, self.client.order(EngineRequest::Version)).await, Ok(Ok(_))) {
+            return false;
+        }
+        let answer = timeout(SHUTDOWN_TIMEOUT, self.client.order(EngineRequest::ShutDown)).await;
+        answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
+    }
+
+    /// Waits until the other hosts know of this stop. They may lose their majority with it, and the
+    /// entry frees their servers from leases. Hosts that stop at the same time get their turn, too.
+    async fn await_other_hosts(&self) {
+        let (this, known) = (self.local_host_id(), *self.host.state.applied.borrow());
+        let is_behind = |other: &HostPicture| {
+            other.host != this && other.unknown_since.is_none() && other.applied < known
+        };
+        loop {
+            sleep(LINGER.1).await;
+            if self.host.picture().as_ref().is_none_or(|picture| !picture.hosts.iter().any(is_behind)) {
+                return;
+            }
+        }
+    }
+}
