@@ -253,6 +253,11 @@ impl ApiError {
         self.0.status
     }
 
+    /// The field whose value is not allowed.
+    pub(crate) fn field(&self) -> Option<&str> {
+        self.0.members.get("field")?.as_str()
+    }
+
     /// What went wrong, for people.
     pub(crate) fn detail(&self) -> &str {
         &self.0.detail

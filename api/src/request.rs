@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
 use futures_util::stream::{BoxStream, Stream};
-use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
+use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING};
 use http::{HeaderMap, Method};
 use hyper::upgrade::OnUpgrade;
 use serde::de::DeserializeOwned;
@@ -205,6 +205,12 @@ impl Request {
         serde_urlencoded::from_str(&self.query).map_err(|error| {
             ApiError::new(Code::InvalidParameter, format!("the query cannot be read: {error}"))
         })
+    }
+
+    /// Whether the headers announce a body that is not empty.
+    pub(crate) fn has_body(&self) -> bool {
+        self.headers.contains_key(TRANSFER_ENCODING)
+            || self.headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0")
     }
 
     /// Reads the body: its bytes, and the JSON in them.

@@ -129,8 +129,12 @@ impl IdempotentWrite {
 
     /// The identity of one part, for a write that needs several commands.
     pub(crate) fn part(&self, place: usize) -> Self {
-        let place = u64::try_from(place).unwrap_or(u64::MAX).to_be_bytes();
-        Self { id: command_id(&[&self.id.get(), &place]), ..self.clone() }
+        self.part_named(&u64::try_from(place).unwrap_or(u64::MAX).to_be_bytes())
+    }
+
+    /// The same for parts whose places may differ when the request is repeated.
+    pub(crate) fn part_named(&self, name: &[u8]) -> Self {
+        Self { id: command_id(&[&self.id.get(), name]), ..self.clone() }
     }
 
     /// Submits a command and waits until this host has applied its events; returns their entry.

@@ -6,8 +6,10 @@
 
 #![expect(missing_docs, reason = "a member whose name says all has no description")]
 
+mod failover;
 mod figures;
 mod filter;
+mod host_servers;
 mod image;
 mod network;
 mod point;
@@ -18,8 +20,11 @@ mod storage;
 mod task;
 mod vps;
 
+pub use self::failover::VpsFailover;
 pub use self::figures::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 pub use self::filter::FilteredPackets;
+pub(crate) use self::host_servers::has_left;
+pub use self::host_servers::{DrainedVps, HostLease, HostServers, HostTasksStarted, SkippedVps};
 pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};
 pub use self::point::{Point, PointCheck, VpsBackup, VpsExposure};
@@ -27,7 +32,7 @@ pub use self::quota::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
 pub use self::schedule::{Dataset, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
 pub use self::service::{Phone, PhoneList, Service, Trunk, VpsEndings};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
-pub use self::task::{NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
+pub use self::task::{IdleWait, NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
 pub use self::vps::{
     Vps, VpsAddress, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage,
 };
@@ -123,6 +128,21 @@ impl From<&event::Problem> for VpsProblem {
     fn from(problem: &event::Problem) -> Self {
         Self { code: problem.code.name().to_owned(), detail: escape_for_display(&problem.detail) }
     }
+}
+
+/// Formats a duration in its two largest units, such as `2 h 5 min`.
+pub fn seconds_in_words(seconds: u64) -> String {
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
+    let mut left = seconds;
+    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
+        |(length, unit)| {
+            let count = left / length;
+            left %= length;
+            (count, unit)
+        },
+    );
+    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
+    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
 }
 
 /// Makes untrusted text from another host or a virtual server safe to display.

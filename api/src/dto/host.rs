@@ -9,6 +9,7 @@ use projections::read::SystemTest;
 use serde::{Deserialize, Serialize};
 
 use super::block::actor_name;
+use super::compute::ComputeView;
 use super::shown;
 use crate::ports::{ClusterView, HostView};
 
@@ -46,6 +47,12 @@ pub(crate) struct Host {
     pub(crate) protection: Vec<Protection>,
     /// Dangers that it or other hosts have noticed about it.
     pub(crate) alerts: Vec<Alert>,
+    /// Whether it is being emptied of its servers, or is empty, and takes no new ones.
+    pub(crate) draining: bool,
+    /// The end of the long lease that it took when Palisade stopped there in order.
+    pub(crate) long_lease_until: Option<String>,
+    /// Whether its kernel unplugs a server whose lease has ended; `None`: it has no leases.
+    pub(crate) unplugs: Option<bool>,
     /// Whether it is the host that answers.
     pub(crate) this: bool,
 }
@@ -210,7 +217,7 @@ impl From<host_status::DropDelay> for DropDelay {
 }
 
 /// Every host of the view, in its order.
-pub(crate) fn hosts(view: ClusterView) -> Vec<Host> {
+pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     let alerts = view.alerts();
     let ClusterView {
         is_from_log: _,
@@ -226,7 +233,7 @@ pub(crate) fn hosts(view: ClusterView) -> Vec<Host> {
         provisional_blocks: _,
         hosts,
     } = view;
-    hosts.into_iter().map(|host| convert(host, this, commit, &alerts)).collect()
+    hosts.into_iter().map(|host| convert(host, this, commit, &alerts, servers)).collect()
 }
 
 fn protection((system, test): (&SocketAddr, &SystemTest)) -> Protection {
@@ -241,69 +248,52 @@ fn protection((system, test): (&SocketAddr, &SystemTest)) -> Protection {
     }
 }
 
-fn convert(host: HostView, this: HostId, committed: LogIndex, alerts: &[host_status::Alert]) -> Host {
-    let HostView {
-        id,
-        name,
-        address,
-        role,
-        presence,
-        last_heard,
-        unknown_since,
-        applied,
-        commit,
-        status,
-        clock_offset_ms,
-        tests,
-        exclusion,
-    } = host;
+fn convert(
+    host: HostView,
+    this: HostId,
+    committed: LogIndex,
+    alerts: &[host_status::Alert],
+    servers: ComputeView<'_>,
+) -> Host {
+    let HostView { id, name, applied, status, .. } = host;
     let has_reported = status.is_some();
     let HostStatus {
-        version,
-        kernel,
-        enforced,
-        firewall,
-        sensor,
-        reports,
-        drop_delay,
-        geo,
-        notified: _,
-        disk: _,
-        level: _,
-        alerts: _,
-        authority,
+        version, kernel, enforced, firewall, sensor, reports, drop_delay, geo, authority, ..
     } = status.unwrap_or_default();
     Host {
         id: id.to_string(),
         name,
-        address: address.map(|address| address.to_string()),
-        role: role.name(),
-        status: presence.name(),
-        last_heard_ms: last_heard.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
-        unknown_since: unknown_since.map(|since| since.to_string()),
+        address: host.address.map(|address| address.to_string()),
+        role: host.role.name(),
+        status: host.presence.name(),
+        last_heard_ms: host.last_heard.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
+        unknown_since: host.unknown_since.map(|since| since.to_string()),
         applied: applied.map(LogIndex::get),
-        commit: commit.map(LogIndex::get),
+        commit: host.commit.map(LogIndex::get),
         lag: applied.map(|applied| committed.get().saturating_sub(applied.get())),
         enforced: has_reported.then(|| enforced.get()),
         firewall: match has_reported {
             true => firewall.into(),
             false => Firewall { mode: "unknown", reason: String::new() },
         },
-        excluded: exclusion.as_ref().map(Excluded::new),
+        excluded: host.exclusion.as_ref().map(Excluded::new),
         sensor: has_reported.then(|| sensor.into()),
         reports: reports.map(Reports::from),
         drop_delay: drop_delay.map(DropDelay::from),
         version,
         kernel,
-        clock_offset_ms,
+        clock_offset_ms: host.clock_offset_ms,
         geo: has_reported.then(|| geo.into()),
         authority: authority.as_ref().map(hex),
-        protection: tests.iter().map(protection).collect(),
+        protection: host.tests.iter().map(protection).collect(),
         alerts: alerts
             .iter()
             .filter(|alert| alert.host == id)
             .map(|alert| Alert { kind: alert.kind.clone(), detail: alert.detail.clone() })
             .collect(),
+        draining: servers.compute.is_draining(id),
+        long_lease_until: servers.long_lease_until(id).map(|until| until.to_string()),
+        unplugs: servers.compute.has_leases(id).then(|| servers.compute.leases_of(id).terms.unplugs),
         this: id == this,
     }
 }

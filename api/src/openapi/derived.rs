@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::Object;
 use crate::dto::alert::Alert;
 use crate::dto::compute::{
-    ClusterCapacity, Dataset, HostLoad, HostStorage, Image, LinkMeasured, PartitionQuotas, PhoneList, Point,
-    Run, RunStarted, RunWithTasks, Schedule, TemplateList, Vps, VpsCreated, VpsHistory, VpsNetwork, VpsTask,
-    VpsTaskStarted, VpsWithUsage,
+    ClusterCapacity, Dataset, HostLoad, HostServers, HostStorage, HostTasksStarted, Image, LinkMeasured,
+    PartitionQuotas, PhoneList, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList, Vps,
+    VpsCreated, VpsHistory, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
 };
 use crate::dto::page::List;
 use crate::routes::COMPUTE_BODIES;
@@ -42,6 +42,8 @@ const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<PhoneList>,
     SchemaGenerator::subschema_for::<VpsHistory>,
     SchemaGenerator::subschema_for::<HostLoad>,
+    SchemaGenerator::subschema_for::<HostServers>,
+    SchemaGenerator::subschema_for::<HostTasksStarted>,
 ];
 
 /// An answer has all its members, also those that are null. A request may leave members out.

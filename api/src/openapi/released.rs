@@ -59,9 +59,11 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
     lost
 }
 
-/// A response may have another schema than before, if that promises all that the former one does.
+/// A response or a body may have another schema than before, if that promises all that the former
+/// one does.
 fn is_kept(word: &str, own: &BTreeSet<String>, all: &Inventory) -> bool {
-    let Some((status, former)) = word.split_once('>').filter(|_| word.starts_with('2')) else {
+    let is_whole = word.starts_with('2') || word.starts_with("body>");
+    let Some((status, former)) = word.split_once('>').filter(|_| is_whole) else {
         return own.contains(word);
     };
     let mut present = own.iter().filter_map(|word| all.get(word.strip_prefix(status)?.strip_prefix('>')?));

@@ -123,6 +123,11 @@ impl Call {
         Ok(value)
     }
 
+    /// The same for a body that may be left out.
+    pub(super) async fn optional_json<T: DeserializeOwned + Default>(&mut self) -> Result<T, ApiError> {
+        if self.request.has_body() { self.json().await } else { Ok(T::default()) }
+    }
+
     /// Reads a body with a password. It has no part in the command's id, which the log shows:
     /// guesses could be tested against that. So each such request is a command of its own.
     pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {

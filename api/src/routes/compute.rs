@@ -7,6 +7,8 @@ mod entering;
 pub(super) mod exec;
 pub(super) mod figures;
 pub(super) mod files;
+pub(super) mod host_servers;
+mod idle;
 pub(super) mod images;
 pub(super) mod networks;
 mod options;
@@ -57,6 +59,10 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<images::PatchImage>,
     SchemaGenerator::subschema_for::<switch::PostTarget>,
     SchemaGenerator::subschema_for::<switch::PostTakeover>,
+    SchemaGenerator::subschema_for::<switch::PostMove>,
+    SchemaGenerator::subschema_for::<idle::PostWhenIdle>,
+    SchemaGenerator::subschema_for::<host_servers::PostDrain>,
+    SchemaGenerator::subschema_for::<host_servers::PostHostTakeover>,
     SchemaGenerator::subschema_for::<storage::PostPool>,
     SchemaGenerator::subschema_for::<storage::PatchPool>,
     SchemaGenerator::subschema_for::<quotas::PatchPartition>,
@@ -194,9 +200,7 @@ impl Call {
     async fn start_task(self, command: ComputeCommand) -> Result<VpsTaskStarted, ApiError> {
         let write = self.write()?;
         let ports = self.app.ports.clone();
-        // A bridge that the log calls missing may have been set up a moment ago.
-        let lacking = Vec::from_iter(ports.reads.views().compute.hosts_without_a_bridge());
-        request_bridge_reports(&self.app, lacking).await;
+        request_missing_bridge_reports(&self.app).await;
         let index = write.submit(&ports, CommandBody::compute(command)).await?;
         let views = ports.reads.views();
         let job = views.compute.jobs().find(|job| job.command == write.id);
@@ -204,6 +208,12 @@ impl Call {
             (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
         Ok(VpsTaskStarted { log_index: index.get(), task, vps })
     }
+}
+
+/// A bridge that the log calls missing may have been set up a moment ago.
+async fn request_missing_bridge_reports(app: &App) {
+    let lacking = Vec::from_iter(app.ports.reads.views().compute.hosts_without_a_bridge());
+    request_bridge_reports(app, lacking).await;
 }
 
 /// Asks each of these hosts that is active to report the state of its bridges to the log.

@@ -29,6 +29,7 @@ use super::route::Route;
 use crate::app::{App, stopped};
 use crate::authorize::VerifiedCredential;
 use crate::dto::block::Surroundings;
+use crate::dto::compute::ComputeView;
 use crate::dto::host;
 use crate::dto::live::{self, Message};
 use crate::dto::page::List;
@@ -259,8 +260,9 @@ impl EventStream {
             return Ok(());
         }
         *seen = Some(view.clone());
-        let as_of = view.applied;
-        let list = List::whole(host::hosts(view), as_of, self.app.ports.reads.now());
+        let (as_of, now) = (view.applied, self.app.ports.reads.now());
+        let hosts = host::hosts(view, ComputeView::new(&self.app.ports.reads.views(), now));
+        let list = List::whole(hosts, as_of, now);
         self.send(message(Topic::Hosts.name(), &list)).await
     }
 

@@ -11,6 +11,7 @@ use super::membership::parse_host;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
+use crate::dto::compute::ComputeView;
 use crate::dto::host::{self, Cluster, PutMode};
 use crate::dto::page::List;
 use crate::dto::settings::{parse_mode, text};
@@ -29,8 +30,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
         view.hosts.retain(|host| is_member(host.id));
     }
-    let applied = view.applied;
-    context.json(&List::whole(host::hosts(view), applied, context.now()))
+    let (applied, now) = (view.applied, context.now());
+    let hosts = context.view(|views| host::hosts(view, ComputeView::new(views, now)));
+    context.json(&List::whole(hosts, applied, now))
 }
 
 /// Excludes a host from protection, or includes it again.
@@ -62,7 +64,7 @@ async fn cluster(mut call: Call) -> Result<Response, ApiError> {
         })?),
         Some(false) | None => None,
     };
-    let view = reads.cluster();
+    let (view, now) = (reads.cluster(), context.now());
     context.json(&Cluster {
         cluster_id: view.cluster.to_string(),
         leader: view.leader.map(|leader| leader.to_string()),
@@ -74,7 +76,7 @@ async fn cluster(mut call: Call) -> Result<Response, ApiError> {
         state_hash: state_hash.map(Into::into),
         diverged: reads.diverged(),
         as_of: view.applied.get(),
-        now: context.now().to_string(),
-        hosts: host::hosts(view),
+        now: now.to_string(),
+        hosts: context.view(|views| host::hosts(view, ComputeView::new(views, now))),
     })
 }

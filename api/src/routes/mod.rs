@@ -76,7 +76,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 52] = [
+const RESOURCES: [&[Route]; 53] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -106,6 +106,7 @@ const RESOURCES: [&[Route]; 52] = [
     compute::snapshots::ROUTES,
     compute::images::ROUTES,
     compute::switch::ROUTES,
+    compute::host_servers::ROUTES,
     compute::tasks::ROUTES,
     compute::storage::ROUTES,
     compute::quotas::ROUTES,

@@ -84,12 +84,13 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 62] = [
+const READS: [(&str, &str); 63] = [
     ("/vps", "VpsList"),
     ("/vps/pbx1", "VpsWithUsage"),
     ("/vps/pbx1/points", "PointList"),
     ("/vps/pbx1/history", "VpsHistory"),
     ("/hosts/pbx-b/load", "HostLoad"),
+    ("/hosts/pbx-a/servers", "HostServers"),
     ("/vps-tasks", "VpsTaskList"),
     ("/storage", "HostStorageList"),
     ("/templates", "TemplateList"),

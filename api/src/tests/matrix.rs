@@ -107,13 +107,14 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     } else {
         // These paths name nothing of the caller.
         let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}"];
+        let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
             || (is_outside && path == "/partitions/{partition}")
             || of_servers.iter().any(|name| path.contains(name))
             || (route.method == Method::DELETE && removed.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
-            || path == "/hosts/{host}/load"
+            || path.strip_prefix("/hosts/{host}/").is_some_and(|part| of_hosts.contains(&part))
             || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
         .then_some(404)
     }

@@ -22,6 +22,14 @@ pub struct Schedule {
     pub kind: String,
     pub to: Option<HostName>,
     pub keep: Option<u16>,
+    /// How a server is taken over when its host is down: by the cluster, by a person, or by a person
+    /// with force, since it runs without a lease. Null for a backup job.
+    #[cfg_attr(test, schemars(extend("enum" = event::FailoverMode::ALL.map(event::FailoverMode::name))))]
+    pub failover: Option<String>,
+    /// The age of a recovery point above which a failover needs a person, if one is set.
+    pub max_age_seconds: Option<u32>,
+    /// The age that applies: the set one, or else two cycles and an hour. Null for a backup job.
+    pub effective_max_age_seconds: Option<u64>,
     pub dataset: Option<String>,
     #[cfg_attr(test, schemars(extend("enum" = ["all", "partition", "listed"])))]
     pub selection: String,
@@ -166,6 +174,9 @@ impl ComputeView<'_> {
             kind: if plan.is_replication() { "replication" } else { "backup" }.to_owned(),
             to: to.map(|host| self.host(host)),
             keep,
+            failover: plan.is_replication().then(|| plan.failover.mode.name().to_owned()),
+            max_age_seconds: plan.failover.max_age_seconds,
+            effective_max_age_seconds: plan.is_replication().then(|| plan.max_age().as_secs()),
             dataset,
             selection: selection.to_owned(),
             partition,
@@ -228,10 +239,14 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn run(self, run: &decide::Run) -> Run {
-        let live = self.progress.iter().filter(|(job, _)| run.jobs.last() == Some(job) && !run.is_idle());
-        let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?))).next();
-        let bytes =
-            run.tally.rate.map_or(0, |rate| rate.bytes).saturating_add(live.map_or(0, |(bytes, _)| bytes));
+        let is_live =
+            |id| self.compute.job(id).is_some_and(|job| job.end.is_none() && job.run() == Some(run.id));
+        let live = self.progress.iter().filter(|(job, _)| is_live(*job));
+        let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
+        let ended = run.tally.rate.map_or(0, |rate| rate.bytes);
+        let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
+        // Copies run side by side, and the largest one says most about the link.
+        let live = live.max_by_key(|(bytes, _)| *bytes);
         let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
         Run {
             id: run.id.to_string(),

@@ -5,7 +5,6 @@ use engine_protocol::{ECHO_NUMBER, SipAccount};
 use log_format::event;
 use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
-use projections::plan::servers::takeover_wait;
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeView, HostName, PointCheck, Time, VpsName, VpsProblem, VpsStop, escape_for_display};
@@ -23,7 +22,7 @@ pub struct VpsTask {
     pub id: String,
     #[cfg_attr(test, schemars(extend("enum" = [
         "make_pool", "create", "clone", "restore", "delete", "replicate", "backup", "move", "takeover",
-        "drill", "add_image", "snapshot", "rollback", "restart", "grow_pool", "remove_pool"
+        "drill", "add_image", "snapshot", "rollback", "restart", "grow_pool", "remove_pool", "stop"
     ])))]
     pub kind: String,
     /// The state of the task. The changes of a failed or cancelled task are rolled back.
@@ -32,6 +31,8 @@ pub struct VpsTask {
     /// Whether hosts are still removing volumes or snapshots that the task left behind.
     pub cleaning_up: bool,
     pub can_cancel: bool,
+    /// Whether the task is a failover: a takeover that the cluster has started by itself.
+    pub automatic: bool,
     pub vps: Option<VpsName>,
     /// The name of the image that the task adds.
     pub image: Option<String>,
@@ -53,7 +54,12 @@ pub struct VpsTask {
     pub steps: Vec<String>,
     pub steps_done: usize,
     pub attempt: u16,
+    /// Why the task makes no progress, and how long a takeover waits for a lease.
     pub waits_for: Option<String>,
+    /// Set while the task waits for a moment at which its server has no call.
+    pub idle: Option<IdleWait>,
+    /// Whether the deadline came before a moment without a call.
+    pub overdue: bool,
     /// The bytes that the current step has processed so far.
     pub done_bytes: Option<u64>,
     /// The bytes that the current step has to process in total, if known.
@@ -77,6 +83,17 @@ pub struct VpsTask {
     pub started_at: Time,
     pub ended_at: Option<Time>,
     pub duration_ms: u64,
+}
+
+/// A task's wait for a moment without a call.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct IdleWait {
+    /// When the task goes on even if the server has calls.
+    pub deadline: Time,
+    /// The server's calls in progress. Null if their number is unknown.
+    pub calls: Option<u32>,
 }
 
 /// The response to a request that starts a task: the ids of the task and of its server.
@@ -181,6 +198,7 @@ impl ComputeView<'_> {
             state: job.end.as_ref().map_or("running", |(_, ending)| ending.name()).to_owned(),
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
+            automatic: job.is_failover(),
             vps: self.task_server(job),
             image: job.image_name().map(str::to_owned),
             label: job.label().map(str::to_owned),
@@ -196,6 +214,8 @@ impl ComputeView<'_> {
             steps_done: job.done.len(),
             attempt: u16::from(job.failures) + 1,
             waits_for: self.waiting_reason(job),
+            idle: self.idle_wait(job),
+            overdue: is_overdue(job),
             done_bytes: progress.map(|progress| progress.done_bytes),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
             sync: sent.map(|(is_incremental, _)| if is_incremental { "incremental" } else { "full" }.into()),
@@ -225,24 +245,28 @@ impl ComputeView<'_> {
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
     fn waiting_reason(self, job: &Job) -> Option<String> {
-        let (step, host) = (job.step()?, self.host_name(job.host()));
+        job.step()?;
         if let Some(host) = self.compute.host_with_blocking_leftover(job) {
             return Some(format!("host {} removes an older copy first", self.host_name(host)));
         }
-        let is_lapsing = step == Step::Stop
-            && matches!(job.work, JobKind::Takeover { is_forced: false, .. })
-            && self.compute.has_leases(job.at.host);
-        let lapse = job
-            .vps()
-            .and_then(|id| self.compute.vps(id))
-            .map(|vps| takeover_wait(self.compute, vps).as_secs());
-        (!self.is_active(job.host())).then(|| match lapse.filter(|_| is_lapsing) {
-            Some(seconds) => {
-                format!("host {host} does not answer; after {seconds} s it has surely stopped the server")
-            }
-            None => format!("host {host} does not answer"),
-        })
+        let silent = (!self.is_active(job.host()))
+            .then(|| format!("host {} does not answer", self.host_name(job.host())));
+        if job.host() == job.at.host {
+            self.lease_wait(job).or(silent)
+        } else {
+            silent.or_else(|| self.lease_wait(job))
+        }
     }
+
+    pub(super) fn idle_wait(self, job: &Job) -> Option<IdleWait> {
+        let deadline = job.deadline.filter(|_| job.awaits_idle())?.into();
+        let seen = job.vps().and_then(|id| self.health_of(self.compute.vps(id)?));
+        Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
+    }
+}
+
+pub(super) fn is_overdue(job: &Job) -> bool {
+    job.output_of(Step::AwaitIdle) == Some(&Output::Overdue)
 }
 
 fn can_cancel(job: &Job) -> bool {
@@ -260,7 +284,7 @@ fn stop_result(output: &Output) -> Option<VpsStop> {
     if let Output::Stopped(stop) = output { Some(VpsStop::from(*stop)) } else { None }
 }
 
-fn actor_name(actor: &Actor) -> String {
+pub(super) fn actor_name(actor: &Actor) -> String {
     match actor {
         Actor::System => "system".to_owned(),
         Actor::Administrator(name) => name.visible(),

@@ -1,5 +1,6 @@
 //! API responses that describe a virtual server, its network cards and its resource usage.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine_protocol::Usage;
@@ -9,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    ComputeView, FilteredPackets, HostName, Service, Time, VpsBackup, VpsEndings, VpsExposure, VpsProblem,
-    escape_for_display,
+    ComputeView, FilteredPackets, HostName, Service, Time, VpsBackup, VpsEndings, VpsExposure, VpsFailover,
+    VpsProblem, escape_for_display,
 };
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
@@ -41,6 +42,10 @@ pub struct Vps {
     /// How its host checks the service: auto, off, sip:PORT or command:LINE.
     pub check: String,
     pub restart_when_silent: bool,
+    /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
+    pub priority: u32,
+    /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
+    pub failover: Option<VpsFailover>,
     pub endings: Option<VpsEndings>,
     pub host: HostName,
     pub former_host: Option<HostName>,
@@ -147,6 +152,9 @@ pub struct VpsRecovery {
     pub taken_at: Option<Time>,
     /// The host that stores the server's newest recovery point.
     pub host: Option<HostName>,
+    /// The hosts that get the server's next copies. After a move they may differ from the targets of
+    /// its jobs.
+    pub copied_to: Vec<HostName>,
     /// The age of the newest recovery point on another host.
     pub age_seconds: Option<u64>,
     /// The age above which the recovery point is late: two replication intervals plus a margin of
@@ -230,6 +238,8 @@ impl ComputeView<'_> {
             service: seen.map(|seen| seen.service.clone()).unwrap_or_default(),
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
+            priority: profile.priority(),
+            failover: self.failover(vps),
             endings: endings.map(|endings| VpsEndings { last_output: Vec::new(), ..endings }),
             host: self.host(vps.place.host),
             former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
@@ -293,14 +303,16 @@ impl ComputeView<'_> {
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans =
-            self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            || self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+        let targets = BTreeSet::from_iter(plans().filter_map(|plan| self.compute.copy_host(plan, vps)));
         let (goal, newest) =
-            (plans.map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
+            (plans().map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
         let age = newest.map(|point| self.now.since(point.taken_at));
         let is_ahead = newest.is_some_and(|point| self.is_in_the_future(point));
         (goal.is_some() || newest.is_some()).then(|| VpsRecovery {
             taken_at: newest.map(|point| point.taken_at.into()),
             host: newest.map(|point| self.host(point.place.host)),
+            copied_to: targets.into_iter().map(|host| self.host(host)).collect(),
             age_seconds: age.map(|age| age.as_secs()),
             goal_seconds: goal.map(|goal| goal.as_secs()),
             late: age.zip(goal).is_some_and(|(age, goal)| goal < age || is_ahead),

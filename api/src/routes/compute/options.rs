@@ -21,6 +21,7 @@ pub(super) struct TypedOptions {
     pub(super) allowed_addresses: Option<Vec<String>>,
     pub(super) check: Option<String>,
     pub(super) restart_when_silent: Option<bool>,
+    pub(super) priority: Option<u32>,
 }
 
 impl TypedOptions {
@@ -44,6 +45,7 @@ impl TypedOptions {
             self.allowed_addresses.map(allowed).transpose()?.map(VpsOption::AllowedAddresses),
             self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
             self.restart_when_silent.map(VpsOption::RestartWhenSilent),
+            self.priority.map(VpsOption::Priority),
         ];
         Ok(options.into_iter().flatten().collect())
     }

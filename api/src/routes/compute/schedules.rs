@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::{Destination, Privilege, Schedule, Selection};
+use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleState, link_mbps,
@@ -14,7 +14,10 @@ use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
-use super::{fetch_task_progress, find_by_prefix, find_host, find_vps, paginate, quoted, requested_page};
+use super::{
+    fetch_task_progress, find_by_prefix, find_host, find_vps, given_or_null, paginate, parse_choice, quoted,
+    requested_page,
+};
 use crate::dto::compute::{ComputeView, LinkMeasured, RunStarted, RunWithTasks};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -116,9 +119,36 @@ struct ScheduleBody {
     at: Option<String>,
     time_zone: Option<String>,
     limit_mbps: Option<u32>,
+    failover: Option<String>,
+    #[serde(default, deserialize_with = "given_or_null")]
+    max_age_seconds: Option<Option<u32>>,
 }
 
 impl ScheduleBody {
+    /// The job's new failover settings; `None` if they stay as they are. An unchanged job needs no
+    /// command that hosts of older versions lack.
+    fn changed_failover(
+        &self,
+        to: &Destination,
+        before: FailoverPolicy,
+    ) -> Result<Option<FailoverPolicy>, ApiError> {
+        let given = [
+            ("failover", self.failover.is_some()),
+            ("max_age_seconds", self.max_age_seconds.flatten().is_some()),
+        ];
+        if let (Destination::Dataset(_), Some((field, _))) =
+            (to, given.iter().find(|(_, is_given)| *is_given))
+        {
+            return Err(ApiError::invalid_field(field, "a backup job takes no server over; leave it out"));
+        }
+        let parse = |typed| parse_choice("failover", typed, &FailoverMode::ALL, FailoverMode::name);
+        let policy = FailoverPolicy {
+            mode: self.failover.as_deref().map(parse).transpose()?.unwrap_or(before.mode),
+            max_age_seconds: self.max_age_seconds.unwrap_or(before.max_age_seconds),
+        };
+        Ok((policy != before).then_some(policy))
+    }
+
     fn apply(self, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
         schedule.selection =
             parse_server_selection(call, self.vps, self.partition)?.unwrap_or(schedule.selection);
@@ -210,8 +240,11 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
         limit_mbps: None,
     };
     let is_timed = form.at.is_some() && cluster_supports_first_run_time(&call);
+    let failover = form.changed_failover(&schedule.destination, FailoverPolicy::default())?;
     let schedule = form.apply(&call, schedule)?;
-    let command = if is_timed {
+    let command = if let Some(failover) = failover {
+        ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: is_timed, failover }
+    } else if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: true }
     } else {
         ComputeCommand::AddSchedule(schedule)
@@ -222,7 +255,9 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
 async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let form: ScheduleBody = call.json().await?;
     call.catch_up_with_log().await;
-    let before = find_schedule(&call.app.ports.reads.views(), &call)?.schedule.clone();
+    let (before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
+        .map(|plan| (plan.schedule.clone(), plan.failover))?;
+    let failover = form.changed_failover(&before.destination, policy)?;
     let fixed = [("name", &form.name), ("to", &form.to), ("dataset", &form.dataset)];
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
@@ -232,7 +267,9 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let old_start = before.start_minute;
     let schedule = form.apply(&call, before)?;
     let is_timed = schedule.start_minute != old_start && cluster_supports_first_run_time(&call);
-    let command = if is_timed {
+    let command = if let Some(failover) = failover {
+        ComputeCommand::DefineReplication { schedule, is_new: false, awaits_start_time: is_timed, failover }
+    } else if is_timed {
         ComputeCommand::StartScheduleAt { schedule, is_new: false }
     } else {
         ComputeCommand::ChangeSchedule(schedule)

@@ -8,6 +8,7 @@ use projections::decide::{ComputeCommand, Job, Refused, SYSTEM};
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::idle::fetch_calls;
 use super::{fetch_task_progress, find_by_prefix, find_vps, paginate};
 use crate::dto::compute::ComputeView;
 use crate::dto::page;
@@ -47,9 +48,10 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let is_followed = |job: &Job| {
         is_asked(job) && rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
     };
+    let health = fetch_calls(&app, is_followed).await;
     let (progress, now) = (fetch_task_progress(&app, is_followed).await, context.now());
     context.json(&context.view(|views| {
-        let shown = ComputeView { progress: &progress, ..ComputeView::new(views, now) };
+        let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
         let viewer = Viewer { rights: &rights, views };
         let jobs = views.compute.jobs().filter(|job| is_asked(job) && viewer.sees_job(job));
         paginate(shown, jobs.collect(), page, |job| shown.task(job))
@@ -59,12 +61,11 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
 async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (id, app) = (task_from_path(&call)?, call.app.clone());
+    let health = fetch_calls(&app, |job| job.id == id).await;
     let (progress, now) = (fetch_task_progress(&app, |job| job.id == id).await, context.now());
     let task = context.view(|views| {
-        views
-            .compute
-            .job(id)
-            .map(|job| ComputeView { progress: &progress, ..ComputeView::new(views, now) }.task(job))
+        let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
+        views.compute.job(id).map(|job| shown.task(job))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
 }

@@ -5,10 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
-use projections::decide::{ComputeCommand, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name};
+use log_format::ids::LogIndex;
+use projections::decide::{
+    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name,
+};
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::idle::{PostWhenIdle, command_for};
 use super::images::find_source;
 use super::options::TypedOptions;
 use super::phones::fetch_health;
@@ -144,6 +148,9 @@ pub(super) struct PostVps {
     check: Option<String>,
     /// Whether the server is restarted when it stays silent, three times a day at most.
     restart_when_silent: Option<bool>,
+    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000: a higher one
+    /// comes first. Only the provider may raise it.
+    priority: Option<u32>,
     grace_seconds: Option<u32>,
     #[serde(default)]
     allow_emulation: bool,
@@ -200,6 +207,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         allowed_addresses: form.allowed_addresses,
         check: form.check,
         restart_when_silent: form.restart_when_silent,
+        priority: form.priority,
     }
     .parse()?;
     let accounts = new_accounts(&call, &source)?;
@@ -261,6 +269,9 @@ pub(super) struct PatchVps {
     check: Option<String>,
     /// Whether the server is restarted when it stays silent, three times a day at most.
     restart_when_silent: Option<bool>,
+    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000: a higher one
+    /// comes first. Only the provider may raise it.
+    priority: Option<u32>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
@@ -319,6 +330,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         allowed_addresses: form.allowed_addresses,
         check: form.check,
         restart_when_silent: form.restart_when_silent,
+        priority: form.priority,
     }
     .parse()?;
     call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
@@ -357,12 +369,25 @@ async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PostStop {
     /// Seconds to wait before the server is killed, 0 to 600. Defaults to the server's own setting.
     grace_seconds: Option<u32>,
+    /// Whether the server stops only at a moment without a call, or at the deadline.
+    #[serde(default)]
+    when_idle: bool,
+    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
+    deadline_seconds: Option<u32>,
 }
 
 async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostStop { grace_seconds } = call.json().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Stop(vps, grace_seconds)).await
+    let PostStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
+    let deadline = PostWhenIdle { when_idle, deadline_seconds }.deadline()?;
+    if deadline.is_none() {
+        return call.submit_compute(StatusCode::OK, ComputeCommand::Stop(vps, grace_seconds)).await;
+    }
+    let started = call.start_task(command_for(vps, IdleWork::Stop(grace_seconds), deadline)).await?;
+    match started.task {
+        Some(_) => respond::json(StatusCode::ACCEPTED, &started),
+        None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
+    }
 }
 
 #[derive(Deserialize)]
@@ -395,5 +420,6 @@ async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
 
 async fn restart_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.submit_task(ComputeCommand::Restart(vps)).await
+    let deadline = call.optional_json::<PostWhenIdle>().await?.deadline()?;
+    call.submit_task(command_for(vps, IdleWork::Restart, deadline)).await
 }

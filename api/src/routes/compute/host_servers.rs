@@ -1,0 +1,214 @@
+//! Routes that act on all servers of a host: drain, undrain, takeover and failback.
+
+use std::cmp::Reverse;
+
+use http::StatusCode;
+use log_format::event::{JobKind, Privilege, Step};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Vps};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::idle::{PostWhenIdle, command_for, fetch_calls};
+use super::switch::takeover_target;
+use super::{find_host, quoted, request_missing_bridge_reports};
+use crate::dto::compute::{ComputeView, HostTasksStarted, SkippedVps, has_left};
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
+    Route::post("/hosts/{host}/drain", |call| Box::pin(set_drain(call, ComputeCommand::Drain)))
+        .may(Privilege::VpsTakeover),
+    Route::post("/hosts/{host}/undrain", |call| Box::pin(set_drain(call, ComputeCommand::Undrain)))
+        .may(Privilege::VpsTakeover),
+    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
+    Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
+];
+
+fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
+    let found = find_host(&call.app, "host", call.path_value("host"));
+    found.map_err(|error| ApiError::new(Code::NotFound, error.detail().trim_start_matches("host: ")))
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (host, rights) = (host_from_path(&call)?, call.rights()?);
+    let is_of_host = |job: &Job| job.at.host == host || job.work.target().is_some_and(|to| to.host == host);
+    let (health, now) = (fetch_calls(&call.app, is_of_host).await, context.now());
+    context.json(&context.view(|views| {
+        ComputeView { health: &health, ..ComputeView::new(views, now) }.host_servers(host, rights)
+    }))
+}
+
+#[derive(Deserialize, Default)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostHostDrain"))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostDrain {
+    /// The seconds after which a server moves even if it has calls, up to 86400. Defaults to 1800.
+    deadline_seconds: Option<u32>,
+}
+
+async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -> Result<Response, ApiError> {
+    call.catch_up_with_log().await;
+    let host = host_from_path(&call)?;
+    let PostDrain { deadline_seconds } = call.optional_json().await?;
+    request_missing_bridge_reports(&call.app).await;
+    let command = command(host, deadline_seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS));
+    call.submit(CommandBody::compute(command)).await?;
+    let (reads, now) = (&call.app.ports.reads, call.app.ports.reads.now());
+    let shown = ComputeView::new(&reads.views(), now).host_servers(host, call.rights()?);
+    respond::json(StatusCode::ACCEPTED, &shown)
+}
+
+#[derive(Deserialize, Default)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostHostTakeover"))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostHostTakeover {
+    /// The host that takes all servers over. By default each goes to the host with its newest
+    /// recovery point, and one with room comes first.
+    to: Option<String>,
+    /// Confirms that the host is powered off, so the takeovers do not wait for it. Needs the
+    /// privilege vps.takeover.force.
+    #[serde(default)]
+    force: bool,
+    /// A note for the audit log.
+    #[serde(default)]
+    reason: String,
+}
+
+async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+    call.catch_up_with_log().await;
+    let host = host_from_path(&call)?;
+    let PostHostTakeover { to: typed, force, reason } = call.optional_json().await?;
+    let to = typed.as_deref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
+    if let Some(typed) = typed.filter(|_| to == Some(host)) {
+        let advice =
+            format!("{} is the host whose servers are taken over; choose another one", quoted(&typed));
+        return Err(ApiError::invalid_field("to", advice));
+    }
+    if force {
+        call.rights()?.need(Privilege::VpsTakeoverForce)?;
+    }
+    let is_chosen = |vps: &Vps| vps.place.host == host;
+    start_for_each(call, is_chosen, |shown, vps| {
+        // A forced takeover replaces one that waits for the lease of a silent host.
+        let is_past_wait = |job: &Job| is_forced(job) || job.result_of(Step::Stop).is_some();
+        let is_enough = |job: &&Job| !force || shown.is_active(host) || is_past_wait(job);
+        if let Some(job) = shown.compute.takeover_of(vps).filter(is_enough) {
+            return Ok(Next::Follow(job));
+        }
+        if !vps.is_on {
+            return Ok(Next::SwitchedOff);
+        }
+        let to = to.map_or_else(|| takeover_target(shown.compute, vps, None), Ok)?;
+        let (vps, reason) = (vps.id, reason.clone());
+        Ok(Next::Submit(Box::new(ComputeCommand::Takeover {
+            vps,
+            to,
+            point: None,
+            is_forced: force,
+            reason,
+        })))
+    })
+    .await
+}
+
+const fn is_forced(job: &Job) -> bool {
+    matches!(job.work, JobKind::Takeover { is_forced: true, .. })
+}
+
+async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
+    call.catch_up_with_log().await;
+    let host = host_from_path(&call)?;
+    let deadline = call.optional_json::<PostWhenIdle>().await?.deadline()?;
+    let is_chosen = |vps: &Vps| has_left(vps, host);
+    start_for_each(call, is_chosen, |shown, vps| {
+        let is_on_its_way = |job: &&Job| {
+            job.vps() == Some(vps.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
+        };
+        let command = || Next::Submit(Box::new(command_for(vps.id, IdleWork::Move(Some(host)), deadline)));
+        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, Next::Follow))
+    })
+    .await
+}
+
+/// What a request for a whole host does with one server.
+enum Next<'a> {
+    Submit(Box<ComputeCommand>),
+    /// This task does the work already.
+    Follow(&'a Job),
+    SwitchedOff,
+}
+
+/// Starts a task for each chosen server in the caller's partitions, the highest priority first.
+/// Each is planned once the one before is in the log, so that it finds the memory booked.
+async fn start_for_each(
+    call: Call,
+    is_chosen: impl Fn(&Vps) -> bool,
+    next: impl for<'a> Fn(ComputeView<'a>, &'a Vps) -> Result<Next<'a>, ApiError>,
+) -> Result<Response, ApiError> {
+    let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
+    request_missing_bridge_reports(&app).await;
+    let mut servers: Vec<(Reverse<u32>, String, VpsId)> = {
+        let views = app.ports.reads.views();
+        let own =
+            views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition) && is_chosen(vps));
+        own.map(|vps| (Reverse(vps.profile.priority()), vps.profile.name.clone(), vps.id)).collect()
+    };
+    servers.sort();
+    let (mut jobs, mut skipped) = (Vec::new(), Vec::new());
+    for (_, name, id) in servers {
+        let mut skip = |code: &str, detail: &str| {
+            let (vps, name) = (id.to_string(), name.clone());
+            skipped.push(SkippedVps { vps, name, code: code.to_owned(), detail: detail.to_owned() });
+        };
+        let command = {
+            let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+            let Some(vps) = views.compute.vps(id).filter(|vps| is_chosen(vps)) else { continue };
+            match next(ComputeView::new(&views, now), vps) {
+                Ok(Next::Submit(command)) => Ok(*command),
+                Ok(Next::Follow(job)) => {
+                    jobs.push(job.id);
+                    continue;
+                }
+                Ok(Next::SwitchedOff) => {
+                    skip(SkippedVps::SWITCHED_OFF, "it is switched off");
+                    continue;
+                }
+                Err(error) => Err(error),
+            }
+        };
+        let write = write.part_named(&id.get());
+        let submitted = match command {
+            Ok(command) => write.submit(&app.ports, CommandBody::compute(command)).await,
+            Err(error) => Err(error),
+        };
+        match submitted {
+            Ok(_) => {
+                let views = app.ports.reads.views();
+                jobs.extend(views.compute.jobs().find(|job| job.command == write.id).map(|job| job.id));
+            }
+            Err(error) if concerns_one_server(&error) => skip(error.code(), error.detail()),
+            Err(error) => return Err(error),
+        }
+    }
+    let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+    let tasks = jobs.iter().filter_map(|id| views.compute.job(*id));
+    let tasks = tasks.map(|job| ComputeView::new(&views, now).task(job)).collect();
+    respond::json(StatusCode::ACCEPTED, &HostTasksStarted { tasks, skipped })
+}
+
+/// Any other error would come back for each server, so it ends the request.
+fn concerns_one_server(error: &ApiError) -> bool {
+    match error.status() {
+        StatusCode::CONFLICT | StatusCode::NOT_FOUND => true,
+        StatusCode::UNPROCESSABLE_ENTITY => {
+            error.field().is_some_and(|field| !["reason", "deadline_seconds"].contains(&field))
+        }
+        _ => false,
+    }
+}

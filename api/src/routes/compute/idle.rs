@@ -1,0 +1,65 @@
+//! What the routes share whose work can wait for a moment without a call.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job};
+use serde::Deserialize;
+
+use super::phones::fetch_health;
+use crate::app::App;
+use crate::error::ApiError;
+use crate::ports::HostHealth;
+
+#[derive(Deserialize, Default)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostWhenIdle {
+    /// Whether a server stops only at a moment without a call, or at the deadline.
+    #[serde(default)]
+    pub(super) when_idle: bool,
+    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
+    pub(super) deadline_seconds: Option<u32>,
+}
+
+impl PostWhenIdle {
+    /// The seconds for which the work may wait; `None`: it does not wait.
+    pub(super) fn deadline(self) -> Result<Option<u32>, ApiError> {
+        match (self.when_idle, self.deadline_seconds) {
+            (true, seconds) => Ok(Some(seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS))),
+            (false, None) => Ok(None),
+            (false, Some(seconds)) => Err(ApiError::invalid_field(
+                "deadline_seconds",
+                format!("{seconds} limits a wait that is not asked for; add \"when_idle\": true"),
+            )),
+        }
+    }
+}
+
+/// Work that does not wait has a command that hosts of older versions know, too.
+pub(super) const fn command_for(vps: VpsId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
+    match (work, deadline) {
+        (_, Some(seconds)) => ComputeCommand::WhenIdle(vps, work, seconds),
+        (IdleWork::Move(to), None) => ComputeCommand::Move(vps, to),
+        (IdleWork::Stop(grace), None) => ComputeCommand::Stop(vps, grace),
+        (IdleWork::Restart, None) => ComputeCommand::Restart(vps),
+    }
+}
+
+/// Fetches the reports that count the calls for which the selected tasks wait.
+pub(super) async fn fetch_calls(
+    app: &App,
+    is_shown: impl Fn(&Job) -> bool,
+) -> Vec<(HostId, Arc<HostHealth>)> {
+    let hosts: BTreeSet<HostId> = {
+        let views = app.ports.reads.views();
+        views
+            .compute
+            .open_jobs()
+            .filter(|job| job.awaits_idle() && is_shown(job))
+            .map(|job| job.at.host)
+            .collect()
+    };
+    fetch_health(app, |host| hosts.contains(host)).await
+}
