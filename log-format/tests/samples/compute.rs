@@ -26,6 +26,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         guests(),
         neighbours(),
         service(),
+        failovers(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -380,4 +381,29 @@ fn service() -> Vec<Event> {
         VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()
     });
     changed.into_iter().chain([SipAnswered { subject: subject(), port: 5_060 }.into()]).collect()
+}
+
+/// The kinds and variants of level 11.
+fn failovers() -> Vec<Event> {
+    let (host, before) = (HostId::new(1), profile(BackupExclusion::Never));
+    let policies = FailoverMode::ALL.map(|mode| {
+        let max_age_seconds = (mode == FailoverMode::Automatic).then_some(3_600);
+        FailoverSet { schedule: "offsite".to_owned(), policy: FailoverPolicy { mode, max_age_seconds } }
+            .into()
+    });
+    let terms = [None, Some(Absence::Stopped(3_600)), Some(Absence::ShutDown)].map(|absence| {
+        LeaseTermsSet { host, terms: LeaseTerms { seconds: 15, unplugs: true, absence } }.into()
+    });
+    let after = VpsSpec { options: vec![VpsOption::Priority(900)], ..before.clone() };
+    let work = JobKind::Stop { grace_seconds: 60 };
+    let others = [
+        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System }.into(),
+        JobPlanned { job: JOB, steps: vec![Step::AwaitIdle, Step::Stop], cause: None }.into(),
+        JobStepDone { job: JOB, step: Step::AwaitIdle, output: Output::Overdue }.into(),
+        JobDeadlineSet { job: JOB, seconds: 1_800 }.into(),
+        LeasesWaived { servers: vec![VPS], is_waived: true }.into(),
+        DrainSet { host, is_draining: true, deadline_seconds: 1_800 }.into(),
+    ];
+    policies.into_iter().chain(terms).chain(others).collect()
 }

@@ -39,6 +39,14 @@ fn reports() -> Vec<Report> {
         Report::Filtered(vec![(VPS, vec![Filtered::DhcpAnswer])]),
         Report::SipAnswered(VPS, 5_060),
         Report::Silent(VPS, Timestamp::from_seconds(1)),
+        Report::Terms(
+            Timestamp::from_seconds(1),
+            LeaseTerms { seconds: 15, unplugs: true, absence: Some(Absence::Stopped(3_600)) },
+        ),
+        Report::Waive(vec![VPS]),
+        Report::Leased(vec![(VPS, Timestamp::from_seconds(1))]),
+        Report::Lapsed(JOB),
+        Report::FailOver(VPS),
     ]
 }
 
@@ -176,9 +184,31 @@ fn commands_about_neighbours() -> Vec<ComputeCommand> {
     ]
 }
 
+/// The variants from level 11 on, in their order.
+fn commands_about_failovers() -> Vec<ComputeCommand> {
+    let failover = FailoverPolicy { mode: FailoverMode::Automatic, max_age_seconds: Some(3_600) };
+    vec![
+        ComputeCommand::DefineReplication {
+            schedule: geo(2),
+            is_new: true,
+            awaits_start_time: false,
+            failover,
+        },
+        ComputeCommand::WhenIdle(VPS, IdleWork::Move(Some(TWO)), 1_800),
+        ComputeCommand::Drain(TWO, 1_800),
+        ComputeCommand::Undrain(TWO, 1_800),
+    ]
+}
+
 /// One of each variant, in their order.
 fn commands() -> Vec<ComputeCommand> {
-    [commands_up_to_level_7(), commands_about_guests(), commands_about_neighbours()].concat()
+    [
+        commands_up_to_level_7(),
+        commands_about_guests(),
+        commands_about_neighbours(),
+        commands_about_failovers(),
+    ]
+    .concat()
 }
 
 #[test]
@@ -191,8 +221,10 @@ fn no_command_changes_its_bytes_or_its_level() {
         let name = shown.split(['(', ' ']).next().unwrap();
         format!("{} {name} {}", command.level(), hex.collect::<String>())
     };
-    let lines: Vec<_> =
-        reports().into_iter().map(ComputeCommand::Report).chain(commands()).map(line).collect();
+    let waits =
+        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle(VPS, work, 60));
+    let reports = reports().into_iter().map(ComputeCommand::Report);
+    let lines: Vec<_> = reports.chain(commands()).chain(waits).map(line).collect();
     let missing: Vec<_> = lines.iter().filter(|line| !golden.lines().any(|known| known == *line)).collect();
     assert!(
         missing.is_empty(),
