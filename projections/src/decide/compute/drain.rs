@@ -84,10 +84,13 @@ impl Compute {
             let attempt = drain.attempts.get(&vps.id).map(|id| self.job(*id));
             let is_done = (vps.place.host == host) != drain.is_draining;
             let has_left = drain.moved.contains_key(&vps.id);
-            let is_concerned =
-                has_left || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
+            let is_leaving = self.is_leaving_after_drain(host, vps.id);
+            let is_concerned = has_left
+                || is_leaving
+                || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
             is_concerned.then(|| match attempt {
                 Some(Some(job)) if job.end.is_none() => DrainState::Moving(job),
+                _ if is_leaving => DrainState::Queued,
                 _ if is_done => DrainState::Done,
                 Some(job) => DrainState::Failed(job),
                 None if self.drain_target(host, vps).is_some() => DrainState::Queued,
@@ -99,6 +102,14 @@ impl Compute {
         all
     }
 
+    /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
+    fn is_leaving_after_drain(&self, host: HostId, id: VpsId) -> bool {
+        let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else { return false };
+        self.open_jobs().any(|job| {
+            job.vps() == Some(id) && is_move_of_drain(job, host, true) && job.started_at < drain.since
+        })
+    }
+
     /// The host to which a drain moves a server: one that has its recovery points, or else the one
     /// with the most free memory. After the drain it is the drained host.
     fn drain_target(&self, drained: HostId, vps: &Vps) -> Option<HostId> {
@@ -107,8 +118,11 @@ impl Compute {
         let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
+        // Overbooking lets no single server have more memory than its host.
+        let is_large_enough =
+            |host| self.capacity_of(host).is_none_or(|own| vps.profile.memory_bytes <= own.memory_bytes);
         hosts
-            .filter(|host| self.usable_pool(*host, needs).is_some())
+            .filter(|host| is_large_enough(*host) && self.usable_pool(*host, needs).is_some())
             .min_by_key(|host| (!has_points(*host), Reverse(self.unbooked_memory(*host))))
     }
 
@@ -142,9 +156,10 @@ impl Compute {
     pub(super) fn note_move_in_drains(&mut self, id: VpsId, to: HostId) {
         let Some(from) = self.vps(id).map(|vps| vps.place.host) else { return };
         let is_driven_on = self.is_draining(from);
+        let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
         for (host, drain) in &mut self.drains {
             let had_left = drain.moved.remove(&id).is_some();
-            if to != *host && ((*host == from && drain.is_draining) || (had_left && is_driven_on)) {
+            if to != *host && ((*host == from && is_driven_off) || (had_left && is_driven_on)) {
                 drain.moved.insert(id, to);
             }
         }

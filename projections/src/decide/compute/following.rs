@@ -52,6 +52,7 @@ impl Compute {
                 && vps.history.had_replica
                 && plan.selects(vps)
                 && !self.is_away(vps.place.host)
+                && !self.awaits_move(vps)
                 && self.copy_host(plan, vps).is_some_and(is_new)
         })
     }

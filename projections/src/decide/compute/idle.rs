@@ -31,7 +31,10 @@ impl Rules<'_> {
         let events = match work {
             IdleWork::Move(to) => self.move_vps(id, to)?,
             IdleWork::Stop(grace) => self.start_stop_job(id, grace)?,
-            IdleWork::Restart => self.restart(id)?,
+            IdleWork::Restart => {
+                self.refuse_if_busy(self.vps(id, Privilege::VpsOperate)?, Job::awaits_idle)?;
+                self.restart(id)?
+            }
         };
         Ok(self.with_wait_for_idle(events, seconds))
     }

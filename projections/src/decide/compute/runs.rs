@@ -41,6 +41,12 @@ impl Compute {
         };
         !self.open.is_empty() || self.plans().any(is_due) || self.has_queued_moves()
     }
+
+    /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
+    /// server out, since an open run makes its schedule skip the next times for all servers.
+    pub(super) fn awaits_move(&self, vps: &Vps) -> bool {
+        self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host() && job.deadline.is_some())
+    }
 }
 
 impl ScheduleState {
@@ -126,7 +132,9 @@ impl Rules<'_> {
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
-        let mut servers: Vec<&Vps> = selected().filter(|vps| self.compute.copies(plan, vps)).collect();
+        let mut servers: Vec<&Vps> = selected()
+            .filter(|vps| self.compute.copies(plan, vps) && !self.compute.awaits_move(vps))
+            .collect();
         servers.sort_by_cached_key(newest);
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         let servers = servers.into_iter().map(|vps| vps.id).collect();
@@ -142,12 +150,15 @@ impl Rules<'_> {
             .collect()
     }
 
-    /// Starts the copy of the first waiting server that no other job changes or copies.
+    /// Starts the copy of the first waiting server that no other job changes or copies. The copy of
+    /// a server that awaits its move is cancelled at once.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
-        let is_free =
-            |vps: &&Vps| !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job));
+        let is_free = |vps: &&Vps| {
+            self.compute.awaits_move(vps)
+                || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job))
+        };
         let (destination, limit_mbps) = &run.settings;
         // Copies side by side would each use the whole of a limited rate.
         let waiting = (run.is_idle() || limit_mbps.is_none()).then_some(&run.waiting)?;
@@ -164,7 +175,8 @@ impl Rules<'_> {
         let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
-        let end = problem.map(|problem| self.end(&job, JobOutcome::Failed(problem)));
+        let cancelled = self.compute.awaits_move(vps).then(|| JobOutcome::Cancelled(self.actor()));
+        let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
 
