@@ -6,12 +6,18 @@ mod bridges;
 mod capacity;
 mod commands;
 mod copies;
+mod drain;
+mod failover;
+mod following;
+mod idle;
 mod images;
 mod jobs;
+mod lapses;
 mod moves;
 mod neighbours;
 mod points;
 mod quotas;
+mod reconciler;
 mod servers;
 mod snapshots;
 
@@ -111,7 +117,11 @@ impl Cluster {
 
     /// Reports on the step that the newest job is at.
     fn answer(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
-        let job = self.job();
+        self.answer_for(self.job().id, result)
+    }
+
+    fn answer_for(&mut self, job: JobId, result: Result<Output, Problem>) -> Vec<Event> {
+        let job = self.state().job(job).unwrap().clone();
         self.report(
             job.host(),
             Report::Step { job: job.id, step: job.step().unwrap(), failures: job.failures, result },
@@ -120,14 +130,73 @@ impl Cluster {
 
     /// Does the steps of the newest job before this one; `None`: all.
     fn work_until(&mut self, last: Option<Step>) {
-        let id = self.job().id;
-        while let Some(step) = self.state().job(id).unwrap().step().filter(|step| Some(*step) != last) {
-            self.answer(Ok(if matches!(step, Step::Send | Step::SecondSend | Step::LastSend) {
-                sent(FAST)
-            } else {
-                Output::Done
-            }));
+        self.work_on(self.job().id, last);
+    }
+
+    #[track_caller]
+    fn work_on(&mut self, job: JobId, last: Option<Step>) {
+        while let Some(step) = self.state().job(job).unwrap().step().filter(|step| Some(*step) != last) {
+            let sends = matches!(step, Step::Send | Step::SecondSend | Step::LastSend);
+            assert_ne!(self.answer_for(job, Ok(if sends { sent(FAST) } else { Output::Done })), []);
         }
+    }
+
+    /// Lets the leader start all that is due, and returns the open jobs, the oldest first.
+    fn start_due(&mut self) -> Vec<Job> {
+        while !self.due().is_empty() {}
+        self.state().open_jobs().cloned().collect()
+    }
+
+    /// Lets a host remove all that jobs have left on it.
+    fn clean(&mut self, host: HostId) {
+        let next = |state: &Compute| {
+            state.leftovers().map(|(left, _)| left).find(|left| left.place.host == host).cloned()
+        };
+        while let Some(leftover) = next(self.state()) {
+            self.report(host, Report::Cleared { leftover, is_kept: true });
+        }
+    }
+
+    /// Adds a host like the first three.
+    fn add_host(&mut self, number: u8) -> HostId {
+        let host = HostId::new(number.into());
+        let (name, addresses) =
+            (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
+        self.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
+        self.report(host, Report::Survey(Some(survey()), 20));
+        self.promise(host, None);
+        host
+    }
+
+    /// Logs that a host's kernel unplugs servers after a lease of 20 s.
+    fn promise(&mut self, host: HostId, absence: Option<Absence>) -> Vec<Event> {
+        let terms = LeaseTerms { seconds: 20, unplugs: true, absence };
+        self.report(host, Report::Terms(self.state().leases_of(host).since, terms))
+    }
+
+    /// A cluster whose hosts unplug servers, and whose job `geo` has copied `pbx`.
+    fn protected(mode: FailoverMode) -> Self {
+        let mut cluster = Self::new();
+        for host in [ONE, TWO, THREE] {
+            cluster.promise(host, None);
+        }
+        cluster.grant(replication(Schedule { is_enabled: true, ..geo(2) }, true, mode, None));
+        cluster.run("geo");
+        cluster
+    }
+
+    /// Fails `pbx` over from its host, which falls silent.
+    fn fail_over(&mut self) {
+        self.lose(self.vps("pbx").place.host);
+        assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
+        self.work_until(Some(Step::Stop));
+        self.report(THREE, Report::Lapsed(self.job().id));
+        self.work_until(None);
+    }
+
+    fn revive(&mut self, host: HostId) {
+        self.order(CommandBody::MarkHostActive { host });
+        self.clean(host);
     }
 
     fn complete(&mut self, command: ComputeCommand) {
@@ -257,6 +326,11 @@ fn geo(keep: u16) -> Schedule {
         time_zone: "UTC".to_owned(),
         limit_mbps: None,
     }
+}
+
+fn replication(schedule: Schedule, is_new: bool, mode: FailoverMode, max_age: Option<u32>) -> ComputeCommand {
+    let failover = FailoverPolicy { mode, max_age_seconds: max_age };
+    ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time: false, failover }
 }
 
 /// The dataset `vault` on the third host, and its job `nightly`.

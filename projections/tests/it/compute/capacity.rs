@@ -6,7 +6,7 @@ const GIB: u64 = 1 << 30;
 
 impl Cluster {
     /// Reports a host's memory, and the free part of its pool of 100 GiB.
-    fn measure(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
+    pub(super) fn measure(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
         let pools =
             vec![PoolRoom { pool: "main".to_owned(), total_bytes: 100 * GIB, free_bytes: free_gib * GIB }];
         let capacity =
@@ -15,7 +15,7 @@ impl Cluster {
     }
 }
 
-fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewVps {
+pub(super) fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewVps {
     NewVps { memory_bytes: Some(memory_gib * GIB), host, ..new(name) }
 }
 

@@ -139,9 +139,10 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
 }
 
 #[test]
-fn a_run_copies_one_server_at_a_time_and_the_oldest_point_first() {
+fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_first() {
     let mut cluster = Cluster::new();
-    cluster.replicate();
+    cluster.grant(ComputeCommand::AddSchedule(Schedule { limit_mbps: Some(100), ..geo(2) }));
+    cluster.run("geo");
     let other = cluster.create(new("other"));
     cluster.create(NewVps { host: Some(TWO), ..new("there") });
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
@@ -151,6 +152,30 @@ fn a_run_copies_one_server_at_a_time_and_the_oldest_point_first() {
     cluster.answer(trouble(ProblemCode::NoSpace));
     cluster.finish_runs();
     assert_eq!(cluster.last_run("geo").state(), RunState::CompletedWithErrors);
+}
+
+#[test]
+fn a_host_sends_and_receives_at_most_four_copies_at_once() {
+    let mut cluster = Cluster::new();
+    let four = cluster.add_host(4);
+    for (number, host) in [ONE; 5].into_iter().chain([THREE; 2]).enumerate() {
+        cluster.create(NewVps { host: Some(host), ..new(&format!("vps{number}")) });
+    }
+    let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
+    for schedule in [far, geo(2)] {
+        cluster.grant(ComputeCommand::AddSchedule(schedule.clone()));
+        cluster.grant(ComputeCommand::Run(schedule.name));
+    }
+    let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
+    while let open @ [oldest, ..] = &cluster.start_due()[..] {
+        let received = |host| open.iter().filter(|job| job.work.target().unwrap().host == host).count();
+        most_sent = most_sent.max(open.iter().filter(|job| job.at.host == ONE).count());
+        most_received = most_received.max(received(TWO)).max(received(four));
+        most_open = most_open.max(open.len());
+        cluster.work_on(oldest.id, None);
+    }
+    assert_eq!((most_sent, most_received, most_open), (4, 4, 6), "a busy source holds up no other");
+    assert_eq!(["far", "geo"].map(|name| cluster.last_run(name).tally.completed), [8, 8]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
-use projections::plan::servers::{lease, may_start};
+use projections::plan::servers::may_start;
 
 use super::*;
 
@@ -14,10 +14,8 @@ impl Cluster {
     }
 
     fn leases(&self, host: HostId) -> (usize, usize) {
-        let EngineRequest::Lease { renewed, released, .. } = lease(self.state(), host, Duration::ZERO) else {
-            panic!()
-        };
-        (renewed.len(), released.len())
+        let grant = self.first_grant(host);
+        (grant.renewed.len(), grant.released.len())
     }
 }
 

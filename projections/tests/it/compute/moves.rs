@@ -1,7 +1,6 @@
 //! A move proves its target before it stops a server, and turns back from a start that fails.
 
 use engine_protocol::EngineRequest;
-use projections::plan::servers::lease;
 
 use super::*;
 
@@ -100,8 +99,7 @@ fn a_server_keeps_its_lease_while_a_takeover_checks_its_target() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(cluster.takeover(false));
-    let order = lease(cluster.state(), ONE, std::time::Duration::ZERO);
-    assert!(matches!(order, EngineRequest::Lease { renewed, .. } if renewed.len() == 1));
+    assert_eq!(cluster.first_grant(ONE).renewed, [(cluster.pbx, 60)]);
     assert_eq!(cluster.actions(ONE), []);
 }
 

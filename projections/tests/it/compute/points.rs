@@ -137,6 +137,8 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
     cluster.run("geo");
     cluster.complete(cluster.takeover(false));
+    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    [ONE, THREE].into_iter().for_each(|host| cluster.lose(host));
     assert_eq!(cluster.exposure("pbx"), Some("on_target"));
     assert!(cluster.state().is_without_servers(cluster.state().plan("geo").unwrap()));
     cluster.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));

@@ -1,0 +1,254 @@
+//! Which servers the cluster takes over by itself, and what holds a failover back.
+
+use std::time::Duration;
+
+use FailoverMode::{Automatic, Forced, Manual};
+
+use super::capacity::sized;
+use super::*;
+
+impl Cluster {
+    /// The host to which a server would fail over, or why it waits for a person.
+    fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
+        Some(self.state().failover_of(self.vps(name), self.world.now)?.map(|point| point.place.host))
+    }
+
+    /// Checks that `pbx` waits for a person, whatever the leader reports.
+    #[track_caller]
+    fn expect_hold(&mut self, hold: FailoverHold) {
+        assert_eq!(self.failover("pbx"), Some(Err(hold)));
+        assert_eq!(self.report(THREE, Report::FailOver(self.pbx)), []);
+    }
+
+    /// Gives `pbx` a newer recovery point on the third host.
+    fn add_second_target(&mut self, mode: FailoverMode) {
+        let far = Schedule { name: "far".to_owned(), destination: Destination::Host(THREE, 1), ..geo(2) };
+        self.grant(replication(far, true, mode, None));
+        self.run("far");
+    }
+}
+
+#[test]
+fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.run("geo");
+    assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), [], "its host answers");
+    cluster.fail_over();
+    assert!(cluster.job().is_failover());
+    assert_eq!(cluster.job().source_point(), cluster.points(TWO).pop());
+    assert_eq!((cluster.vps("pbx").place.host, cluster.failover("pbx")), (TWO, None));
+    let (model, views) = crate::world::replay(&cluster.world.log);
+    assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
+}
+
+#[test]
+fn only_a_server_that_is_on_and_has_an_automatic_job_fails_over() {
+    for (mode, is_on) in [(Manual, true), (Forced, true), (Automatic, false)] {
+        let mut cluster = Cluster::protected(mode);
+        if !is_on {
+            cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+        }
+        cluster.lose(ONE);
+        assert_eq!(cluster.failover("pbx"), None, "{mode:?}");
+        assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), [], "{mode:?}");
+    }
+}
+
+#[test]
+fn a_repeated_report_starts_no_second_takeover() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.lose(ONE);
+    assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
+    assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
+}
+
+#[test]
+fn the_newer_point_of_a_manual_job_is_left_to_a_person() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.add_second_target(Manual);
+    cluster.lose(ONE);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    assert_eq!(cluster.state().takeover_point(cluster.vps("pbx")).unwrap().place.host, THREE);
+}
+
+#[test]
+fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
+    let mut cluster = Cluster::protected(Automatic);
+    let big = cluster.create(sized("big", 4, Some(ONE)));
+    cluster.run("geo");
+    cluster.grant(ComputeCommand::SetOverbooking(100));
+    cluster.measure(TWO, 4, 50);
+    cluster.lose(ONE);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    assert_ne!(cluster.report(THREE, Report::FailOver(big)), []);
+    cluster.expect_hold(FailoverHold::NoRoom);
+    cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+}
+
+#[test]
+fn a_target_that_is_full_drained_or_has_just_failed_gives_way_to_one_with_an_older_point() {
+    let obstacles: [fn(&mut Cluster); 3] = [
+        |cluster| drop(cluster.measure(THREE, 8, 1)),
+        |cluster| drop(cluster.grant(ComputeCommand::Drain(THREE, 60))),
+        |cluster| {
+            cluster.report(THREE, Report::FailOver(cluster.pbx));
+            cluster.answer(trouble(ProblemCode::NoSpace));
+        },
+    ];
+    for obstacle in obstacles {
+        let mut cluster = Cluster::protected(Automatic);
+        cluster.add_second_target(Automatic);
+        cluster.lose(ONE);
+        assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
+        obstacle(&mut cluster);
+        assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    }
+}
+
+#[test]
+fn a_point_that_was_too_old_when_its_host_fell_silent_needs_a_person() {
+    // Without a set age, the job allows two cycles of four hours, and an hour.
+    for (max_age, limit) in [(Some(600), 600), (None, 9 * 3_600)] {
+        let mut cluster = Cluster::protected(Automatic);
+        cluster.grant(replication(geo(2), false, Automatic, max_age));
+        cluster.world.pass(limit - 1);
+        cluster.lose(ONE);
+        cluster.world.pass(86_400);
+        assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)), "the time since then does not count");
+        cluster.revive(ONE);
+        cluster.lose(ONE);
+        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover("pbx") else {
+            panic!()
+        };
+        assert_eq!(allowed, Duration::from_secs(limit));
+        cluster.expect_hold(hold);
+        cluster.grant(cluster.takeover(false));
+    }
+}
+
+#[test]
+fn a_server_without_a_point_on_a_working_host_has_no_target() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.create(new("uncopied"));
+    cluster.lose(ONE);
+    assert_eq!(cluster.failover("uncopied"), Some(Err(FailoverHold::NoTarget)));
+    cluster.report(TWO, Report::Survey(None, 20));
+    cluster.expect_hold(FailoverHold::NoTarget);
+}
+
+#[test]
+fn a_third_failover_within_an_hour_needs_a_person() {
+    let mut cluster = Cluster::protected(Automatic);
+    for host in [ONE, TWO] {
+        cluster.fail_over();
+        cluster.revive(host);
+        cluster.finish_runs();
+    }
+    cluster.lose(ONE);
+    cluster.expect_hold(FailoverHold::Repeated);
+    cluster.world.pass(3_600);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+}
+
+#[test]
+fn a_move_by_a_person_clears_the_count_of_failovers() {
+    let mut cluster = Cluster::protected(Automatic);
+    for _ in 0..=MAX_FAILOVERS_AN_HOUR {
+        cluster.fail_over();
+        cluster.revive(ONE);
+        cluster.complete(ComputeCommand::Move(cluster.pbx, None));
+        cluster.clean(TWO);
+        cluster.finish_runs();
+    }
+    assert_eq!(cluster.vps("pbx").place.host, ONE);
+}
+
+#[test]
+fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
+    for (hosts, seconds_apart, has_stopped, is_held) in
+        [(5, 0, false, true), (6, 0, false, false), (5, 60, false, false), (5, 0, true, false)]
+    {
+        let mut cluster = Cluster::protected(Automatic);
+        (4..=hosts).for_each(|number| _ = cluster.add_host(number));
+        cluster.promise(THREE, has_stopped.then_some(Absence::Stopped(3_600)));
+        cluster.lose(THREE);
+        cluster.world.pass(seconds_apart);
+        cluster.lose(ONE);
+        let expected = if is_held { Err(FailoverHold::ManyHosts) } else { Ok(TWO) };
+        assert_eq!(cluster.failover("pbx"), Some(expected), "{hosts} {seconds_apart} {has_stopped}");
+    }
+}
+
+#[test]
+fn a_server_of_a_forced_job_gives_up_its_lease_and_its_takeover_must_be_forced() {
+    let mut cluster = Cluster::protected(Forced);
+    assert_eq!(cluster.report(TWO, Report::Waive(vec![cluster.pbx])), [], "only its own host may ask");
+    cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
+    cluster.lose(ONE);
+    cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
+    cluster.complete(cluster.takeover(true));
+    assert_eq!((cluster.vps("pbx").place.host, cluster.vps("pbx").waived_at), (TWO, None));
+}
+
+#[test]
+fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_is_back() {
+    let mut cluster = Cluster::protected(Automatic);
+    assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), [], "the target is there");
+    let stopped = cluster.promise(TWO, Some(Absence::Stopped(3_600)));
+    assert_eq!(Vec::from_iter(stopped.iter().map(Event::kind)), [Kind::LeaseTermsSet, Kind::LeasesWaived]);
+    cluster.promise(TWO, None);
+    cluster.lose(ONE);
+    cluster.expect_hold(FailoverHold::NoLease);
+
+    cluster.revive(ONE);
+    let waived_at = cluster.vps("pbx").waived_at.unwrap();
+    let earlier = waived_at.before(Duration::from_secs(1));
+    assert_eq!(cluster.report(ONE, Report::Leased(vec![(cluster.pbx, earlier)])), []);
+    cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
+    cluster.lose(ONE);
+    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+}
+
+#[test]
+fn a_lease_stays_while_one_target_could_take_the_server_over() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.add_second_target(Manual);
+    cluster.promise(TWO, Some(Absence::ShutDown));
+    assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
+    assert!(cluster.state().has_lease(cluster.vps("pbx")));
+}
+
+#[test]
+fn bad_failover_settings_are_refused_with_advice() {
+    let mut cluster = Cluster::new();
+    for seconds in [59, 32 * 86_400] {
+        cluster.refuse(
+            replication(geo(2), true, Automatic, Some(seconds)),
+            "invalid_value",
+            "max_age_seconds",
+        );
+    }
+    let [dataset, ComputeCommand::AddSchedule(nightly)] = backups(last(1), false) else { panic!() };
+    cluster.grant(dataset);
+    cluster.refuse(replication(nightly, true, Automatic, None), "invalid_value", "is for replication jobs");
+    cluster.refuse(set_option(cluster.pbx, VpsOption::Priority(1_001)), "invalid_value", "from 0 to 1000");
+}
+
+#[test]
+fn a_change_by_an_older_command_keeps_the_failover_settings() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.grant(ComputeCommand::ChangeSchedule(geo(3)));
+    assert_eq!(cluster.state().plan("geo").unwrap().failover.mode, Automatic);
+}
+
+#[test]
+fn beside_a_host_of_level_10_the_old_wait_applies_and_no_job_follows_its_server() {
+    let mut cluster = Cluster::at_level(Level::new(10));
+    cluster.replicate();
+    cluster.lose(ONE);
+    cluster.take_over(false);
+    assert_eq!(cluster.planned(TWO, &[])[0].after.as_secs(), 20 + 60 + 10);
+    cluster.work_until(None);
+    assert_eq!(cluster.exposure("pbx"), Some("on_target"));
+}

@@ -1,0 +1,132 @@
+//! A replication job goes on copying a server that has failed over or moved.
+
+use FailoverMode::Automatic;
+use projections::plan::servers::transfer_request;
+
+use super::*;
+
+impl Cluster {
+    /// The hosts from whose points `pbx` could be taken over.
+    fn targets(&self) -> Vec<HostId> {
+        let mut hosts = Vec::from_iter(self.state().replicas(self.vps("pbx")).map(|point| point.place.host));
+        hosts.sort();
+        hosts.dedup();
+        hosts
+    }
+
+    /// Starts the one copy that is due before the job's next time. Returns its target and base.
+    #[track_caller]
+    fn start_copy(&mut self) -> (HostId, Option<PointId>) {
+        assert!(self.state().may_be_due(self.world.now));
+        assert_eq!(self.start_due().len(), 1);
+        self.work_until(Some(Step::Send));
+        let transfer = transfer_request(self.state(), &self.job()).unwrap();
+        (transfer.to_host, transfer.expected_base)
+    }
+
+    /// The kinds of snapshots on a host, the oldest first.
+    fn keepers(&self, host: HostId) -> Vec<SnapshotPurpose> {
+        let there = self.state().points().filter(|point| point.place.host == host);
+        there.map(|point| point.keeper.clone()).collect()
+    }
+}
+
+fn replica() -> SnapshotPurpose {
+    SnapshotPurpose::Replica("geo".to_owned())
+}
+
+fn base_for(host: HostId) -> SnapshotPurpose {
+    SnapshotPurpose::Base(PoolRef { host, pool: "main".to_owned() })
+}
+
+#[test]
+fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes() {
+    let mut cluster = Cluster::protected(Automatic);
+    let common = cluster.job().point();
+    cluster.fail_over();
+    assert_eq!(cluster.start_copy(), (THREE, None));
+    cluster.work_until(None);
+    assert_eq!((cluster.targets(), cluster.exposure("pbx")), (vec![THREE], None));
+    assert!(!cluster.state().may_be_due(cluster.world.now));
+
+    cluster.revive(ONE);
+    assert_eq!(cluster.start_copy(), (ONE, Some(common)));
+    assert_eq!(cluster.targets(), [THREE], "the only copy stays until the new one is whole");
+    cluster.work_until(None);
+    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, replica()]);
+    assert_eq!(cluster.keepers(TWO), [replica(), base_for(ONE)]);
+    assert_eq!(cluster.keepers(THREE), []);
+}
+
+#[test]
+fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stale() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.fail_over();
+    cluster.revive(ONE);
+    cluster.finish_runs();
+    let common = cluster.job().point();
+    cluster.complete(ComputeCommand::Move(cluster.pbx, None));
+    cluster.clean(TWO);
+    assert_eq!(cluster.start_copy(), (TWO, Some(common)));
+    cluster.work_until(None);
+    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, base_for(TWO)]);
+    assert_eq!(cluster.keepers(TWO), [replica(), replica()]);
+}
+
+#[test]
+fn a_failed_copy_to_the_former_host_keeps_the_stand_in_and_waits_for_the_next_run() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.fail_over();
+    cluster.finish_runs();
+    cluster.revive(ONE);
+    cluster.start_copy();
+    cluster.answer(trouble(ProblemCode::NoSpace));
+    assert_eq!((cluster.due(), cluster.targets()), (vec![], vec![THREE]));
+    cluster.run("geo");
+    assert_eq!(cluster.targets(), [ONE]);
+}
+
+#[test]
+fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.clean(ONE);
+    cluster.finish_runs();
+    cluster.promise(ONE, Some(Absence::Stopped(3_600)));
+    cluster.lose(ONE);
+    assert_eq!((cluster.due(), cluster.targets()), (vec![], vec![ONE]));
+}
+
+#[test]
+fn a_server_fails_over_again_to_the_host_that_stands_in() {
+    let mut cluster = Cluster::protected(Automatic);
+    [4, 5, 6].into_iter().for_each(|number| _ = cluster.add_host(number));
+    cluster.fail_over();
+    cluster.finish_runs();
+    cluster.fail_over();
+    cluster.finish_runs();
+    assert_eq!((cluster.vps("pbx").place.host, cluster.targets()), (THREE, vec![TWO, HostId::new(4)]));
+}
+
+#[test]
+fn with_two_hosts_the_server_is_shown_as_unprotected_until_the_other_returns() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.order(CommandBody::RemoveHost { host: THREE });
+    cluster.lose(ONE);
+    cluster.take_over(false);
+    cluster.work_until(None);
+    assert_eq!((cluster.due(), cluster.exposure("pbx")), (vec![], Some("on_target")));
+    cluster.revive(ONE);
+    cluster.finish_runs();
+    assert_eq!((cluster.targets(), cluster.exposure("pbx")), (vec![ONE], None));
+}
+
+#[test]
+fn a_paused_job_follows_only_when_it_is_run() {
+    let mut cluster = Cluster::new();
+    cluster.replicate();
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    assert_eq!((cluster.due(), cluster.exposure("pbx")), (vec![], Some("no_recovery_point")));
+    cluster.run("geo");
+    assert_eq!(cluster.targets(), [ONE]);
+}

@@ -1,0 +1,138 @@
+//! Moves, stops and restarts that wait for a moment without a call.
+
+use super::*;
+
+const ALL_WORK: [IdleWork; 3] = [IdleWork::Move(Some(TWO)), IdleWork::Stop(Some(5)), IdleWork::Restart];
+
+impl Cluster {
+    /// Lets `pbx` run, and brings this work to its wait, with a deadline of ten minutes.
+    fn wait_for_idle(&mut self, work: IdleWork) {
+        self.observe("pbx", Condition::Running(None));
+        self.grant(ComputeCommand::WhenIdle(self.pbx, work, 600));
+        self.work_until(Some(Step::AwaitIdle));
+    }
+
+    fn awaiting(work: IdleWork) -> Self {
+        let mut cluster = Self::new();
+        cluster.wait_for_idle(work);
+        cluster
+    }
+}
+
+#[test]
+fn a_server_runs_on_while_its_job_waits_and_is_started_again_if_it_crashes() {
+    for work in ALL_WORK {
+        let mut cluster = Cluster::awaiting(work);
+        cluster.clean(ONE);
+        assert_eq!(cluster.state().state_of(cluster.vps("pbx")), VpsState::Running, "{work:?}");
+        let running = Running { vps: cluster.pbx, mac: None, is_impaired: false };
+        let actions =
+            Vec::from_iter(cluster.planned(ONE, &[running]).into_iter().map(|planned| planned.action));
+        assert_eq!(actions, [Action::AwaitIdle(cluster.pbx)], "{work:?}");
+        assert!(cluster.planned(ONE, &[]).iter().any(|planned| planned.is_restart), "{work:?}");
+    }
+}
+
+#[test]
+fn a_move_copies_ahead_and_stops_the_server_right_after_the_wait() {
+    let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
+    assert_eq!(cluster.job().transfers().count(), 2);
+    let epoch = cluster.vps("pbx").epoch;
+    cluster.answer(Ok(Output::Done));
+    assert_eq!((cluster.job().step(), cluster.vps("pbx").epoch), (Some(Step::Stop), epoch.next()));
+    cluster.work_until(None);
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+}
+
+#[test]
+fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_on() {
+    let mut cluster = Cluster::awaiting(IdleWork::Stop(Some(5)));
+    assert!(cluster.vps("pbx").is_on);
+    cluster.answer(Ok(Output::Done));
+    assert_eq!((cluster.vps("pbx").is_on, cluster.vps("pbx").stop_grace), (false, 5));
+
+    let mut cluster = Cluster::awaiting(IdleWork::Restart);
+    cluster.answer(Ok(Output::Done));
+    assert_eq!(cluster.job().step(), Some(Step::Stop));
+    cluster.refuse(
+        ComputeCommand::Cancel(cluster.job().id),
+        "cannot_cancel",
+        "is stopping the server already",
+    );
+    cluster.work_until(None);
+    assert!(cluster.vps("pbx").is_on);
+}
+
+#[test]
+fn the_work_goes_on_at_its_deadline_and_not_before() {
+    for work in ALL_WORK {
+        let mut cluster = Cluster::awaiting(work);
+        cluster.world.pass(599);
+        assert_eq!(cluster.due(), [], "{work:?}");
+        cluster.world.pass(2);
+        cluster.due();
+        assert_eq!(cluster.job().output_of(Step::AwaitIdle), Some(&Output::Overdue), "{work:?}");
+    }
+}
+
+#[test]
+fn a_cancelled_wait_leaves_the_server_as_it_was() {
+    for work in ALL_WORK {
+        let mut cluster = Cluster::awaiting(work);
+        cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+        cluster.world.pass(601);
+        assert_eq!(cluster.due(), [], "{work:?}");
+        assert!(cluster.vps("pbx").is_on && cluster.vps("pbx").place.host == ONE, "{work:?}");
+    }
+}
+
+#[test]
+fn a_server_that_does_not_run_is_not_waited_for() {
+    let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    assert!(matches!(cluster.actions(ONE)[0], Action::Report(Report::Step { step: Step::AwaitIdle, .. })));
+
+    let mut cluster = Cluster::new();
+    let events = cluster.grant(ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Stop(None), 600));
+    assert_eq!(Vec::from_iter(events.iter().map(Event::kind)), [Kind::VpsPowerSet]);
+}
+
+#[test]
+fn a_second_wait_for_the_same_server_and_a_bad_deadline_are_refused() {
+    for (first, second) in ALL_WORK.into_iter().flat_map(|first| ALL_WORK.map(|second| (first, second))) {
+        let mut cluster = Cluster::awaiting(first);
+        cluster.refuse(ComputeCommand::WhenIdle(cluster.pbx, second, 600), "vps_busy", "pbx");
+    }
+    let mut cluster = Cluster::new();
+    let too_long = ComputeCommand::WhenIdle(cluster.pbx, IdleWork::Restart, MAX_DEADLINE_SECONDS + 1);
+    cluster.refuse(too_long, "invalid_value", "deadline_seconds: '86401'");
+}
+
+#[test]
+fn a_wait_does_not_hold_up_a_failover() {
+    for work in ALL_WORK {
+        let mut cluster = Cluster::protected(FailoverMode::Automatic);
+        cluster.wait_for_idle(work);
+        cluster.fail_over();
+        assert_eq!(
+            (cluster.vps("pbx").place.host, cluster.state().open_jobs().count()),
+            (TWO, 0),
+            "{work:?}"
+        );
+    }
+}
+
+#[test]
+fn a_move_that_waits_does_not_hold_up_the_copies_of_other_servers() {
+    let mut cluster = Cluster::protected(FailoverMode::Manual);
+    cluster.create(new("other"));
+    // The first run has the server in its list already.
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    cluster.wait_for_idle(IdleWork::Move(Some(THREE)));
+    for state in [RunState::CompletedWithErrors, RunState::Completed] {
+        let [_, copy] = &cluster.start_due()[..] else { panic!() };
+        cluster.work_on(copy.id, None);
+        assert_eq!((cluster.last_run("geo").state(), cluster.last_run("geo").tally.completed), (state, 1));
+        cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    }
+}

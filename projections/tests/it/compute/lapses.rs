@@ -1,0 +1,158 @@
+//! When the leader knows that the leases of another host have ended.
+
+use std::time::Duration;
+
+use FailoverMode::{Automatic, Manual};
+use projections::plan::lapses::{Lapses, Leader};
+
+use super::*;
+
+/// A lease of 20 s, 0.2 % for the drift of clocks, and the margin.
+const WAIT: Duration = Duration::from_millis(22_040);
+/// When the leader last heard the first host.
+const HEARD: Duration = Duration::from_secs(100);
+
+impl Cluster {
+    /// What the third host reports, which leads since `elected`.
+    fn lapsed(&self, lapses: &Lapses, elected: Duration, now: Duration) -> Vec<Report> {
+        lapses.due(self.state(), Leader { host: THREE, since: elected, now, log_now: self.world.now })
+    }
+
+    /// Checks that the leader makes its report at this time, and not before.
+    #[track_caller]
+    fn expect_at(&self, lapses: &Lapses, elected: Duration, time: Duration, report: Report) {
+        assert_eq!(self.lapsed(lapses, elected, time.saturating_sub(Duration::from_millis(1))), []);
+        assert_eq!(self.lapsed(lapses, elected, time), [report]);
+    }
+}
+
+fn heard() -> Lapses {
+    let mut lapses = Lapses::default();
+    lapses.heard(ONE, HEARD);
+    lapses
+}
+
+#[test]
+fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further() {
+    let mut cluster = Cluster::protected(Automatic);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT), [], "the log has the host as active");
+    cluster.lose(ONE);
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT), [], "the target is being checked");
+    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.job().id)), []);
+    cluster.work_until(Some(Step::Stop));
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::Lapsed(cluster.job().id));
+}
+
+#[test]
+fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
+    let (mut cluster, mut lapses, later) = (Cluster::protected(Manual), heard(), HEARD * 2);
+    cluster.lose(ONE);
+    cluster.take_over(false);
+    let lapsed = Report::Lapsed(cluster.job().id);
+    cluster.expect_at(&lapses, later, later + WAIT, lapsed.clone());
+    cluster.expect_at(&Lapses::default(), later, later + WAIT, lapsed.clone());
+    lapses.heard(ONE, later);
+    cluster.expect_at(&lapses, Duration::ZERO, later + WAIT, lapsed);
+}
+
+#[test]
+fn a_leader_never_takes_itself_for_silent() {
+    let mut cluster = Cluster::protected(Manual);
+    cluster.take_over(false);
+    let leader = Leader { host: ONE, since: Duration::ZERO, now: HEARD * 9, log_now: cluster.world.now };
+    assert_eq!(Lapses::default().due(cluster.state(), leader), []);
+}
+
+#[test]
+fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
+    let mut cluster = Cluster::protected(Automatic);
+    let [alpha, urgent, zulu] = ["alpha", "urgent", "zulu"].map(|name| cluster.create(new(name)));
+    cluster.grant(set_option(urgent, VpsOption::Priority(900)));
+    cluster.grant(set_option(zulu, VpsOption::Priority(5)));
+    cluster.run("geo");
+    cluster.lose(ONE);
+    let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
+    assert_eq!(reports, [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver));
+    reports.into_iter().for_each(|report| drop(cluster.report(THREE, report)));
+    assert_eq!(cluster.state().open_jobs().count(), 4, "they run side by side");
+}
+
+#[test]
+fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
+    let mut cluster = Cluster::protected(Automatic);
+    let known = cluster.state().leases_of(ONE);
+    cluster.report(ONE, Report::Terms(known.since, LeaseTerms { unplugs: false, ..known.terms }));
+    cluster.lose(ONE);
+    let wait = Duration::from_secs(20 + 60 + 10);
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
+}
+
+#[test]
+fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
+    let (mut cluster, mut lapses) = (Cluster::protected(Automatic), heard());
+    lapses.follow(cluster.state(), Duration::ZERO);
+    cluster.promise(ONE, Some(Absence::Stopped(1_000)));
+    cluster.lose(ONE);
+    assert_eq!(cluster.lapsed(&lapses, Duration::ZERO, HEARD * 99), [], "it has not seen these terms yet");
+    lapses.follow(cluster.state(), HEARD);
+    lapses.follow(cluster.state(), HEARD * 2);
+    let wait = Duration::from_secs(1_000 + 2 + 2);
+    cluster.expect_at(&lapses, Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
+    cluster.take_over(false);
+    assert_eq!(cluster.planned(TWO, &[])[0].after, wait);
+    let stopped_at = cluster.state().leases_of(ONE).since;
+    assert_eq!(cluster.state().lease_end(cluster.vps("pbx")), Some(stopped_at.after(wait)));
+}
+
+#[test]
+fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
+    let mut cluster = Cluster::protected(Automatic);
+    let before = cluster.state().leases_of(ONE);
+    cluster.promise(ONE, Some(Absence::ShutDown));
+    cluster.lose(ONE);
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD, Report::FailOver(cluster.pbx));
+
+    cluster.revive(ONE);
+    cluster.promise(ONE, None);
+    let late = LeaseTerms { absence: Some(Absence::ShutDown), ..before.terms };
+    assert_eq!(cluster.report(ONE, Report::Terms(before.since, late)), []);
+    cluster.lose(ONE);
+    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
+}
+
+#[test]
+fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.world.pass(22);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
+    cluster.world.pass(1);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), [Report::FailOver(cluster.pbx)]);
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    cluster.work_until(Some(Step::Stop));
+    assert_eq!(cluster.answer(trouble(ProblemCode::EnginesUnreachable)), []);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
+    assert_eq!(cluster.planned(TWO, &[])[0].after, WAIT);
+}
+
+#[test]
+fn the_takeover_of_a_server_without_a_lease_never_lapses() {
+    let mut cluster = Cluster::protected(FailoverMode::Forced);
+    cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
+    cluster.take_over(false);
+    cluster.lose(ONE);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD * 99), []);
+    assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.job().id)), []);
+    assert_eq!(cluster.actions(TWO), []);
+}
+
+#[test]
+fn beside_a_host_of_level_10_the_leader_shortens_no_wait() {
+    let mut cluster = Cluster::at_level(Level::new(10));
+    cluster.replicate();
+    cluster.lose(ONE);
+    cluster.take_over(false);
+    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD * 99), []);
+}

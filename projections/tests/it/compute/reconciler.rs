@@ -1,0 +1,332 @@
+//! The order in which a host's process renews leases, reports its terms and starts servers.
+
+use std::time::Duration;
+
+use FailoverMode::{Forced, Manual};
+use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
+use projections::plan::leases::Situation;
+use projections::plan::reconciler::{Effect, Reconciler};
+
+use super::*;
+
+/// A host's process, whose shell is the test.
+struct Process {
+    host: HostId,
+    reconciler: Reconciler,
+    now: Duration,
+    lease_seconds: u32,
+    /// What the reconciler has asked for, and the test has not taken yet.
+    effects: Vec<Effect>,
+}
+
+impl Process {
+    fn start(host: HostId) -> Self {
+        let (now, effects) = (Duration::from_secs(1_000), Vec::new());
+        Self { host, reconciler: Reconciler::new(host, now), now, lease_seconds: 20, effects }
+    }
+
+    /// A process of the first host that has replaced the terms which it found.
+    fn settled(cluster: &mut Cluster) -> Self {
+        let mut process = Self::start(ONE);
+        (0..3).for_each(|_| drop(process.round(cluster)));
+        process
+    }
+
+    fn at<'a>(&self, cluster: &'a Cluster) -> Situation<'a> {
+        Situation { compute: cluster.state(), lease_seconds: self.lease_seconds, now: self.now }
+    }
+
+    fn take<T>(&mut self, pick: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
+        let taken = self.effects.iter().filter_map(&pick).collect();
+        self.effects.retain(|effect| pick(effect).is_none());
+        taken
+    }
+
+    fn advance(&mut self, cluster: &Cluster, seconds: u64) {
+        self.now += Duration::from_secs(seconds);
+        self.reconciler.advance(self.at(cluster), &mut self.effects);
+    }
+
+    /// Tells the reconciler that no server runs.
+    fn find_none_running(&mut self, cluster: &Cluster) {
+        self.reconciler.observed(self.at(cluster), Some(&[]), &mut self.effects);
+    }
+
+    /// Answers the request for a majority, if there is one.
+    fn confirm(&mut self, cluster: &Cluster, has_majority: bool) {
+        for () in self.take(|effect| (*effect == Effect::Confirm).then_some(())) {
+            self.reconciler.leases.confirmed(self.at(cluster), has_majority, &mut self.effects);
+        }
+    }
+
+    fn take_lease(&mut self) -> Option<EngineRequest> {
+        let mut sent =
+            self.take(|effect| if let Effect::Lease(sent) = effect { Some(sent.clone()) } else { None });
+        assert!(sent.len() <= 1, "{sent:?}");
+        sent.pop()
+    }
+
+    /// Lets the engine service apply the grant, if there is one.
+    fn apply_grant(&mut self, cluster: &Cluster) -> Option<LeaseGrant> {
+        let EngineRequest::LeaseFrom(grant) = self.take_lease()? else { panic!() };
+        let answer = Ok(EngineResponse::Leased { unplugs: true });
+        self.reconciler.leases.granted(self.at(cluster), answer, &mut self.effects);
+        Some(grant)
+    }
+
+    fn take_reports(&mut self) -> Vec<Report> {
+        self.take(|effect| if let Effect::Report(report) = effect { Some(report.clone()) } else { None })
+    }
+
+    fn submit_reports(&mut self, cluster: &mut Cluster) {
+        self.take_reports().into_iter().for_each(|report| drop(cluster.report(self.host, report)));
+    }
+
+    /// A renewal whose reports have not reached the log yet.
+    fn renew(&mut self, cluster: &Cluster, has_majority: bool) -> Option<LeaseGrant> {
+        self.advance(cluster, 2);
+        self.confirm(cluster, has_majority);
+        self.apply_grant(cluster)
+    }
+
+    fn round(&mut self, cluster: &mut Cluster) -> Option<LeaseGrant> {
+        let grant = self.renew(cluster, true);
+        self.submit_reports(cluster);
+        grant
+    }
+
+    /// The actions that begin now.
+    fn begun(&mut self, cluster: &Cluster) -> Vec<Action> {
+        self.advance(cluster, 0);
+        self.take(
+            |effect| if let Effect::Run(planned) = effect { Some(planned.action.clone()) } else { None },
+        )
+    }
+
+    fn seconds_left(&self, grant: &LeaseGrant) -> u64 {
+        Duration::from_millis(grant.until_millis).saturating_sub(self.now).as_secs()
+    }
+}
+
+impl Cluster {
+    /// What a new process of this host first grants.
+    pub(super) fn first_grant(&self, host: HostId) -> LeaseGrant {
+        Process::start(host).renew(self, true).unwrap()
+    }
+}
+
+#[test]
+fn a_lease_counts_from_the_request_for_a_majority_and_grants_go_one_at_a_time() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    process.advance(&cluster, 2);
+    process.advance(&cluster, 7);
+    process.confirm(&cluster, true);
+    process.advance(&cluster, 3);
+    assert!(!process.effects.contains(&Effect::Confirm));
+    let grant = process.apply_grant(&cluster).unwrap();
+    assert_eq!((process.seconds_left(&grant), grant.renewed), (20 - 7 - 3, vec![(cluster.pbx, 60)]));
+    assert_eq!(process.renew(&cluster, false), None);
+}
+
+#[test]
+fn a_replicated_server_starts_only_after_a_renewal() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    process.find_none_running(&cluster);
+    for _ in 0..30 {
+        process.renew(&cluster, false);
+        assert_eq!(process.begun(&cluster), []);
+        process.now += Duration::from_secs(2);
+        process.find_none_running(&cluster);
+    }
+    process.advance(&cluster, 2);
+    process.confirm(&cluster, true);
+    assert_eq!(process.begun(&cluster), [], "the engine service has no lease yet");
+    process.apply_grant(&cluster);
+    assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]));
+}
+
+#[test]
+fn a_start_is_given_up_if_a_takeover_began_before_its_renewal() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    process.find_none_running(&cluster);
+    process.advance(&cluster, 2);
+    cluster.take_over(false);
+    process.confirm(&cluster, true);
+    assert_eq!(process.apply_grant(&cluster).unwrap().renewed, []);
+    assert_eq!(process.begun(&cluster), []);
+}
+
+#[test]
+fn the_first_transfer_of_a_server_follows_its_first_lease() {
+    let mut cluster = Cluster::new();
+    let mut process = Process::settled(&mut cluster);
+    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    cluster.due();
+    cluster.work_until(Some(Step::Send));
+    process.now += Duration::from_secs(1);
+    process.find_none_running(&cluster);
+    assert_eq!(process.begun(&cluster), []);
+    assert_eq!(process.round(&mut cluster).unwrap().renewed, [(cluster.pbx, 60)]);
+    assert!(matches!(process.begun(&cluster)[0], Action::Transfer(_)));
+}
+
+#[test]
+fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
+    let mut cluster = Cluster::new();
+    let mut process = Process::settled(&mut cluster);
+    assert_eq!(process.round(&mut cluster), None);
+    cluster.replicate();
+    assert_eq!(process.round(&mut cluster).unwrap().renewed.len(), 1);
+}
+
+#[test]
+fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found() {
+    for absence in [None, Some(Absence::ShutDown)] {
+        let (mut cluster, mut process) = (Cluster::protected(Manual), Process::start(ONE));
+        cluster.promise(ONE, absence);
+        let found = cluster.state().leases_of(ONE);
+        process.find_none_running(&cluster);
+        for _ in 0..3 {
+            assert_eq!(process.renew(&cluster, true).is_some(), absence.is_none());
+            assert_eq!(process.begun(&cluster), []);
+        }
+        process.submit_reports(&mut cluster);
+        let late = LeaseTerms { absence: Some(Absence::ShutDown), ..found.terms };
+        assert_eq!(cluster.report(ONE, Report::Terms(found.since, late)), []);
+        process.round(&mut cluster);
+        assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]), "{absence:?}");
+        assert!(!cluster.state().is_away(ONE));
+    }
+}
+
+#[test]
+fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
+    let (mut cluster, mut process) = (Cluster::new(), Process::start(ONE));
+    process.round(&mut cluster);
+    process.advance(&cluster, 2);
+    process.confirm(&cluster, true);
+    process.submit_reports(&mut cluster);
+    assert!(!cluster.state().leases_of(ONE).terms.unplugs);
+    process.apply_grant(&cluster);
+    process.submit_reports(&mut cluster);
+    assert_eq!(
+        cluster.state().leases_of(ONE).terms,
+        LeaseTerms { seconds: 20, unplugs: true, absence: None }
+    );
+}
+
+#[test]
+fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.vps("pbx")).as_secs();
+    for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
+        process.lease_seconds = seconds;
+        cluster.report(ONE, Report::Survey(Some(survey()), seconds));
+        assert_eq!(waits(&cluster), wait);
+        let grant = process.round(&mut cluster).unwrap();
+        assert_eq!(process.seconds_left(&grant), granted);
+    }
+}
+
+#[test]
+fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    process.reconciler.leave(Absence::Stopped(3_600));
+    for _ in 0..2 {
+        let grant = process.renew(&cluster, true).unwrap();
+        assert_eq!((process.seconds_left(&grant), process.reconciler.leases.has_left()), (20, false));
+    }
+    process.submit_reports(&mut cluster);
+    let grant = process.renew(&cluster, false).unwrap();
+    assert_eq!(process.seconds_left(&grant), 3_600 - 4, "it counts from before the first report");
+    assert!(process.reconciler.leases.has_left() && cluster.state().is_away(ONE));
+}
+
+#[test]
+fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    process.reconciler.leave(Absence::Stopped(3_600));
+    assert_eq!([(); 3].map(|()| process.renew(&cluster, false)), [None, None, None]);
+    assert!(process.reconciler.leases.has_left());
+}
+
+#[test]
+fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back() {
+    let (mut cluster, mut process) = (Cluster::protected(Manual), Process::start(ONE));
+    cluster.promise(ONE, Some(Absence::Stopped(3_600)));
+    cluster.take_over(false);
+    assert_eq!(process.round(&mut cluster).unwrap().revoked, [cluster.pbx]);
+    assert!(cluster.state().is_away(ONE));
+    process.round(&mut cluster);
+    assert!(!cluster.state().is_away(ONE));
+}
+
+#[test]
+fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged() {
+    for (has_majority, grace) in [(true, 60), (false, 0)] {
+        let mut cluster = Cluster::protected(FailoverMode::Automatic);
+        let mut process = Process::settled(&mut cluster);
+        cluster.fail_over();
+        process.find_none_running(&cluster);
+        let revoked = process.renew(&cluster, has_majority).map(|grant| grant.revoked);
+        assert_eq!(revoked, has_majority.then(|| vec![cluster.pbx]));
+        let [Action::Both(EngineRequest::Stop(_, given), _)] = process.begun(&cluster)[..] else { panic!() };
+        assert_eq!(given, grace);
+    }
+}
+
+#[test]
+fn a_lease_is_released_only_once_the_log_has_its_waiver() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    cluster.grant(replication(geo(2), false, Forced, None));
+    assert_eq!(process.renew(&cluster, true).unwrap().released, []);
+    assert_eq!(process.renew(&cluster, false), None);
+    process.submit_reports(&mut cluster);
+    assert_eq!(process.renew(&cluster, false).unwrap().released, [cluster.pbx], "that needs no majority");
+}
+
+#[test]
+fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    cluster.lose(TWO);
+    process.round(&mut cluster);
+    assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
+
+    cluster.revive(TWO);
+    process.advance(&cluster, 2);
+    process.confirm(&cluster, true);
+    assert_eq!(process.take_reports(), []);
+    assert_eq!(process.apply_grant(&cluster).unwrap().renewed.len(), 1);
+    let [late @ Report::Leased(_)] = &process.take_reports()[..] else { panic!() };
+
+    cluster.lose(TWO);
+    assert_eq!(process.round(&mut cluster).unwrap().released, []);
+    assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
+    assert_eq!(cluster.report(ONE, late.clone()), []);
+    assert_eq!(cluster.first_grant(ONE).released, [], "a new process asks for its own waiver");
+}
+
+#[test]
+fn beside_a_host_of_level_10_a_process_sends_the_older_request_and_no_terms() {
+    let (mut cluster, mut process) = (Cluster::at_level(Level::new(10)), Process::start(ONE));
+    cluster.replicate();
+    cluster.lose(TWO);
+    process.advance(&cluster, 0);
+    process.confirm(&cluster, true);
+    let older = EngineRequest::Lease { millis: 20_000, renewed: vec![(cluster.pbx, 60)], released: vec![] };
+    assert_eq!(process.take_lease(), Some(older));
+    process.reconciler.leases.granted(process.at(&cluster), Ok(EngineResponse::Done), &mut process.effects);
+    process.reconciler.leave(Absence::Stopped(3_600));
+    process.advance(&cluster, 0);
+    assert!(process.reconciler.leases.has_left());
+    assert_eq!((process.take_reports(), process.take_lease()), (vec![], None));
+}
