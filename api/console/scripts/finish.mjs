@@ -17,6 +17,7 @@ const TEXTS = {
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
   endpoints: ['endpoints', 'service'],
+  failover: ['compute', 'failover'],
   partitions: ['access', 'compute', 'partitions'],
   replication: ['compute', 'jobs'],
   service: ['alerts', 'service'],

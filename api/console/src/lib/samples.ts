@@ -84,6 +84,9 @@ export function sampleHost(change: Partial<Host> = {}): Host {
     authority: null,
     protection: [],
     alerts: [],
+    draining: false,
+    long_lease_until: null,
+    unplugs: true,
     this: false,
     ...change,
   };

@@ -6,6 +6,9 @@
   import { escapeInvisible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Item from './Item.svelte';
   import { linkOf, nameOf, rowsOf, type Row } from './rows';
   import Silence from './Silence.svelte';
@@ -19,6 +22,10 @@
   const say = words.alerts;
   const rows = $derived(rowsOf(alerts));
   const shown = $derived(Math.max(SHOWN, rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null).length));
+  const form = laterWithTexts(() => import('../failover/HostTakeoverForm.svelte'), ['compute', 'failover']);
+  /** The host whose takeover is asked for. Its form outlives the alert. */
+  let source = $state.raw<Alert['subject'] | null>(null);
+  $effect(() => (source === null ? undefined : void form.load()));
 </script>
 
 {#snippet item({ alerts, what, advice, isWorded, link }: Row)}
@@ -33,6 +40,8 @@
       </p>
     {/each}
     {#snippet actions()}
+      {@const { kind, subject, servers } = alerts[0]}
+      {#if kind === 'host-inactive' && servers.length > 0 && may('vps.takeover')}<Act kind="small" label={say.takeOverOf(subject.name)} onclick={() => (source = subject)}>{say.takeOver}</Act>{/if}
       {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>{link.text}</a>{/if}
       <Silence {alerts} {what} />
     {/snippet}
@@ -46,6 +55,7 @@
     <ul>{#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}</ul>
   </details>
 {/if}
+{#if source !== null && form.Component !== null}<form.Component host={source} onclose={() => (source = null)} />{/if}
 
 <style>
   ul {

@@ -27,7 +27,7 @@ type Place = [text: keyof typeof words.alerts.see, href: string];
 
 const MAX_NAMES = 3;
 /** Kinds whose alerts each lead to a page of their own. */
-const ALONE = /^(?:host-inactive|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
+const ALONE = /^(?:host-inactive|drain-stuck|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
 const PLACES: Record<string, Place> = {
   countries: ['countries', COUNTRIES],
@@ -82,7 +82,8 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
   switch (subject.type) {
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];
-      if (kind === 'host-inactive' && servers.length > 0) return ['itsServers', `/vps?host=${id}`];
+      if (kind === 'drain-stuck') return ['drain', `/hosts?open=${id}`];
+      if ((kind === 'host-inactive' || kind === 'failover-held') && servers.length > 0) return ['itsServers', `/vps?host=${id}`];
       return [kind === 'unprotected' || kind === 'untested' ? 'test' : 'hosts', isOne ? `/hosts?open=${id}` : '/hosts'];
     case 'server': {
       if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];

@@ -10,7 +10,8 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { HostStorage } from '../compute/dto';
-  import { done, refuse, whole } from '../compute/writes';
+  import { refuse, whole } from '../compute/fields';
+  import { done } from '../compute/writes';
 
   const { onclose }: { onclose: () => void } = $props();
 

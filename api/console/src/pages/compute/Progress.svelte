@@ -1,6 +1,8 @@
 <!-- How far a task at work is, and what it waits for. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
   import type { Task } from './dto';
   import { size, speed } from './units';
 
@@ -15,7 +17,7 @@
       task.done_bytes && (task.total_bytes ? say.of(size(task.done_bytes), size(task.total_bytes)) : size(task.done_bytes)),
       task.rate && speed(task.rate.mbps),
       task.attempt > 1 && say.attempt(task.attempt),
-      task.waits_for,
+      task.idle === null && task.waits_for,
     ]
       .filter(Boolean)
       .join(' · '),
@@ -24,6 +26,7 @@
 
 <progress max={task.steps.length} value={task.steps_done + share} aria-label={say.progress}></progress>
 <div class="dim small">{text}</div>
+{#if task.idle !== null}<div class="small">{say.callsNow(task.idle.calls)} {say.deadlineAt(shortTime(task.idle.deadline, clock.now))}</div>{/if}
 
 <style>
   progress {

@@ -13,7 +13,8 @@
   import type { Point, Started } from './dto';
   import { ownNetworks } from './own-networks';
   import Remark from './Remark.svelte';
-  import { began, given } from './writes';
+  import { given } from './fields';
+  import { began } from './writes';
 
   const { point, onclose }: { point: Point; onclose: () => void } = $props();
 

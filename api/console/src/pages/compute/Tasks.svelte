@@ -26,7 +26,8 @@
   $effect(() => tasks.follow());
 
   const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.pool;
-  const nameOf = (task: Task) => `${say.kinds[task.kind]} ${subjectOf(task)}`;
+  const kindOf = (task: Task) => (task.automatic ? say.failover : say.kinds[task.kind]);
+  const nameOf = (task: Task) => `${kindOf(task)} ${subjectOf(task)}`;
   const cancel = (task: Task) => act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
 </script>
 
@@ -40,7 +41,7 @@
       <tbody>
         {#each tasks.value.items as task (task.id)}
           <tr>
-            <th scope="row" class="wide">{say.kinds[task.kind]} <strong>{subjectOf(task)}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
+            <th scope="row" class="wide">{kindOf(task)} <strong>{subjectOf(task)}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
             <td class="wide state">
               {#if task.state === 'running'}<Progress {task} />{:else}<State state={task.state} />{/if}
               {#if task.problem !== null}<div class="small problem">{task.problem.detail}</div>{/if}

@@ -30,3 +30,5 @@ export type Measured = Schemas['LinkMeasured'];
 export type Dataset = Schemas['Dataset'];
 export type History = Schemas['VpsHistory'];
 export type HostLoad = Schemas['HostLoad'];
+export type HostServers = Schemas['HostServers'];
+export type HostTasks = Schemas['HostTasksStarted'];

@@ -1,27 +1,15 @@
-/** What forms and buttons share: reading fields, and telling how a write or its task ended. */
+/** What forms and buttons share: telling how a write or its task ended. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
-import { Problem } from '../../lib/problem';
 import { attempt } from '../../state/attempt';
 import { refresh } from '../../state/polled.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { Started, Task } from './dto';
-import { readSize, readWhole } from './units';
 
 const WATCH_MS = 1500;
 /** After a quarter of an hour only the list of tasks shows the end. */
 const MAX_LOOKS = 600;
-
-/** Refuses a field as the host would. Call it within `Sending.run`. */
-export function refuse(field: string, text: string): never {
-  throw new Problem(422, 'invalid_field', text, null, { field });
-}
-
-export const whole = (field: string, text: string, least: number, most: number): number => readWhole(text, least, most) ?? refuse(field, words.compute.notWhole(text, least, most));
-export const bytes = (field: string, text: string): number => readSize(text) ?? refuse(field, words.compute.notSize(text));
-/** An empty field is left out of the request. */
-export const given = (text: string): string | undefined => text.trim() || undefined;
 
 /** Says that a write is done, and shows its effect. */
 export function done(about: string, text: string): void {
@@ -55,7 +43,7 @@ async function watch(about: string, name: string, id: string): Promise<void> {
 }
 
 /** What a task found out that its state does not say. */
-export function findings({ answers_sip: answers, mac_held_by: holder, stop }: Task): string[] {
+export function findings({ answers_sip: answers, mac_held_by: holder, overdue, stop }: Task): string[] {
   const say = words.compute;
-  return [answers !== null && (answers ? say.answers : say.silent), holder !== null && say.newMac(holder), stop?.graceful === false && say.killed(stop.grace_seconds)].filter((text) => text !== false);
+  return [answers !== null && (answers ? say.answers : say.silent), holder !== null && say.newMac(holder), overdue && say.overdue, stop?.graceful === false && say.killed(stop.grace_seconds)].filter((text) => text !== false);
 }

@@ -26,7 +26,7 @@ export const KINDS = {
     'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
     'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
     'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
-    'SipAnswered',
+    'SipAnswered', 'FailoverSet', 'LeaseTermsSet', 'LeasesWaived', 'JobDeadlineSet', 'DrainSet',
   ],
   alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],

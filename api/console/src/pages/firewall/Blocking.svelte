@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { formatPorts, formatSpan, formatSpans, readNumber, readPorts, readSpans, readWebhook } from './fields';
   import { PRESETS, presetOf, type Preset, type Settings } from './settings';
-  import Options from './Options.svelte';
+  import Options from '../../components/Options.svelte';
   import Setting from './Setting.svelte';
   import TextSetting from './TextSetting.svelte';
   import UserAgents from './UserAgents.svelte';

@@ -5,7 +5,7 @@
   import Carriers from './Carriers.svelte';
   import CountryPicker from './CountryPicker.svelte';
   import Database from './Database.svelte';
-  import Options from './Options.svelte';
+  import Options from '../../components/Options.svelte';
   import Setting from './Setting.svelte';
   import { may } from '../../state/session.svelte';
 

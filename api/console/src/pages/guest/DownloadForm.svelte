@@ -7,7 +7,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Point } from '../compute/dto';
-  import { refuse } from '../compute/writes';
+  import { refuse } from '../compute/fields';
   import { savedName } from './paths';
   import { save } from './save';
 

@@ -7,7 +7,8 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Vps } from '../compute/dto';
-  import { done, refuse } from '../compute/writes';
+  import { refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { targetPath } from './paths';
 
   const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();

@@ -17,7 +17,9 @@
   const heard = $derived(isHeard(host));
   const refused = $derived(hosts.writesRefused ?? (heard ? say.removeRefused : null));
   const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
+  const servers = laterWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
   $effect(() => void load.load());
+  $effect(() => (may('vps.read') ? void servers.load() : undefined));
 
   interface Fact {
     name: string;
@@ -52,6 +54,7 @@
 {#each host.alerts as { kind, detail } (kind)}
   <p class="alert">{visible(detail).split('. ').map(sentence).join(' ')}</p>
 {/each}
+{#if servers.Component !== null}<servers.Component {host} />{/if}
 {#if heard && load.Component !== null}<load.Component id={host.id} />{/if}
 <dl>
   {#each facts as { name, text, long } (name)}

@@ -3,6 +3,7 @@
   import ChevronRight from '@lucide/svelte/icons/chevron-right';
   import { words } from '../../words';
   import type { Host } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
@@ -34,6 +35,7 @@
     if (!heard) return '';
     return host.excluded ? say.excludedBy(visible(host.excluded.by)) : visible(host.firewall.reason);
   });
+  const lease = $derived(host.long_lease_until);
   const failed = $derived(unprotected(host.protection));
   const built = $derived(host.geo?.built_at ?? null);
   const days = $derived(built === null ? 0 : daysSince(built, clock.now));
@@ -45,6 +47,12 @@
       <ChevronRight size={14} strokeWidth={2} /><span class="mono">{host.name}</span>
     </button>
     <span class="under dim small mono">{host.address?.replace(/:\d+$/, '') ?? ''}</span>
+    {#if host.draining || lease !== null}
+      <div class="badges small">
+        {#if host.draining}<span>{say.drained}</span>{/if}
+        {#if lease !== null}<span>{say.stoppedInOrder}, {say.leaseUntil(shortTime(lease, clock.now))}</span>{/if}
+      </div>
+    {/if}
   </th>
   <td class="wide firewall" data-does={does}>
     <span class="does">{DOES[does]}</span>
@@ -126,6 +134,20 @@
 
   th .under {
     padding-inline-start: 20px;
+  }
+
+  .badges {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 4px;
+    padding: 4px 0 0 20px;
+  }
+
+  .badges span {
+    padding: 0 6px;
+    border: 1px solid var(--warn);
+    border-radius: var(--round);
+    color: var(--warn-text);
   }
 
   .kernel,

@@ -8,7 +8,8 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done, refuse } from '../compute/writes';
+  import { refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
   import LimitFields from './LimitFields.svelte';
   import { changedLimits, typedLimits } from './limits';
 

@@ -6,7 +6,7 @@
   import { linesOf } from '../../components/Lines.svelte';
   import type { Vps } from '../compute/dto';
   import { ownNetworks } from '../compute/own-networks';
-  import { bytes, refuse } from '../compute/writes';
+  import { bytes, refuse } from '../compute/fields';
   import type { Mode } from './filter';
   import FilterFields from './FilterFields.svelte';
   import LimitFields from './LimitFields.svelte';

@@ -9,7 +9,7 @@
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Options from '../firewall/Options.svelte';
+  import Options from '../../components/Options.svelte';
   import Setting from '../firewall/Setting.svelte';
   import Form from './Form.svelte';
   import Group from './Group.svelte';

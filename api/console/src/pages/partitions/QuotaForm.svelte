@@ -7,7 +7,8 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Quotas } from '../compute/dto';
-  import { done, refuse } from '../compute/writes';
+  import { refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { AMOUNTS, changedQuotas, isSet, isSize, shownAmount, typedQuotas, type Amount } from './quotas';
 
   const { quotas, onclose }: { quotas: Quotas; onclose: () => void } = $props();

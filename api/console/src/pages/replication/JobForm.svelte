@@ -17,9 +17,11 @@
   import Select from '../../components/Select.svelte';
   import type { Dataset, Job, Measured, Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done, refuse } from '../compute/writes';
+  import { refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
+  import FailoverFields from './FailoverFields.svelte';
   import Forecast from './Forecast.svelte';
-  import { CYCLES, selection, settings, SHORTEST_WITH_START, wishOf } from './wish';
+  import { CYCLES, failover, selection, settings, SHORTEST_WITH_START, wishOf } from './wish';
 
   const { kind, job, onclose }: { kind: Job['kind']; job: Job | null; onclose: () => void } = $props();
 
@@ -27,7 +29,7 @@
   const shared = words.compute;
   const sending = new Sending();
   const before = untrack(() => wishOf(job, kind));
-  const wish = $state({ ...before });
+  let wish = $state({ ...before });
   const isBackup = $derived(kind === 'backup');
   const servers = new Polled<Vps[]>(() => (may('vps.read') ? '/vps' : null), { fetch: getAll });
   const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
@@ -44,11 +46,11 @@
   function request() {
     if (job !== null) {
       const isSame = wish.selection === before.selection && wish.listed.join() === before.listed.join();
-      return { ...settings(wish, kind), ...(isSame ? {} : selection(wish)) };
+      return { ...settings(wish, kind), ...failover(wish, before, kind), ...(isSame ? {} : selection(wish)) };
     }
     if (wish.name.trim() === '') refuse('name', say.nameMissing);
     if (wish.target === '') refuse('to', say.targetMissing[kind]);
-    return { name: wish.name.trim(), [isBackup ? 'dataset' : 'to']: wish.target, ...settings(wish, kind), ...selection(wish) };
+    return { name: wish.name.trim(), [isBackup ? 'dataset' : 'to']: wish.target, ...settings(wish, kind), ...failover(wish, before, kind), ...selection(wish) };
   }
 
   async function send(): Promise<void> {
@@ -97,6 +99,7 @@
     {#if !isBackup}<Field name="keep" inputmode="numeric" label={say.keep} {sending} bind:value={wish.keep} />{/if}
     <Field name="limit" inputmode="numeric" placeholder={say.noLimit} label={say.limit} {sending} bind:value={wish.limit} />
   </div>
+  {#if !isBackup}<FailoverFields {sending} bind:wish />{/if}
   <Check label={say.enabled} bind:checked={wish.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}

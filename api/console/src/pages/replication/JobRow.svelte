@@ -2,6 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
+  import { duration } from '../../lib/countdown';
   import { shortTime } from '../../lib/format';
   import { attempt } from '../../state/attempt';
   import { clock } from '../../state/clock.svelte';
@@ -43,6 +44,12 @@
     <div class="dim small">{servers} → {job.dataset ?? job.to?.name}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}</div>
   </th>
   <td class="wide">{say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">{say.from(job.at)} {job.time_zone}</div>{/if}</td>
+  {#if job.failover !== null}
+    <td class="wide" data-label={say.failover} title={say.failoversMore[job.failover]}>
+      {say.failovers[job.failover]}
+      {#if job.failover === 'automatic' && job.effective_max_age_seconds !== null}<div class="dim small">{say.upToAge(duration(job.effective_max_age_seconds * 1000))}</div>{/if}
+    </td>
+  {/if}
   <td class="figures" data-label={say.next}>{#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(job.next_run_at, clock.now)}{/if}</td>
   <td data-label={say.last}>
     {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a href={route.with({ job: name, run: job.last_run.id })}><State state={job.last_run.state} isTask /></a>{/if}

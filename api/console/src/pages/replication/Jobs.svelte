@@ -41,7 +41,7 @@
   <Loading of={all} />
   {#if jobs.length > 0}
     <table class="rows" aria-label={say.jobs}>
-      <thead><tr><th>{say.job}</th><th>{say.cycle}</th><th>{say.next}</th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead><tr><th>{say.job}</th><th>{say.cycle}</th>{#if kind === 'replication'}<th>{say.failover}</th>{/if}<th>{say.next}</th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
       <tbody>{#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}</tbody>
     </table>
   {:else if all.value !== null}

@@ -2,13 +2,17 @@
 
 import { words } from '../../words';
 import type { Job } from '../compute/dto';
-import { given, refuse, whole } from '../compute/writes';
+import { readSpan, span, writeSpan } from '../compute/spans';
+import { given, refuse, whole } from '../compute/fields';
 
 /** In minutes. */
 export const CYCLES = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1440];
 export const SHORTEST_WITH_START = 120;
 const MAX_KEPT = 64;
 const MAX_MBPS = 1_000_000;
+/** The longest cycle for which a new job proposes the automatic failover: it then loses little. */
+const LONGEST_AUTOMATIC = 5;
+const MAX_AGE_SECONDS = [60, 31 * 86_400] as const;
 
 export type Wish = ReturnType<typeof wishOf>;
 
@@ -24,6 +28,9 @@ export function wishOf(job: Job | null, kind: Job['kind']) {
     zone: job?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone,
     keep: String(job?.keep ?? 2),
     limit: String(job?.limit_mbps ?? ''),
+    /** Null in a new job, until the user has chosen. */
+    failover: job?.failover ?? null,
+    maxAge: job?.max_age_seconds ? writeSpan(job.max_age_seconds) : '',
   };
 }
 
@@ -45,4 +52,19 @@ export function settings(wish: Wish, kind: Job['kind']) {
     keep: kind === 'backup' ? undefined : whole('keep', wish.keep, 1, MAX_KEPT),
     limit_mbps: wish.limit.trim() === '' ? 0 : whole('limit', wish.limit, 1, MAX_MBPS),
   };
+}
+
+export const failoverOf = ({ failover, every }: Wish) => failover ?? (every <= LONGEST_AUTOMATIC ? 'automatic' : 'manual');
+
+/** In seconds: what the hosts use if the job sets no age. */
+export const usualMaxAge = ({ every }: Wish): number => 2 * every * 60 + 3600;
+
+/** Only what differs from `before`: a cluster with an older host refuses these members. */
+export function failover(wish: Wish, before: Wish, kind: Job['kind']) {
+  if (kind === 'backup') return {};
+  const mode = failoverOf(wish);
+  const had = readSpan(before.maxAge);
+  const typed = () => (wish.maxAge.trim() === '' ? null : span('max_age_seconds', wish.maxAge, ...MAX_AGE_SECONDS));
+  const age = mode === 'automatic' ? typed() : had;
+  return { ...(mode !== failoverOf(before) && { failover: mode }), ...(age !== had && { max_age_seconds: age }) };
 }

@@ -10,7 +10,8 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { Vps } from '../compute/dto';
-  import { done, refuse, whole } from '../compute/writes';
+  import { refuse, whole } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { readCheck } from './check';
 
   const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();

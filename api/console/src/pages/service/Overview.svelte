@@ -76,6 +76,7 @@
       [shared.template, `${vps.template} (${vps.engine})`],
       [own.timeZone, vps.time_zone],
       [own.grace, String(vps.grace_seconds)],
+      [own.priority, String(vps.priority)],
       [own.lastStop, stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds))],
       [own.created, shortTime(vps.created_at, clock.now)],
     ]}

@@ -15,7 +15,7 @@
   import Rows from '../alerts/Rows.svelte';
   import Silence from '../alerts/Silence.svelte';
   import type { Vps } from '../compute/dto';
-  import { forms, restart } from '../vps/asked.svelte';
+  import { forms } from '../vps/asked.svelte';
   import { isHeld } from '../vps/servers';
   import { blockedAddresses, causeOf } from './verdict';
 
@@ -32,6 +32,7 @@
   /** The kinds of alerts that an item below tells, with more to it. */
   const told = $derived<Record<string, boolean>>({
     'host-inactive': vps.state === 'unknown',
+    'failover-held': vps.state === 'unknown' && vps.failover?.state === 'held',
     'server-silent': vps.state === 'not_answering',
     'server-paused': vps.state === 'paused',
     'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,
@@ -53,6 +54,8 @@
       {@const what = (isHostDown ? say.hostDown : say.hostSilent)(vps.host.name)}
       {@const { host, taken_at: at } = vps.recovery ?? { host: null, taken_at: null }}
       <Item severity="critical" {what} advice={host && at ? say.canGoOn(host.name, shortTime(at, clock.now)) : say.cannotGoOn}>
+        {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
+        {:else if vps.failover}<p>{say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}</p>{/if}
         {#snippet actions()}
           {#if host === null}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
           {:else if may('vps.takeover')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}>{words.vps.takeOver}</Act>{/if}
@@ -63,7 +66,7 @@
     {#if told['server-silent']}
       <Item severity="critical" what={say.silent} advice="{say.silentMore} {vps.restart_when_silent ? say.restartsItself : ''}">
         {#snippet actions()}
-          {#if may('vps.operate')}<Act kind="main" {refused} onclick={() => restart(vps)}>{words.vps.restart}</Act>{/if}
+          {#if may('vps.operate')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'restart', vps })}>{words.vps.restart}</Act>{/if}
           {@render silence('server-silent', say.silent)}
         {/snippet}
       </Item>

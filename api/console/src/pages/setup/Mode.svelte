@@ -1,7 +1,7 @@
 <!-- Watch first, or block at once. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Options from '../firewall/Options.svelte';
+  import Options from '../../components/Options.svelte';
   import type { Settings } from '../firewall/settings';
 
   const { mode, onchange }: { mode: Settings['mode']; onchange: (mode: Settings['mode']) => void } = $props();

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { SetupFacts } from '../../lib/dto';
   import { isNetwork, networksIn } from '../firewall/network';
-  import Options from '../firewall/Options.svelte';
+  import Options from '../../components/Options.svelte';
   import type { Answers } from './plan';
 
   interface Props {

@@ -7,7 +7,8 @@
   import Field from '../../components/Field.svelte';
   import type { HostStorage, Pool, Started } from '../compute/dto';
   import { size } from '../compute/units';
-  import { began, bytes, refuse } from '../compute/writes';
+  import { bytes, refuse } from '../compute/fields';
+  import { began } from '../compute/writes';
 
   const { pool, host, onclose }: { pool: Pool; host: HostStorage['host']; onclose: () => void } = $props();
 

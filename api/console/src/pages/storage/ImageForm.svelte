@@ -11,7 +11,8 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { HostStorage, Image, Started } from '../compute/dto';
-  import { began, done, given } from '../compute/writes';
+  import { given } from '../compute/fields';
+  import { began, done } from '../compute/writes';
 
   const { image, hosts, onclose }: { image: Image | null; hosts: readonly HostStorage[]; onclose: () => void } = $props();
 

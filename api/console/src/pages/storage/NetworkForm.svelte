@@ -9,7 +9,8 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { done, given, whole } from '../compute/writes';
+  import { given, whole } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { changedPolicy, policyOf, strangersTo } from './policy';
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';

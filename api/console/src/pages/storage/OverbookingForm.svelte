@@ -6,7 +6,8 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import { done, whole } from '../compute/writes';
+  import { whole } from '../compute/fields';
+  import { done } from '../compute/writes';
 
   const { percent, onclose }: { percent: number; onclose: () => void } = $props();
 

@@ -8,7 +8,8 @@
   import Select from '../../components/Select.svelte';
   import type { HostStorage, Started } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
-  import { began, bytes, given } from '../compute/writes';
+  import { bytes, given } from '../compute/fields';
+  import { began } from '../compute/writes';
 
   const { row, onclose }: { row: HostStorage; onclose: () => void } = $props();
 

@@ -6,7 +6,7 @@
   import Act from '../../components/Act.svelte';
   import Menu from '../../components/Menu.svelte';
   import type { Vps } from '../compute/dto';
-  import { forms, remove, restart, start } from './asked.svelte';
+  import { forms, remove, start } from './asked.svelte';
   import { fits, mainVerb } from './health';
   import { isHeld } from './servers';
 
@@ -22,12 +22,12 @@
   const say = words.vps;
   const id = $props.id();
   const refused = $derived(isHeld(vps) ? say.busy : null);
-  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'edit') => () => (forms.open = { form, vps });
+  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit') => () => (forms.open = { form, vps });
   const all = $derived<Action[]>([
     { key: 'takeOver', text: say.takeOver, isOffered: may('vps.takeover') && mainVerb(vps) === 'takeOver', run: () => (forms.open = { form: 'takeover', servers: [vps] }) },
     { key: 'start', text: say.start, isOffered: may('vps.operate') && fits('start', vps), run: () => start(vps) },
     { key: 'stop', text: say.stop, isOffered: may('vps.operate') && fits('stop', vps), run: ask('stop') },
-    { key: 'restart', text: say.restart, isOffered: may('vps.operate') && fits('restart', vps), run: () => restart(vps) },
+    { key: 'restart', text: say.restart, isOffered: may('vps.operate') && fits('restart', vps), run: ask('restart') },
     { key: 'clone', text: say.clone, isOffered: may('vps.edit'), run: ask('clone') },
     { key: 'edit', text: inRow ? say.rename : words.compute.edit, isOffered: may('vps.edit'), run: ask(inRow ? 'rename' : 'edit') },
     { key: 'move', text: say.move, isOffered: may('vps.takeover'), run: ask('move') },

@@ -10,7 +10,8 @@
   import type { Vps, VpsAddress } from '../compute/dto';
   import type { Link } from '../compute/link';
   import Remark from '../compute/Remark.svelte';
-  import { done, given, refuse } from '../compute/writes';
+  import { given, refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { pathOf } from './asked.svelte';
   import { MAX_CARDS, networksOf, placement } from './cards';
   import { flawOf, readMac } from './mac';

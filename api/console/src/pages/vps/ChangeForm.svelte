@@ -5,13 +5,15 @@
   import * as api from '../../lib/api';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
+  import { isProvider } from '../../state/session.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import { writeSize } from '../compute/units';
-  import { bytes, done, refuse, whole } from '../compute/writes';
+  import { bytes, refuse, whole } from '../compute/fields';
+  import { done } from '../compute/writes';
   import { readCpus, writeCpus } from './cpus';
   import Exclusion from './Exclusion.svelte';
   import { storageFacts } from './facts';
@@ -25,13 +27,13 @@
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
   $effect(() => (onlyName ? undefined : usage.follow()));
 
-  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup })));
+  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), priority: String(vps.priority), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup })));
 
   /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
   function changes() {
     const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', say.notCpus[vps.engine](wish.cpus));
     const before = { ...vps, cpus: vps.cpus ?? 0, time_zone: vps.time_zone ?? '' };
-    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion };
+    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), priority: whole('priority', wish.priority, 0, 1000), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion };
     return Object.fromEntries(Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value));
   }
 
@@ -48,6 +50,7 @@
     <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {vps.engine === 'qemu' ? say.atNextStart : say.memoryAtOnce}" {sending} bind:value={wish.memory} />
     <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{say.cpusHint[vps.engine]} {vps.engine === 'qemu' ? say.atNextStart : say.atOnce}" {sending} bind:value={wish.cpus} />
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
+    <Field name="priority" inputmode="numeric" label={say.priority} hint="{say.priorityHint} {isProvider() ? '' : say.priorityOfProvider}" {sending} bind:value={wish.priority} />
     {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atOnce}" {sending} bind:value={wish.zone} />{/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>

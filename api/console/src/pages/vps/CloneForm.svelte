@@ -14,7 +14,8 @@
   import Card from '../compute/Card.svelte';
   import type { Job, Started, Vps } from '../compute/dto';
   import { isOnLink, type Link } from '../compute/link';
-  import { began, given } from '../compute/writes';
+  import { given } from '../compute/fields';
+  import { began } from '../compute/writes';
   import { addressesOf } from './cards';
   import Exclusion from './Exclusion.svelte';
 

@@ -15,7 +15,8 @@
   import Card from '../compute/Card.svelte';
   import type { Created, HostStorage, Image, Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
-  import { began, bytes, given, refuse } from '../compute/writes';
+  import { bytes, given, refuse } from '../compute/fields';
+  import { began } from '../compute/writes';
   import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
   import { readCpus } from './cpus';

@@ -1,6 +1,7 @@
 <!-- The form that is asked for, and the accounts of a new telephone system. -->
 <script lang="ts">
   import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import Accounts from './Accounts.svelte';
   import AddressForm from './AddressForm.svelte';
   import { forms } from './asked.svelte';
@@ -9,19 +10,20 @@
   import MacForm from './MacForm.svelte';
   import MoveForm from './MoveForm.svelte';
   import StopForm from './StopForm.svelte';
-  import TakeoverForm from './TakeoverForm.svelte';
 
   const onclose = () => (forms.open = null);
   const create = new Later(() => import('./CreateForm.svelte'));
+  const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
   $effect(() => (forms.open?.form === 'create' ? void create.load() : undefined));
+  $effect(() => (forms.open?.form === 'takeover' ? void takeover.load() : undefined));
 </script>
 
 {#each forms.open === null ? [] : [forms.open] as asked (asked)}
   {#if asked.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
-  {:else if asked.form === 'takeover'}<TakeoverForm servers={asked.servers} point={asked.point} {onclose} />
+  {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component servers={asked.servers} point={asked.point} {onclose} />{/if}
   {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
-  {:else if asked.form === 'move'}<MoveForm vps={asked.vps} {onclose} />
-  {:else if asked.form === 'stop'}<StopForm vps={asked.vps} {onclose} />
+  {:else if asked.form === 'move' || asked.form === 'failback'}<MoveForm vps={asked.vps} verb={asked.form} {onclose} />
+  {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm vps={asked.vps} verb={asked.form} {onclose} />
   {:else if asked.form === 'mac'}<MacForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'address'}<AddressForm vps={asked.vps} old={asked.old} {onclose} />
   {:else}<ChangeForm vps={asked.vps} onlyName={asked.form === 'rename'} {onclose} />{/if}

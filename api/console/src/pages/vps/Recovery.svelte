@@ -16,7 +16,7 @@
   import Nothing from '../compute/Nothing.svelte';
   import Points from '../compute/Points.svelte';
   import Age from './Age.svelte';
-  import { drill, failBack, forms } from './asked.svelte';
+  import { drill, forms } from './asked.svelte';
 
   const { vps }: { vps: Vps } = $props();
 
@@ -36,6 +36,7 @@
 <Facts
   facts={[
     [say.replicatedBy, vps.replication_jobs.join(', ') || say.noJobs],
+    [say.copiedTo, vps.recovery?.copied_to.map(({ name }) => name).join(', ')],
     [say.backedUpBy, vps.backup_jobs.join(', ') || say.noJobs],
     [say.exclude, say.exclusions[vps.exclude_from_backup]],
     [say.drilled, vps.drilled_at === null ? say.notYet : shortTime(vps.drilled_at, clock.now)],
@@ -46,7 +47,7 @@
   {#snippet actions()}
     {#if may('vps.takeover')}
       {#if newest !== undefined}<Act kind="small" onclick={() => drill(vps, newest.host.id)}>{say.drillOn(newest.host.name)}</Act>{/if}
-      {#if former !== undefined}<Act kind="small" onclick={() => failBack(vps, former)}>{say.failBackTo(former)}</Act>{/if}
+      {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', vps })}>{say.failBackTo(former)}</Act>{/if}
     {/if}
   {/snippet}
   <Loading of={all} />

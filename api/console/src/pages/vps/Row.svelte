@@ -9,7 +9,7 @@
   import { filterMark } from '../compute/filter-mark';
   import Actions from './Actions.svelte';
   import Age from './Age.svelte';
-  import { marksOf } from './health';
+  import { failoverMark, marksOf } from './health';
   import Power from './Power.svelte';
   import { addressesInRow } from './servers';
 
@@ -42,6 +42,7 @@
   </th>
   <td>
     <Power {vps} {alerts} />
+    {#if failoverMark(vps) !== ''}<a class="small line mark" href={page}>{failoverMark(vps)}</a>{/if}
     {#each marksOf(vps, alerts) as mark (mark)}<a class="small line mark" href={page}>{say.marks[mark]}</a>{/each}
     {#if filterMark(vps) !== ''}<a class="small line mark" href="{page}?part=limits">{filterMark(vps)}</a>{/if}
   </td>

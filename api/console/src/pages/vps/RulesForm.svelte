@@ -7,7 +7,8 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Vps } from '../compute/dto';
-  import { done, whole } from '../compute/writes';
+  import { whole } from '../compute/fields';
+  import { done } from '../compute/writes';
 
   const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
 

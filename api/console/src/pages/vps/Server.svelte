@@ -14,6 +14,7 @@
   import { laterWithTexts } from '../guest/later';
   import Actions from './Actions.svelte';
   import { storageFacts } from './facts';
+  import { failoverMark } from './health';
   import { known } from './known';
   import OpenForm from './OpenForm.svelte';
   import { isAtWork, isHeld, partsOf } from './servers';
@@ -71,7 +72,7 @@
       {@const { what, why } = words.compute.exposures[vps.exposure.code]}
       <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
     {/if}
-    {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)}</Remark>{/if}
+    {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)} <strong>{failoverMark(vps)}</strong></Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
   {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}

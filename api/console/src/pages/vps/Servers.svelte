@@ -17,7 +17,7 @@
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
-  import { lampOf, marksOf } from './health';
+  import { failoverMark, lampOf, marksOf } from './health';
   import { getServers } from './known';
   import OpenForm from './OpenForm.svelte';
   import { isAtWork, isChosen, matches, steadyOrder } from './servers';
@@ -34,7 +34,7 @@
   const all = $derived(order(servers.value ?? []));
   const alerts = $derived(open.value ?? []);
   const search = $derived(route.params.get('q') ?? '');
-  const stateOf = (vps: Vps) => [shared.states[lampOf(vps, alerts).state], filterMark(vps), ...marksOf(vps, alerts).map((mark) => say.marks[mark])].join(' ');
+  const stateOf = (vps: Vps) => [shared.states[lampOf(vps, alerts).state], failoverMark(vps), filterMark(vps), ...marksOf(vps, alerts).map((mark) => say.marks[mark])].join(' ');
   const found = $derived(all.filter((vps) => isChosen(vps, route.params, alerts) && (search === '' || matches(vps, stateOf(vps), search))));
   const customers = $derived([...new Set(all.map(({ partition }) => partition))].sort().map((name) => ({ value: name, text: name })));
   const hosts = $derived([...new Map(all.map(({ host }) => [host.id, host.name]))].map(([value, text]) => ({ value, text })).sort((a, b) => a.text.localeCompare(b.text)));

@@ -1,4 +1,4 @@
-<!-- Stops a server, which gets some time to do so by itself. -->
+<!-- Stops or restarts a server, at once or at a moment without a call. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -7,25 +7,37 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import type { Vps } from '../compute/dto';
-  import { done, whole } from '../compute/writes';
+  import type { Started, Vps } from '../compute/dto';
+  import { whenIdle } from '../compute/spans';
+  import WhenIdle from '../compute/WhenIdle.svelte';
+  import { whole } from '../compute/fields';
+  import { began, done } from '../compute/writes';
   import { forms } from './asked.svelte';
+  import { mayHaveCalls } from './servers';
 
-  const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
+  const { vps, verb, onclose }: { vps: Vps; verb: 'stop' | 'restart'; onclose: () => void } = $props();
 
   const say = words.vps;
   const sending = new Sending();
   let grace = $state(untrack(() => String(vps.grace_seconds)));
+  let deadline = $state<string | null>(null);
 
-  async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('POST', `/vps/${vps.id}/stop`, { grace_seconds: whole('grace', grace, 0, 600) }))) === null) return;
+  async function request(): Promise<void> {
+    const body = { ...(verb === 'stop' && { grace_seconds: whole('grace', grace, 0, 600) }), ...whenIdle(deadline) };
+    const answer = await api.write<Started>('POST', `/vps/${vps.id}/${verb}`, body);
+    // A stop is a task only while it waits.
+    if (answer.task) return began(vps.name, verb, answer);
     forms.deadlines[vps.id] = clock.now + Number(grace) * 1000;
     done(vps.name, say.stops(vps.name));
-    onclose();
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(request)) !== null) onclose();
   }
 </script>
 
-<DialogForm title={words.compute.named(say.stop, vps.name)} submit={say.stop} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <p>{say.stopMore}</p>
-  <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={grace} />
+<DialogForm title={words.compute.named(say[verb], vps.name)} submit={say[verb]} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{deadline === null ? say.stopMore : say.stopIdleMore}</p>
+  {#if verb === 'stop'}<Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={grace} />{/if}
+  {#if mayHaveCalls(vps)}<WhenIdle {sending} calls={vps.service.calls} bind:deadline />{/if}
 </DialogForm>

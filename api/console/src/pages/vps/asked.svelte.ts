@@ -11,7 +11,7 @@ import { addressesOf, cardOfOnly } from './cards';
 
 export type Asked =
   | { form: 'create' }
-  | { form: 'clone' | 'rename' | 'move' | 'stop' | 'edit' | 'mac'; vps: Vps }
+  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac'; vps: Vps }
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; servers: readonly Vps[]; point?: Point };
 
@@ -38,13 +38,6 @@ export function start({ id, name }: Vps): Promise<void> {
   return act(name, words.vps.starts(name), () => api.write('POST', `/vps/${id}/start`));
 }
 
-export async function restart({ id, name }: Vps): Promise<void> {
-  const say = words.vps;
-  if (!(await questions.ask({ title: words.compute.named(say.restart, name), text: say.stopMore, yes: say.restart }))) return;
-  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/restart`));
-  if (started !== null) began(name, 'restart', started);
-}
-
 export async function remove({ id, name }: Vps): Promise<void> {
   const say = words.vps;
   if (!(await questions.ask({ title: words.compute.named(say.delete, name), text: say.deleteMore, yes: say.delete, typed: name }))) return;
@@ -62,13 +55,6 @@ export async function removeAddress(vps: Vps, address: string): Promise<void> {
   const effects = [say.phonesLose(address), card && say.cardGoes(card.name, card.mac), addressesOf(vps).length === 1 && say.lastAddress, say.addressApplies[vps.engine]];
   if (!(await questions.ask({ title: say.removeAddress(address), text: effects.filter(Boolean).join(' '), yes: words.compute.remove }))) return;
   await act(vps.name, words.compute.removed(address), () => api.write('DELETE', pathOf(vps, address)));
-}
-
-export async function failBack({ id, name }: Vps, host: string): Promise<void> {
-  const say = words.vps;
-  if (!(await questions.ask({ title: say.failBackTo(host), text: say.moveMore, yes: say.failBack }))) return;
-  const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/failback`));
-  if (started !== null) began(name, 'move', started);
 }
 
 export async function drill({ id, name }: Vps, to: string): Promise<void> {

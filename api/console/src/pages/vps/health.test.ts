@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { sampleAlert, sampleServer as server, sampleService as service } from '../../lib/samples';
 import { concerns } from '../alerts/concerns';
-import { fitting, lampOf, mainVerb, marksOf, stranded } from './health';
+import { failoverMark, fitting, lampOf, mainVerb, marksOf, stranded } from './health';
 import { isChosen } from './servers';
 
-const recovery = { taken_at: '2026-01-02T02:00:00Z', host: { id: '2', name: 'host2' }, age_seconds: 40, goal_seconds: 600, late: false };
+const recovery = { taken_at: '2026-01-02T02:00:00Z', host: { id: '2', name: 'host2' }, copied_to: [], age_seconds: 40, goal_seconds: 600, late: false };
 
 test('only a server that answers and has no trouble is green', () => {
   const trunks = [{ registrar: 'sip.example.net', state: 'refused' as const, status: 403, since: '' }];
@@ -36,6 +36,12 @@ test('an action on a selection leaves out the servers that it does not fit', () 
 test('servers whose host does not report are grouped by it', () => {
   const servers = [server({ state: 'unknown' }), server(), server({ state: 'unknown' }), server({ state: 'unknown', host: recovery.host })];
   expect(stranded(servers).map(({ host, servers }) => [host.name, servers.length])).toEqual([['host1', 2], ['host2', 1]]);
+});
+
+test('a failover that is held says why', () => {
+  const failover = { state: 'waiting', reason: null, detail: '', not_before: null } as const;
+  const servers = [server(), server({ failover }), server({ failover: { ...failover, state: 'held', reason: 'too_old' } })];
+  expect(servers.map(failoverMark)).toEqual(['', 'Fails over when its lease ends', 'Failover held: recovery point too old']);
 });
 
 test('a filter takes the whole name of a customer, the id of a host, and a kind of alert', () => {

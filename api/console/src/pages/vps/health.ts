@@ -1,5 +1,6 @@
 /** Whether a server works, and the actions that fit its state. Pure. */
 
+import { words } from '../../words';
 import type { Alert } from '../../lib/dto';
 import { concerns } from '../alerts/concerns';
 import type { Vps } from '../compute/dto';
@@ -29,6 +30,12 @@ export function lampOf(vps: Vps, alerts: readonly Alert[]): { state: Vps['state'
   if (vps.service.state === 'silent') return { state: 'not_answering', tone: 'bad' };
   const state = vps.service.state === 'answering' ? 'answering' : 'running';
   return marksOf(vps, alerts).length > 0 ? { state, tone: 'warn' } : { state };
+}
+
+/** What the automatic failover of a server does while its host is down; empty otherwise. */
+export function failoverMark({ failover }: Vps): string {
+  if (!failover) return '';
+  return failover.reason === null ? words.vps.failsOver : words.vps.failoverHeld(words.vps.holds[failover.reason]);
 }
 
 export function fits(verb: Verb, vps: Vps): boolean {

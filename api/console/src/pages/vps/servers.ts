@@ -53,3 +53,6 @@ export function isHeld({ state }: Vps): boolean {
 export function isAtWork({ task, state }: Vps): boolean {
   return task !== null || state === 'starting' || state === 'stopping';
 }
+
+/** Whether it makes sense to wait for a moment without a call. */
+export const mayHaveCalls = ({ state }: Vps): boolean => state === 'running' || state === 'not_answering';

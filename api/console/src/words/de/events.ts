@@ -13,6 +13,9 @@ const until = ({ of }: Told) => (of('until') === 'removed' ? 'auf Dauer' : `bis 
 /** Networks of one address are shown as addresses. */
 const network = ({ of }: Told) => of('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
 const alerts = ({ of }: Told) => `${of('kinds')} (${of('subjects')})`;
+const seconds = (n: string) => duration(Number(n) * 1000);
+
+const FAILOVERS: Record<string, string> = { automatic: 'automatisch', manual: 'manuell', forced: 'erzwungen' };
 
 const OUTCOMES: Record<string, string> = {
   passed: 'geschützt',
@@ -138,8 +141,18 @@ export const events: Words['events'] = {
     MessageFailed: ({ of }) => `Nachricht ${of('message')} wurde nicht gesendet: „${of('reason')}“.`,
     AlertsRaised: (event) => `Alarm: ${alerts(event)}.`,
     AlertsEnded: (event) => `Entwarnung: ${alerts(event)}.`,
-    AlertSilenced: ({ of }) => (of('seconds') === '0' ? `Der Alarm ${of('kind')} wird wieder gemeldet.` : `Der Alarm ${of('kind')} ist für ${duration(Number(of('seconds')) * 1000)} stumm.`),
+    AlertSilenced: ({ of }) => (of('seconds') === '0' ? `Der Alarm ${of('kind')} wird wieder gemeldet.` : `Der Alarm ${of('kind')} ist für ${seconds(of('seconds'))} stumm.`),
     SipAnswered: ({ of }) => `${of('vps')} antwortete zum ersten Mal auf SIP, auf Port ${of('port')}.`,
+    FailoverSet: ({ of }) => `Der Failover des Auftrags „${of('schedule')}“ ist ${FAILOVERS[of('failover')] ?? of('failover')}.`,
+    LeaseTermsSet: ({ of, host }) =>
+      ({
+        running: `${host(of('host'))} erneuert seine Leases.`,
+        stopped: `Palisade endet auf ${host(of('host'))}, dessen Server noch ${seconds(of('long_lease_seconds'))} weiterlaufen dürfen.`,
+        shut_down: `${host(of('host'))} hat seine Server gestoppt und fährt herunter.`,
+      })[of('state')] ?? null,
+    LeasesWaived: ({ of }) => `Die Lease von ${many(of('servers').split(', ').length, 'Server', 'Servern')} ${of('waived') === 'true' ? 'ist vorerst nicht nötig' : 'gilt wieder'}.`,
+    JobDeadlineSet: ({ of }) => `Eine Aufgabe wartet bis zu ${seconds(of('seconds'))} auf einen Moment ohne Gespräch.`,
+    DrainSet: ({ of, host }) => `${host(of('host'))} ${of('draining') === 'true' ? 'wird geräumt und nimmt keine neuen Server an' : 'erhält seine Server zurück'}.`,
     MessagesRetried: ({ of }) => `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
   },
 

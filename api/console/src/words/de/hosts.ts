@@ -21,6 +21,9 @@ export const hosts: Words['hosts'] = {
   answers: 'antwortete',
   excluded: 'ausgenommen',
   excludedBy: (by) => `Vom Schutz ausgenommen durch ${by}`,
+  drained: 'geräumt',
+  stoppedInOrder: 'geordnet beendet',
+  leaseUntil: (time) => `Lease bis ${time}`,
 
   packets: (n) => many(n, 'Paket', 'Pakete'),
   sip: (n) => `${count.format(n)} SIP`,

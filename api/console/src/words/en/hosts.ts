@@ -20,6 +20,9 @@ export const hosts = {
   answers: 'answered',
   excluded: 'excluded',
   excludedBy: (by: string) => `Excluded from protection by ${by}`,
+  drained: 'drained',
+  stoppedInOrder: 'stopped in order',
+  leaseUntil: (time: string) => `lease until ${time}`,
 
   packets: (n: number) => many(n, 'packet', 'packets'),
   sip: (n: number) => `${count.format(n)} SIP`,

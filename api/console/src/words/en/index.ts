@@ -10,6 +10,7 @@ import type { compute } from './compute';
 import type { dashboard } from './dashboard';
 import type { endpoints } from './endpoints';
 import type { events } from './events';
+import type { failover } from './failover';
 import type { feeds } from './feeds';
 import type { firewall } from './firewall';
 import type { guest } from './guest';
@@ -58,6 +59,7 @@ export type Words = typeof common & {
   users: typeof users;
   compute: typeof compute;
   vps: typeof vps;
+  failover: typeof failover;
   guest: typeof guest;
   limits: typeof limits;
   alerts: typeof alerts;

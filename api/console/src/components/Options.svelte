@@ -28,21 +28,24 @@
     max-width: 620px;
   }
 
-  label {
+  /* It wins over the labels of a dialog's form. */
+  .options label {
     display: grid;
     grid-template-columns: 16px minmax(0, 1fr);
     gap: 0 10px;
+    margin: 0;
     padding: 8px 10px;
     border: 1px solid transparent;
     border-radius: var(--round);
+    font-weight: 400;
     cursor: pointer;
   }
 
-  label:hover {
+  .options label:hover {
     border-color: var(--line-strong);
   }
 
-  .chosen {
+  .options .chosen {
     border-color: var(--line);
     background: var(--accent-wash);
   }

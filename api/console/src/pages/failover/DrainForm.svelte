@@ -1,0 +1,32 @@
+<!-- Empties a host for maintenance, or gives it its servers back. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { hosts } from '../../state/cluster.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Vps } from '../compute/dto';
+  import { deadlineOf, DEFAULT_DEADLINE } from '../compute/spans';
+  import { done } from '../compute/writes';
+
+  const { host, verb, onclose }: { host: Vps['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
+
+  const say = words.failover;
+  const shared = words.compute;
+  const sending = new Sending();
+  let deadline = $state(DEFAULT_DEADLINE);
+
+  async function send(): Promise<void> {
+    const isBack = verb === 'undrain';
+    if ((await sending.run(() => api.write('POST', `/hosts/${host.id}/${isBack ? 'undrain' : 'drain'}`, { deadline_seconds: deadlineOf(deadline) }))) === null) return;
+    done(host.id, (isBack ? say.undrains : say.drains)(host.name));
+    onclose();
+    await hosts.load();
+  }
+</script>
+
+<DialogForm title={shared.named(say[verb === 'undrain' ? verb : 'drain'], host.name)} submit={say[verb]} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say[`${verb}More`]}</p>
+  <Field name="deadline_seconds" autocapitalize="off" label={shared.deadline} hint={shared.deadlineHint} {sending} bind:value={deadline} />
+</DialogForm>

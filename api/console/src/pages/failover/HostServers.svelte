@@ -1,0 +1,75 @@
+<!-- The servers of a host as a whole: take them over, fail them back, drain the host and undrain it. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { isHeard } from '../../lib/cluster';
+  import type { Host } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { HostServers } from '../compute/dto';
+  import DrainForm from './DrainForm.svelte';
+  import DrainProgress from './DrainProgress.svelte';
+  import HostFailbackForm from './HostFailbackForm.svelte';
+  import HostTakeoverForm from './HostTakeoverForm.svelte';
+  import { isDrainAtWork, offers, type Offer } from './offers';
+
+  const { host }: { host: Host } = $props();
+
+  const say = words.failover;
+  const id = $props.id();
+  const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
+  $effect(() => own.follow());
+
+  let asked = $state<Offer | null>(null);
+  const onclose = () => (asked = null);
+  const isDown = $derived(!isHeard(host) || host.alerts.some(({ kind }) => kind === 'engines-down'));
+</script>
+
+{#if own.problem !== null}<Loading of={own} />{/if}
+{#if own.value !== null}
+  {@const { lease, draining, deadline, drain, here, moved_away: away } = own.value}
+  {@const offered = offers(own.value, isDown)}
+  {#if here + away > 0 || offered.length > 0}
+    <section aria-labelledby={id}>
+      <h2 {id}>{say.title}</h2>
+      <p>
+        {say.here(here)}
+        {#if here > 0}<a href="/vps?host={host.id}">{say.seeThem}</a>.{/if}
+        {#if away > 0 && !draining}{say.movedAway(away)}{/if}
+        {#if draining}{say.draining}{/if}
+        {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
+      </p>
+      {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
+      {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>{say.stopped(shortTime(lease.long_lease_until, clock.now))}</p>{/if}
+      {#if drain.length > 0 && (draining || drain.some(({ state }) => state !== 'done'))}<DrainProgress {drain} label={say.progress[draining ? 'drain' : 'undrain']} />{/if}
+      {#if may('vps.takeover') && offered.length > 0}
+        <div class="buttons">{#each offered as offer (offer)}<Act kind="small" onclick={() => (asked = offer)}>{say[offer]}</Act>{/each}</div>
+      {/if}
+    </section>
+  {/if}
+  {#if asked === 'takeOverAll'}<HostTakeoverForm {host} {onclose} />
+  {:else if asked === 'failBackAll'}<HostFailbackForm {host} count={away} {onclose} />
+  {:else if asked !== null}<DrainForm {host} verb={asked} {onclose} />{/if}
+{/if}
+
+<style>
+  section {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    gap: 8px;
+    padding-block: 12px 8px;
+  }
+
+  section > h2 {
+    font-size: 14px;
+  }
+
+  .buttons {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 8px;
+  }
+</style>

@@ -1,0 +1,41 @@
+<!-- Takes over all servers of a host. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import type { HostTasks, Vps } from '../compute/dto';
+  import { refuse } from '../compute/fields';
+  import TakeoverFields, { newWish } from './TakeoverFields.svelte';
+  import Targets from './Targets.svelte';
+  import WholeHostForm from './WholeHostForm.svelte';
+
+  const { host, onclose }: { host: Vps['host']; onclose: () => void } = $props();
+
+  const say = words.failover;
+  const sending = new Sending();
+  const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
+  $effect(() => all.follow());
+
+  const servers = $derived((all.value ?? []).filter((vps) => vps.host.id === host.id).toSorted((a, b) => b.priority - a.priority));
+  const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
+  const able = $derived(on.filter(({ recovery }) => recovery?.host));
+  let wish = $state(newWish());
+
+  async function request(): Promise<HostTasks> {
+    if (wish.typed.trim() !== host.name) refuse('typed', words.ask.type(host.name));
+    return api.write<HostTasks>('POST', `/hosts/${host.id}/takeover`, { force: wish.isOff, reason: wish.reason.trim() });
+  }
+</script>
+
+<WholeHostForm title={say.takeOverAllOf(host.name)} submit={say.takeOver} refused={able.length === 0 ? say.noneLeft : null} {sending} {request} {onclose}>
+  <Loading of={all} />
+  {#if able.length > 0}
+    <Targets servers={on} off={servers.filter((vps) => !on.includes(vps))} />
+    <TakeoverFields servers={able} word={host.name} {sending} bind:wish />
+  {:else if all.value !== null}
+    <p>{servers.length === 0 ? say.here(0) : say.noPoints}</p>
+  {/if}
+</WholeHostForm>

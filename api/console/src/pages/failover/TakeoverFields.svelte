@@ -1,0 +1,28 @@
+<!-- What each form for a takeover says and asks: the wait, the reason, the force and the confirmation. -->
+<script lang="ts" module>
+  export const newWish = () => ({ reason: '', isOff: false, typed: '' });
+</script>
+
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Sending } from '../../state/sending.svelte';
+  import { may } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Vps } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import Wait from './Wait.svelte';
+
+  /** `word`: what the user types to confirm. */
+  let { servers, word, sending, wish = $bindable() }: { servers: readonly Vps[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
+
+  const say = words.failover;
+  const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);
+</script>
+
+{#each sources as host (host.id)}<Wait {host} servers={servers.filter((vps) => vps.host.id === host.id)} />{/each}
+<p class="dim">{say.macKept}</p>
+<Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={wish.reason} />
+{#if may('vps.takeover.force') && sources.length === 1}<Check label={say.sourceIsOff(sources[0]?.name ?? '')} bind:checked={wish.isOff} />{/if}
+{#if wish.isOff}<Remark tone="bad">{say.sourceIsOffMore}</Remark>{/if}
+<Field name="typed" autocapitalize="off" label={words.ask.type(word)} {sending} bind:value={wish.typed} />

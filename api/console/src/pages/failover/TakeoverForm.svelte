@@ -1,0 +1,54 @@
+<!-- Starts servers from a recovery point, each on the host that has it. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import type { Point, Started, Vps } from '../compute/dto';
+  import { refuse } from '../compute/fields';
+  import { began } from '../compute/writes';
+  import { forEach } from '../vps/several';
+  import TakeoverFields, { newWish } from './TakeoverFields.svelte';
+  import Targets from './Targets.svelte';
+
+  /** Without a `point`, each server goes on from its newest. */
+  const { servers, point, onclose }: { servers: readonly Vps[]; point: Point | undefined; onclose: () => void } = $props();
+
+  const say = words.failover;
+  const sending = new Sending();
+  /** After a refusal, only the refused servers are left. */
+  let left = $state.raw(untrack(() => servers));
+  let wish = $state(newWish());
+
+  const only = $derived.by(() => {
+    const [vps] = servers;
+    const { host, taken_at: at } = point ?? vps?.recovery ?? {};
+    return servers.length === 1 && vps && host && at ? { vps, host, at } : undefined;
+  });
+  const word = $derived(only?.vps.name ?? [...new Set(servers.map(({ host }) => host.name))].join(' '));
+
+  function takeOver(vps: Vps): Promise<Started> {
+    const to = (point ?? vps.recovery)?.host?.id;
+    return api.write<Started>('POST', `/vps/${vps.id}/takeover`, { to, point: point?.id, source_is_off: wish.isOff, reason: wish.reason.trim() });
+  }
+
+  async function request(): Promise<void> {
+    if (wish.typed.trim() !== word) refuse('typed', words.ask.type(word));
+    if (only !== undefined) return began(only.vps.name, 'takeover', await takeOver(only.vps));
+    const refusals = await forEach('takeOver', left, takeOver);
+    if (refusals.size === 0) return;
+    left = left.filter(({ id }) => refusals.has(id));
+    refuse('servers', [...refusals.values()].join(' '));
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(request)) !== null) onclose();
+  }
+</script>
+
+<DialogForm title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.vps.several.takeOver(left.length)} submit={say.takeOver} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  {#if only !== undefined}<p>{say.takeOverMore(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets servers={left} />{/if}
+  <TakeoverFields servers={left} {word} {sending} bind:wish />
+</DialogForm>

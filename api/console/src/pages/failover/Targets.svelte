@@ -1,0 +1,29 @@
+<!-- Where each of several servers goes on after a takeover, and with which state. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import type { Vps } from '../compute/dto';
+
+  /** `off`: those that stay since they are switched off. */
+  const { servers, off = [] }: { servers: readonly Vps[]; off?: readonly Vps[] } = $props();
+
+  const say = words.failover;
+</script>
+
+<p>{say.takeOverSeveralMore}</p>
+<ul>
+  {#each servers as { id, name, recovery } (id)}
+    <li>
+      <strong>{name}</strong>
+      {#if recovery?.host && recovery.taken_at}{say.goesOn(recovery.host.name, shortTime(recovery.taken_at, clock.now))}{:else}<span>{say.noPoint}</span>{/if}
+    </li>
+  {/each}
+  {#each off as { id, name } (id)}<li class="dim"><strong>{name}</strong> {say.switchedOff}</li>{/each}
+</ul>
+
+<style>
+  span {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,59 @@
+<!-- A form that starts a task for each server of a host. If servers are skipped, it then says why. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { words } from '../../words';
+  import { visible } from '../../lib/text';
+  import type { Sending } from '../../state/sending.svelte';
+  import Dialog from '../../components/Dialog.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import type { HostTasks } from '../compute/dto';
+  import { done } from '../compute/writes';
+
+  interface Props {
+    title: string;
+    submit: string;
+    refused?: string | null;
+    sending: Sending;
+    request: () => Promise<HostTasks>;
+    onclose: () => void;
+    children: Snippet;
+  }
+
+  const { title, submit, refused = null, sending, request, onclose, children }: Props = $props();
+
+  const say = words.failover;
+  let answer = $state.raw<HostTasks | null>(null);
+
+  async function send(): Promise<void> {
+    const started = await sending.run(request);
+    if (started === null) return;
+    if (started.tasks.length > 0 || started.skipped.length === 0) done(title, `${title}: ${say.begun(started.tasks.length)}`);
+    if (started.skipped.length === 0) onclose();
+    else answer = started;
+  }
+</script>
+
+{#if answer === null}
+  <DialogForm {title} {submit} {refused} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>{@render children()}</DialogForm>
+{:else}
+  <Dialog {title} {onclose}>
+    <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
+    <ul>
+      {#each answer.skipped as { vps, name, detail } (vps)}<li><a href="/vps/{vps}"><strong>{name}</strong></a> <span lang="en">{visible(detail)}</span></li>{/each}
+    </ul>
+    <div><button type="button" class="button main" onclick={onclose}>{say.close}</button></div>
+  </Dialog>
+{/if}
+
+<style>
+  ul {
+    display: grid;
+    gap: 8px;
+    margin-block: 12px 16px;
+    overflow-wrap: anywhere;
+  }
+
+  div {
+    text-align: end;
+  }
+</style>

@@ -1,0 +1,41 @@
+<!-- Who takes a job's servers over when their host fails, and what that can lose. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Sending } from '../../state/sending.svelte';
+  import Field from '../../components/Field.svelte';
+  import Options from '../../components/Options.svelte';
+  import { writeSpan } from '../compute/spans';
+  import { failoverOf, usualMaxAge, type Wish } from './wish';
+
+  let { sending, wish = $bindable() }: { sending: Sending; wish: Wish } = $props();
+
+  const say = words.jobs;
+  const options = (['automatic', 'manual', 'forced'] as const).map((value) => ({ value, name: say.failovers[value], about: say.failoversMore[value] }));
+</script>
+
+<fieldset>
+  <legend>{say.failover}</legend>
+  <Options {options} value={failoverOf(wish)} onchange={(value) => (wish.failover = value)} />
+  <p>{say.canLose(wish.every)} <span class="dim">{say.canLoseMore}</span></p>
+</fieldset>
+{#if failoverOf(wish) === 'automatic'}
+  <Field name="max_age_seconds" autocapitalize="off" placeholder={writeSpan(usualMaxAge(wish))} label={say.maxAge} hint={say.maxAgeHint} {sending} bind:value={wish.maxAge} />
+{/if}
+
+<style>
+  fieldset {
+    min-width: 0;
+    margin: 0;
+    padding: 0;
+    border: 0;
+  }
+
+  legend {
+    padding: 0 0 4px;
+    font-weight: 600;
+  }
+
+  p {
+    margin-top: 8px;
+  }
+</style>

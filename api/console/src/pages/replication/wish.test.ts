@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import type { Job } from '../compute/dto';
+import { failover, wishOf, type Wish } from './wish';
+
+function sent(job: Partial<Job> | null, change: Partial<Wish>, kind: Job['kind'] = 'replication') {
+  const before = wishOf(job as Job | null, kind);
+  return failover({ ...before, ...change }, before, kind);
+}
+
+test('a new job fails over by itself with a cycle of five minutes or less, until the user has chosen', () => {
+  expect([1, 5, 15].map((every) => sent(null, { every }).failover)).toEqual(['automatic', 'automatic', undefined]);
+  expect([sent(null, { every: 5, failover: 'manual' }), sent(null, { every: 60, failover: 'automatic' })]).toEqual([{}, { failover: 'automatic' }]);
+  expect(sent(null, { every: 5 }, 'backup')).toEqual({});
+});
+
+test('a shorter cycle leaves the failover of an existing job as it is', () => {
+  expect(sent({ failover: 'manual', every_minutes: 60 }, { every: 1 })).toEqual({});
+});
+
+test('the maximal age is sent only if it has changed, and an empty one is the usual one again', () => {
+  const job = { failover: 'automatic', max_age_seconds: 3600 } as const;
+  expect(['60m', '2h', ''].map((maxAge) => sent(job, { maxAge }))).toEqual([{}, { max_age_seconds: 7200 }, { max_age_seconds: null }]);
+  expect(() => sent(job, { maxAge: '30s' })).toThrow('“30s” is not a time from 1m to 31d');
+});
