@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-start bench-guests bench-console bench-phones calls linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-failover test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-failover bench-start bench-guests bench-console bench-phones calls linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -15,6 +15,7 @@ help:
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-alerts   raises every kind of alert by its real cause, and follows it to mail, webhook and metrics (as root)'
+	@echo 'make test-failover  50 real faults of a host, with a watcher on the wire: no server is on the network twice (as root)'
 	@echo 'make test-hosting  searches for holes with real Asterisk and Kamailio; copies, moves and restores a telephone system on every store (as root)'
 	@echo 'make test-package  installs, upgrades and purges the package on Debian 12 and 13 under systemd (as root)'
 	@echo 'make test-upgrade  upgrades three hosts of an earlier package while a telephone system runs and is copied (as root)'
@@ -32,6 +33,7 @@ help:
 	@echo 'make bench-filter  what the filter of a port costs the packets of a call, beside a bare bridge'
 	@echo 'make bench-query  ten million attacks, asked beside SQLite and PostgreSQL;  make bench-console  the pages that show them'
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
+	@echo 'make bench-failover  what phones notice of a dead host, an upgrade and a drain; a run over 100 servers'
 	@echo 'make bench-guests  a further server from an image, a command and a snapshot, beside LXD'
 	@echo 'make calls    phones and calls beside the counts of Asterisk, after 1,000 calls;  make bench-phones  what 10,000 phones cost a host'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 12 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
@@ -68,6 +70,10 @@ deb release: build
 test-alerts: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
 	PALISADE_MINUTES=$(or $(MINUTES),0) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
+
+# Needs root. TEST_FAILOVER='--seed 2 --only power' passes options; `tests/faults/never_twice.py --help` lists them.
+test-failover: setup-test fast
+	tests/faults/never_twice.py --palisade target/fast/palisade $(TEST_FAILOVER)
 
 # Needs root. ROWS='zfs-fuse qemu-10' chooses among the rows of the script.
 test-hosting: setup-test
@@ -209,6 +215,10 @@ bench-console: console measured setup-test
 bench-replication: measured setup-test
 	scripts/packages.sh netcat-openbsd
 	tests/bench/replication.py --palisade $(MEASURED) --link 1gbit --guest target/tools/reference-guest
+
+# Needs root. ROWS='death drain' chooses among death, thirty, upgrade, drain and idle.
+bench-failover: measured setup-test
+	tests/bench/outages.py --palisade $(MEASURED) $(ROWS)
 
 # Needs root. The start of a virtual server beside a bare `lxc-start`.
 bench-start: measured

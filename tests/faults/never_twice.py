@@ -1,0 +1,339 @@
+#!/usr/bin/env python3
+"""Hits a host with real faults, while a watcher on the wire checks that no server is there twice.
+
+    tests/faults/never_twice.py --palisade target/fast/palisade [--faults 50] [--seed 1] [--jobs 5]
+
+Needs root. Two registrars run on h1 under a job with automatic failover. After each fault they must
+answer again without a person; then the fault ends, and they fail back. A control comes first: a
+forced takeover from a running host without leases, which the watcher must catch.
+Exits with 1 if the product fails, and with 2 if the test cannot run.
+"""
+
+import argparse
+import contextlib
+import itertools
+import multiprocessing
+import random
+import signal
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from statistics import median
+
+from rack import Failure, Rack, SetupError, run, wait
+from watcher import Twice, Watcher
+
+LEASE = 10
+SERVERS = ("pbx1", "pbx2")
+# Seconds after which any failover would have begun: a host counts as inactive after 15.
+QUIET = 22
+# Seconds for which a former host is watched beside the new one before its fault ends.
+OVERLAP = 3
+
+
+class Trial:
+    """A rack whose servers run on h1, and the steps of which faults are made."""
+
+    def __init__(self, rack: Rack, lease: int, failover: str) -> None:
+        self.rack, self.source, self.others = rack, rack.hosts[0], rack.hosts[1:]
+        self.leader, self.clock, self.note = self.source, 0, ""
+        for name in SERVERS:
+            rack.create(name, "--template registrar --memory 128M --grace 5")
+        self.lease = lease
+        self.source.palisade(f"replication add copy --to h2 --every 1m --no-measure {failover}")
+        self.watcher = rack.enter_context(Watcher([host.name for host in rack.hosts], self.source.servers()))
+
+    def prepare(self, leader: int) -> None:
+        self.leader, self.note = self.rack.hosts[leader], ""
+        self.rack.lead(self.leader)
+        self.rack.when_free("replication run copy")
+        self.await_home()
+
+    def await_home(self) -> None:
+        wait("the servers answer on h1", lambda: self.watcher.speakers() == dict.fromkeys(SERVERS, "h1") and self.rack.all_answer())
+
+    def have_moved(self) -> bool:
+        links = self.watcher.speakers()
+        return all(links.get(name, "h1") != "h1" for name in SERVERS) and self.rack.all_answer()
+
+    def await_silence(self) -> None:
+        wait("the lease ends", lambda: "h1" not in self.watcher.speakers(0.5).values(), pause=0.05)
+
+    def power(self) -> None:
+        self.source.power_off()
+
+    def cable(self) -> None:
+        run("ip", "link", "set", "h1", "down")
+
+    def mute(self) -> None:
+        self.rack.drop("iifname h1")
+
+    def deaf(self) -> None:
+        self.rack.drop("oifname h1")
+
+    def cut(self) -> None:
+        self.rack.cut_from_cluster(self.source)
+
+    def freeze_serve(self) -> None:
+        self.source.signal("serve", signal.SIGSTOP)
+
+    def kill_serve(self) -> None:
+        self.source.signal("serve", signal.SIGKILL)
+
+    def freeze_engines(self) -> None:
+        self.source.signal("engines", signal.SIGSTOP)
+
+    def kill_engines(self) -> None:
+        self.source.signal("engines", signal.SIGKILL)
+
+    def flush(self) -> None:
+        self.source.run("nft", "flush", "ruleset")
+
+    def flush_late(self) -> None:
+        """A flush must not plug in a server whose lease has ended."""
+        self.await_silence()
+        self.flush()
+
+    def clocks_apart(self) -> None:
+        """By wall clocks the lease would now last an hour for h1, and be over for the others."""
+        self.source.set_clock(self.clock - 3600)
+        self.clock += 300
+        for host in self.others:
+            host.set_clock(self.clock)
+
+    def clocks_ahead(self) -> None:
+        self.clock += 300
+        for host in self.rack.hosts:
+            host.set_clock(self.clock)
+
+    def restart_leader(self) -> None:
+        """With h1 cut off, there is no majority until the leader is back."""
+        self.leader.signal("serve", signal.SIGKILL)
+        self.leader.start("serve")
+
+    def await_takeover(self) -> None:
+        known = {task["id"] for task in self.leader.read("/vps-tasks")["items"]}
+
+        def takeovers() -> list[str]:
+            tasks = self.leader.read("/vps-tasks?per=10")["items"]
+            return [task["state"] for task in tasks if task["kind"] == "takeover" and task["id"] not in known]
+
+        self.await_silence()
+        if "running" not in wait("a takeover begins", takeovers, pause=0.01):
+            self.note = "the takeovers had ended before the kill"
+
+    def half_a_lease(self) -> None:
+        time.sleep(self.lease / 2)
+
+    def cut_all(self) -> None:
+        for host in self.rack.hosts:
+            self.rack.cut_from_cluster(host)
+
+    def heal(self) -> None:
+        if self.source.environment:
+            self.source.set_clock(self.clock)
+        self.rack.heal()
+
+    def fail_back(self) -> None:
+        wait("h1 stops its old servers", lambda: not self.source.processes("registrar"))
+        self.rack.settle()
+        self.watcher.judge()
+        self.rack.when_free("vps failback --all-of h1")
+        self.await_home()
+        self.watcher.judge()
+
+
+@dataclass(frozen=True)
+class Kind:
+    steps: tuple[Callable[[Trial], None], ...]
+    # If not, the same processes must go on at h1.
+    moves: bool = True
+    leaders: tuple[int, ...] = (0, 1, 2)
+
+
+KINDS = {
+    "power": Kind((Trial.power,)),
+    "cable": Kind((Trial.cable,)),
+    "host sends nothing": Kind((Trial.mute,)),
+    "host receives nothing": Kind((Trial.deaf,)),
+    "cluster link": Kind((Trial.cut,)),
+    "serve frozen": Kind((Trial.freeze_serve,)),
+    "serve killed": Kind((Trial.kill_serve,)),
+    "engines frozen": Kind((Trial.freeze_engines,)),
+    "engines killed": Kind((Trial.kill_engines,)),
+    "cluster link, serve frozen": Kind((Trial.cut, Trial.freeze_serve)),
+    "cluster link, serve killed": Kind((Trial.cut, Trial.kill_serve)),
+    "cluster link, engines frozen": Kind((Trial.cut, Trial.freeze_engines)),
+    "cluster link, engines killed": Kind((Trial.cut, Trial.kill_engines)),
+    "cluster link, rules flushed": Kind((Trial.cut, Trial.flush, Trial.flush_late)),
+    "cluster link, engines killed, rules flushed": Kind((Trial.cut, Trial.kill_engines, Trial.flush, Trial.flush_late)),
+    "cluster link, clocks jump apart": Kind((Trial.cut, Trial.clocks_apart)),
+    "cluster link, leader killed at the lease's end": Kind((Trial.cut, Trial.await_silence, Trial.restart_leader), leaders=(1, 2)),
+    "cluster link, leader killed in the takeover": Kind((Trial.cut, Trial.await_takeover, Trial.restart_leader), leaders=(1, 2)),
+    "rules flushed": Kind((Trial.flush,), moves=False),
+    "clocks jump ahead": Kind((Trial.clocks_ahead,), moves=False),
+    "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), moves=False),
+    "no majority until the lease has ended": Kind((Trial.cut_all, Trial.await_silence, Trial.heal), moves=False),
+}
+
+
+@dataclass
+class Fault:
+    number: int
+    kind: str
+    leader: int
+    # Seconds before the fault, so that it meets the renewals of the lease at any phase.
+    delay: float
+    back_after: float | None = None
+    silences: list[float] = field(default_factory=list)
+    frames: int = 0
+    failure: str = ""
+    was_twice: bool = False
+
+    def needs_clocks(self) -> bool:
+        return bool({Trial.clocks_apart, Trial.clocks_ahead} & set(KINDS[self.kind].steps))
+
+
+def play(trial: Trial, fault: Fault) -> None:
+    kind, watcher = KINDS[fault.kind], trial.watcher
+    trial.prepare(fault.leader)
+    time.sleep(fault.delay)
+    guests, frames, began = trial.source.processes("registrar"), watcher.frames, time.monotonic()
+    if len(guests) != len(SERVERS):
+        raise SetupError(f"h1 has {len(guests)} registrars")
+    for step in kind.steps:
+        step(trial)
+    if kind.moves:
+        wait("the servers answer on another host", trial.have_moved, pause=0.05)
+        fault.back_after = time.monotonic() - began
+        time.sleep(OVERLAP)
+        fault.silences = [turns[1].first - turns[0].last for turns in watcher.turns.values()]
+        trial.heal()
+        trial.fail_back()
+    else:
+        time.sleep(QUIET)
+        if watcher.judge():
+            raise Failure("a server has left h1")
+        trial.await_home()
+        if sorted(trial.source.processes("registrar")) != sorted(guests):
+            raise Failure("a server has been started again")
+    fault.frames = watcher.frames - frames
+
+
+def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
+    try:
+        try:
+            play(trial, fault)
+        finally:
+            # A server that is there twice also makes other checks fail, and is the better message.
+            trial.watcher.judge()
+    except Failure as failure:
+        fault.failure, fault.was_twice = str(failure), isinstance(failure, Twice)
+        trial.rack.keep_logs(logs / f"fault-{fault.number}")
+    good = "stayed" if fault.back_after is None else f"answered elsewhere after {fault.back_after:.1f} s"
+    said = f"FAILED: {fault.failure}; logs in {logs}/fault-{fault.number}" if fault.failure else good
+    print(f"{fault.number:3} {fault.kind} (h{fault.leader + 1} led): {said}{trial.note and '; '}{trial.note}", flush=True)
+
+
+def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
+    """Plays faults one after the other, in a new rack after each failure."""
+    waiting = list(faults)
+    while waiting:
+        with Rack(options.palisade, options.dir) as rack:
+            rack.start(f"[vps]\nlease_seconds = {LEASE}", fakes_clocks=any(map(Fault.needs_clocks, waiting)))
+            trial = Trial(rack, LEASE, "--failover automatic")
+            while waiting:
+                fault = waiting.pop(0)
+                play_and_report(trial, fault, options.dir / "test-failover")
+                if fault.failure:
+                    break
+    return faults
+
+
+def control(options: argparse.Namespace) -> None:
+    with Rack(options.palisade, options.dir) as rack:
+        rack.start("[vps]\nlease_seconds = 0")
+        trial = Trial(rack, 0, "")
+        trial.prepare(leader=1)
+        trial.watcher.judge()
+        trial.cut()
+
+        def runs_on_h2() -> bool:
+            # The force applies only once h1 counts as inactive.
+            with contextlib.suppress(Failure):
+                trial.leader.palisade(f"vps takeover {SERVERS[0]} --to h2 --force --i-know-the-source-is-off --no-wait")
+            return bool(trial.leader.processes("registrar"))
+
+        wait("a forced takeover", runs_on_h2, pause=2)
+        time.sleep(OVERLAP)
+        try:
+            trial.watcher.judge()
+        except Twice as twice:
+            print(f"    control: the watcher has caught a forced takeover from a running host: {twice}", flush=True)
+        else:
+            raise SetupError("the watcher has missed a server that ran twice")
+
+
+def draw(options: argparse.Namespace) -> list[list[Fault]]:
+    """The faults of each rack. Every kind comes once before any comes again."""
+    chance = random.Random(options.seed)
+    kinds = [kind for kind in KINDS if options.only in kind]
+    rounds = itertools.chain.from_iterable(chance.sample(kinds, len(kinds)) for _ in range(options.faults))
+    faults = [Fault(number, kind, chance.choice(KINDS[kind].leaders), chance.uniform(0, 2))
+              for number, kind in zip(range(1, options.faults + 1), rounds)]
+    # Few racks run under libfaketime.
+    faults.sort(key=Fault.needs_clocks)
+    size = -(-len(faults) // options.jobs)
+    return [faults[start:start + size] for start in range(0, len(faults), size)]
+
+
+def summarize(faults: list[Fault]) -> None:
+    print(f"\n{'fault':48}{'tried':>6}{'failed':>7}{'twice':>6}{'back: median':>14}{'slowest':>9}{'shortest silence':>18}")
+    for kind in KINDS:
+        if own := [fault for fault in faults if fault.kind == kind]:
+            times = [fault.back_after for fault in own if fault.back_after is not None]
+            silences = [silence for fault in own for silence in fault.silences]
+            figures = f"{median(times):12.1f} s{max(times):7.1f} s{min(silences):16.1f} s" if times and silences else ""
+            failed, twice = sum(bool(fault.failure) for fault in own), sum(fault.was_twice for fault in own)
+            print(f"{kind:48}{len(own):6}{failed:7}{twice:6}{figures}")
+    print(f"{len(faults)} faults, {sum(bool(fault.failure) for fault in faults)} failed, "
+          f"{sum(fault.was_twice for fault in faults)} with a server on the network twice, "
+          f"{sum(fault.frames for fault in faults):,} frames watched")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--faults", type=int, default=50)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--jobs", type=int, default=5, help="racks side by side")
+    parser.add_argument("--only", default="", metavar="WORDS", help="only the kinds with these words")
+    parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of failures")
+    options = parser.parse_args()
+    if options.faults < 1 or options.jobs < 1:
+        parser.error("--faults and --jobs must be 1 or more")
+    if not any(options.only in kind for kind in KINDS):
+        parser.error(f"no kind has '{options.only}'; the kinds are: {'; '.join(KINDS)}")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
+    racks = draw(options)
+    # The pool ends its processes with SIGTERM, and each of them then removes its rack.
+    with multiprocessing.get_context("fork").Pool(len(racks) + 1, signal.signal, (signal.SIGINT, signal.SIG_IGN)) as pool:
+        try:
+            proof = pool.apply_async(control, (options,))
+            played = pool.map_async(partial(play_all, options), racks, chunksize=1)
+            proof.get()
+            faults = [fault for own in played.get() for fault in own]
+        except (SetupError, Failure) as error:
+            print(f"cannot run: {error}", file=sys.stderr)
+            return 2
+    summarize(faults)
+    return 1 if any(fault.failure for fault in faults) else 0
+
+
+if __name__ == "__main__":
+    with contextlib.suppress(KeyboardInterrupt):
+        sys.exit(main())
+    sys.exit(2)

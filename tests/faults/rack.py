@@ -1,0 +1,345 @@
+"""Hosts with virtual servers on one switch, and the faults that can hit them.
+
+    this process: switch, phones, watcher ──h1── br0 of h1  10.77.0.1
+                  10.77.0.200 and up      ──h2── br0 of h2  10.77.0.2
+                                          ──h3── br0 of h3  10.77.0.3
+
+Each host has its own network, mount and PID namespace, so a power cut also ends its containers and
+empties its kernel's tables. No namespace has a way out of this machine.
+"""
+
+import contextlib
+import ctypes
+import hashlib
+import http.client
+import json
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any, TypeVar
+
+TESTS = Path(__file__).resolve().parents[1]
+sys.path[:0] = [str(TESTS / "protection"), str(TESTS)]
+
+import sip
+from bench.failover import family, stat
+from lab import SetupError, run
+
+Row = dict[str, Any]
+Found = TypeVar("Found")
+
+# Seconds for what must happen anyway. Only a defect uses them up.
+PATIENCE = 180
+ATTEMPTS = 5
+# The addresses of the hosts, and of no server.
+HOSTS = "10.77.0.0/28"
+GATEWAY = "10.77.0.254"
+FIRST_SERVER = 20
+HOOKS = ("input", "forward", "output")
+CLONE_NEWNET = 0x40000000
+FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
+LIBC = ctypes.CDLL(None)
+
+
+class Failure(Exception):
+    """The product has not done what it promises."""
+
+
+def wait(what: str, reached: Callable[[], Found | None], seconds: float = PATIENCE, pause: float = 0.2) -> Found:
+    """Like `common.until`, but a run can go on after its failure."""
+    end = time.monotonic() + seconds
+    while not (found := reached()):
+        if end < time.monotonic():
+            raise Failure(f"not within {seconds} s: {what}")
+        time.sleep(pause)
+    return found
+
+
+def command_of(process: int) -> list[str]:
+    try:
+        return Path(f"/proc/{process}/cmdline").read_text(errors="replace").split("\0")
+    except OSError:
+        return []
+
+
+def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
+    """The addresses that answer an OPTIONS request in time."""
+    silent, end = set(addresses), time.monotonic() + seconds
+    asked = set(silent)
+    with socket.socket(type=socket.SOCK_DGRAM) as phone, contextlib.suppress(TimeoutError):
+        phone.bind((GATEWAY, 0))
+        for address in asked:
+            phone.sendto(bytes(sip.request("OPTIONS", "100", phone.getsockname(), address)), (address, 5060))
+        while silent:
+            phone.settimeout(max(end - time.monotonic(), 0.001))
+            silent.discard(phone.recvfrom(4096)[1][0])
+    return asked - silent
+
+
+class Host:
+    """A machine. Nothing restarts its two services, `serve` and `engines`, but a test."""
+
+    def __init__(self, program: Path, folder: Path, number: int) -> None:
+        self.program, self.number = program, number
+        self.name, self.address = f"h{number}", f"10.77.0.{number}"
+        self.folder = folder / self.name
+        self.configuration, self.engines = self.folder / "palisade.toml", self.folder / "data-engines"
+        self.tls = ssl.create_default_context(cafile=self.folder / "ca.pem")
+        self.machine: subprocess.Popen[bytes] | None = None
+        self.init = 0
+        self.environment: list[str] = []
+
+    def power_on(self) -> None:
+        # The first process ends with this one, however that ends, and the kernel reaps its children.
+        spaces = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
+        self.machine = machine = subprocess.Popen(
+            ["unshare", *spaces, "env", "--ignore-signal=CHLD", "cat"],
+            stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, start_new_session=True)
+        self.init = wait(f"{self.name} boots", lambda: next(
+            (process for process in family(machine.pid) if command_of(process)[:1] == ["cat"]), None), pause=0.02)
+        # libfaketime names files there after process ids, which repeat on the other hosts.
+        self.run("mount", "--types", "tmpfs", "shm", "/dev/shm")
+        run(*f"ip link add {self.name} up master switch type veth peer name eth0 netns {self.init}".split())
+        self.run("ip", "-batch", "-", given=f"""link set lo up
+            link add br0 address 02:77:00:00:00:0{self.number} up type bridge forward_delay 0
+            link set eth0 master br0 up
+            address add {self.address}/24 dev br0
+            route add default via {GATEWAY}""")
+        self.repair()
+
+    def power_off(self) -> None:
+        if not self.machine:
+            return
+        # The link goes first: a dying process would still close its connections in order.
+        subprocess.run(["ip", "link", "delete", self.name], stderr=subprocess.DEVNULL, check=False)
+        self.machine.kill()
+        self.machine.communicate()
+        self.machine = None
+        wait(f"{self.name} has no process", lambda: stat(self.init)[:1] in ([], ["Z"]))
+        # Control groups belong to the real machine. Their names have a hash of the service's folder.
+        mark = f".palisade-{hashlib.sha256(bytes(self.engines)).hexdigest()[:12]}-"
+        for group, _, _ in os.walk("/sys/fs/cgroup", topdown=False):
+            if mark in group:
+                os.rmdir(group)
+
+    def enter(self, *words: object) -> list[str]:
+        return ["nsenter", f"--target={self.init}", "--net", "--mount", "--pid", *map(str, words)]
+
+    def run(self, *words: object, given: str = "") -> str:
+        said: str = run(*self.enter(*words), given=given)
+        return said
+
+    def palisade(self, line: str, given: str = "", seconds: int = 5 * PATIENCE) -> str:
+        try:
+            return self.run("timeout", seconds, self.program, *line.split(), "--config", self.configuration, given=given)
+        except SetupError as error:
+            said = str(error).partition("palisade.toml: ")[2].strip() or f"no end within {seconds} s"
+            raise Failure(f"`palisade {line}` on {self.name}: {said}") from None
+
+    def processes(self, subcommand: str) -> list[int]:
+        """The processes of `palisade SUBCOMMAND`, as the real machine numbers them."""
+        return [process for process in family(self.init) if command_of(process)[1:2] == [subcommand]]
+
+    def start(self, service: str) -> None:
+        options = {"serve": ["--config", self.configuration], "engines": ["--user", 0, "--directory", self.engines]}
+        command = self.enter("setsid", "--fork", "env", *self.environment, self.program, service, *options[service])
+        with open(self.folder / f"{service}.log", "a") as log:
+            subprocess.run(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=True)
+        # `serve` would start an engine service of its own if none listened yet.
+        wait(f"`{service}` answers on {self.name}", lambda: self.get("/cluster") if service == "serve" else self.takes_orders())
+
+    def takes_orders(self) -> bool:
+        # The whole path may be too long for the address of a socket.
+        with contextlib.suppress(OSError), contextlib.ExitStack() as undo:
+            folder = os.open(self.engines, os.O_PATH)
+            undo.callback(os.close, folder)
+            undo.enter_context(socket.socket(socket.AF_UNIX)).connect(f"/proc/self/fd/{folder}/orders.sock")
+            return True
+        return False
+
+    def signal(self, service: str, number: signal.Signals) -> None:
+        processes = self.processes(service)
+        if not processes:
+            raise Failure(f"`{service}` has ended by itself on {self.name}")
+        for process in processes:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, number)
+        if number in (signal.SIGKILL, signal.SIGTERM):
+            wait(f"`{service}` ends on {self.name}", lambda: not self.processes(service), pause=0.02)
+
+    def repair(self) -> None:
+        """Thaws the services that are frozen, and starts those that do not run."""
+        for service in ("engines", "serve"):
+            if self.processes(service):
+                self.signal(service, signal.SIGCONT)
+            else:
+                self.start(service)
+
+    def fake_clock(self) -> None:
+        """From their next start the services follow `set_clock`. Monotonic clocks stay true."""
+        if not FAKETIME.exists():
+            raise SetupError("libfaketime is missing: run scripts/setup.sh test")
+        self.set_clock(0)
+        self.environment = [
+            f"LD_PRELOAD={FAKETIME}", f"FAKETIME_TIMESTAMP_FILE={self.folder / 'clock'}",
+            "FAKETIME_CACHE_DURATION=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "DONT_FAKE_MONOTONIC=1"]
+
+    def set_clock(self, seconds_ahead: int) -> None:
+        with open(os.open(self.folder / "clock", os.O_WRONLY | os.O_CREAT), "w") as clock:
+            # In place and at one length, so that a reader never finds the file empty.
+            clock.write(f"{seconds_ahead:+09}\n")
+
+    def get(self, path: str) -> Row | None:
+        """An answer of the API, or None. It is asked from the host, so no cut is in the way."""
+        try:
+            token = (self.folder / "data/local-token").read_text().strip()
+            with inside(self.init), contextlib.closing(
+                    http.client.HTTPSConnection(self.address, 8443, timeout=5, context=self.tls)) as api:
+                api.request("GET", f"/api/v1{path}", headers={"authorization": f"Bearer {token}"})
+                answer = api.getresponse()
+                return json.load(answer) if answer.status == 200 else None
+        except (OSError, http.client.HTTPException):
+            return None
+
+    def read(self, path: str) -> Row:
+        return wait(f"{self.name} answers GET {path}", lambda: self.get(path))
+
+    def servers(self) -> list[Row]:
+        return list(self.read("/vps?per=200")["items"])
+
+    def open_tasks(self) -> list[Row]:
+        return [task for task in self.read("/vps-tasks")["items"] if task["state"] == "running" or task["cleaning_up"]]
+
+
+@contextlib.contextmanager
+def inside(process: int) -> Iterator[None]:
+    """Puts this thread into the network namespace of a process."""
+    with open("/proc/thread-self/ns/net") as own, open(f"/proc/{process}/ns/net") as other:
+        if LIBC.setns(other.fileno(), CLONE_NEWNET):
+            raise SetupError(f"cannot enter the network of process {process}")
+        try:
+            yield
+        finally:
+            LIBC.setns(own.fileno(), CLONE_NEWNET)
+
+
+class Rack(contextlib.ExitStack):
+    """Three hosts and their switch. The calling thread moves into the switch's namespace."""
+
+    def __init__(self, program: Path, parent: Path) -> None:
+        super().__init__()
+        if LIBC.unshare(CLONE_NEWNET):
+            raise SetupError("network namespaces need root")
+        self.program = program.resolve()
+        self.folder = Path(tempfile.mkdtemp(prefix="rack-", dir=parent)).resolve()
+        self.callback(self.remove)
+        self.hosts: list[Host] = []
+        self.addresses: dict[str, str] = {}
+
+    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False) -> None:
+        """A cluster with a pool on each host and one network. `settings` go into each configuration."""
+        run("ip", "-batch", "-", given=f"""link set lo up
+            link add switch address 02:77:00:00:00:fe up type bridge
+            address add {GATEWAY}/24 dev switch""")
+        chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
+        run("nft", "; ".join(["add table bridge rack", *chains]))
+        members = [f"--host=h{number}=10.77.0.{number}:7100" for number in (1, 2, 3)]
+        run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", "br0", *members)
+        self.hosts = [Host(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
+        for host in self.hosts:
+            host.configuration.write_text(f"{host.configuration.read_text()}\n{settings}\n")
+            if fakes_clocks:
+                host.fake_clock()
+            host.power_on()
+        self.leader()
+        for host in self.hosts:
+            host.palisade(f"storage init --loop {pool}")
+        self.hosts[0].palisade(f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY}")
+
+    def remove(self) -> None:
+        for host in self.hosts:
+            host.power_off()
+        for device in json.loads(run("losetup", "--json") or "{}").get("loopdevices", []):
+            if (device["back-file"] or "").startswith(f"{self.folder}/"):
+                subprocess.run(["losetup", "--detach", device["name"]], check=False)
+        shutil.rmtree(self.folder)
+
+    def keep_logs(self, folder: Path) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
+        for host in self.hosts:
+            for log in host.folder.glob("*.log"):
+                shutil.copy(log, folder / f"{host.name}-{log.name}")
+            if host.machine:
+                state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts")}
+                (folder / f"{host.name}.json").write_text(json.dumps(state, indent=1))
+
+    def create(self, name: str, options: str, given: str = "") -> str:
+        """Makes a server on h1, and returns its address."""
+        address = self.addresses[name] = f"10.77.0.{FIRST_SERVER + len(self.addresses)}"
+        self.hosts[0].palisade(f"vps create {name} --host h1 --address {address} {options}", given)
+        return address
+
+    def all_answer(self) -> bool:
+        return len(answering(self.addresses.values())) == len(self.addresses)
+
+    def leader(self) -> Host:
+        """The leader, once all hosts agree on it and see each other as active."""
+        def agreed() -> Host | None:
+            views = [host.read("/cluster") for host in self.hosts]
+            leaders = {view["leader"] for view in views}
+            is_whole = all(host["status"] == "active" for view in views for host in view["hosts"])
+            return self.hosts[int(leaders.pop()) - 1] if is_whole and len(leaders) == 1 and None not in leaders else None
+
+        return wait("the hosts agree on a leader", agreed)
+
+    def lead(self, host: Host) -> None:
+        def leads() -> bool:
+            if self.leader() is not host:
+                # A host that is still catching up cannot lead yet.
+                with contextlib.suppress(Failure):
+                    host.palisade(f"cluster transfer --to {host.name}")
+            return self.leader() is host
+
+        wait(f"{host.name} leads", leads)
+
+    def settle(self) -> None:
+        self.leader()
+        wait("the tasks end", lambda: not self.hosts[0].open_tasks(), 5 * PATIENCE, pause=0.5)
+
+    def when_free(self, line: str) -> None:
+        """Runs a command on h1. A scheduled copy, or a host that has just returned, can delay it."""
+        for attempts_left in reversed(range(ATTEMPTS)):
+            self.settle()
+            try:
+                self.hosts[0].palisade(line)
+                return
+            except Failure as failure:
+                if not attempts_left:
+                    raise
+                print(f"    repeated: {failure}", flush=True)
+                time.sleep(3)
+
+    def drop(self, *matches: str) -> None:
+        """Has the switch drop the frames that these matches of nftables describe, until `heal`."""
+        run("nft", "; ".join(f"add rule bridge rack {chain} {match} drop" for chain in HOOKS for match in matches))
+
+    def cut_from_cluster(self, host: Host) -> None:
+        """The host reaches no other host. Its servers still reach everything."""
+        self.drop(f"ip saddr {host.address} ip daddr {HOSTS}", f"ip saddr {HOSTS} ip daddr {host.address}")
+
+    def heal(self) -> None:
+        run("nft", "flush table bridge rack")
+        for host in self.hosts:
+            if host.machine:
+                run("ip", "link", "set", host.name, "up")
+                host.repair()
+            else:
+                host.power_on()
