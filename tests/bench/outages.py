@@ -9,7 +9,6 @@ reference guest; a call counts as answered once its echo is heard. Prints each f
 
 import argparse
 import asyncio
-import contextlib
 import signal
 import socket
 import struct
@@ -24,7 +23,16 @@ from typing import Any, Self
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
 
-from rack import PATIENCE, Failure, Rack, SetupError, answering, run, wait
+from rack import (
+    PATIENCE,
+    Failure,
+    Rack,
+    SetupError,
+    answering,
+    exit_on_signals,
+    run,
+    wait,
+)
 
 # `rack` has put tests/protection first on the path.
 # isort: split
@@ -143,6 +151,14 @@ def create_guest(rack: Rack, name: str, options: argparse.Namespace) -> str:
     return rack.create(name, f"--image {options.guest.resolve()} --root-password-stdin", given="only a bench")
 
 
+def create_many(rack: Rack, count: int, options: str) -> None:
+    for number in range(count):
+        rack.create(f"small{number}", f"{options} --no-wait")
+        if number % 10 == 0:
+            rack.settle()
+    wait("all servers run", lambda: [server["state"] for server in rack.hosts[0].servers()] == ["running"] * count, pause=1)
+
+
 def protect(rack: Rack) -> None:
     rack.hosts[0].palisade(JOB)
     for _ in ("full", "incremental"):
@@ -183,8 +199,7 @@ def thirty(rack: Rack, options: argparse.Namespace) -> str:
         wait("all servers answer", all_have_answered, pause=0.3)
         return time.monotonic()
 
-    for number in range(30):
-        rack.create(f"pbx{number}", "--template registrar --memory 128M")
+    create_many(rack, 30, "--template registrar --memory 128M")
     protect(rack)
     return deaths(rack, options.rounds, await_all)
 
@@ -231,8 +246,7 @@ def drain(rack: Rack, options: argparse.Namespace) -> str:
 
 def idle(rack: Rack, options: argparse.Namespace) -> str:
     first, seconds = rack.hosts[0], []
-    for number in range(100):
-        rack.create(f"idle{number}", "--template busybox --memory 32M")
+    create_many(rack, 100, "--template busybox --memory 32M")
     first.palisade(JOB.replace("1m", "24h"))
     rack.when_free("replication run copy")
     for _ in range(options.rounds):
@@ -279,12 +293,10 @@ def main() -> int:
         parser.error(f"'{row}' is not a row; choose among {', '.join(ROWS)}")
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
+    exit_on_signals()
     measured = [measure(row, options) for row in options.rows or ROWS]
     return 0 if all(measured) else 1
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(KeyboardInterrupt):
-        sys.exit(main())
-    sys.exit(2)
+    sys.exit(main())

@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-from rack import Failure, Rack, SetupError, run, wait
+from rack import Failure, Rack, SetupError, exit_on_signals, run, wait
 from watcher import Twice, Watcher
 
 LEASE = 10
@@ -317,10 +317,10 @@ def main() -> int:
         parser.error("--faults and --jobs must be 1 or more")
     if not any(options.only in kind for kind in KINDS):
         parser.error(f"no kind has '{options.only}'; the kinds are: {'; '.join(KINDS)}")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
+    exit_on_signals()
     racks = draw(options)
     # The pool ends its processes with SIGTERM, and each of them then removes its rack.
-    with multiprocessing.get_context("fork").Pool(len(racks) + 1, signal.signal, (signal.SIGINT, signal.SIG_IGN)) as pool:
+    with multiprocessing.get_context("fork").Pool(len(racks) + 1) as pool:
         try:
             proof = pool.apply_async(control, (options,))
             played = pool.map_async(partial(play_all, options), racks, chunksize=1)
@@ -334,6 +334,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(KeyboardInterrupt):
-        sys.exit(main())
-    sys.exit(2)
+    sys.exit(main())

@@ -31,7 +31,7 @@ sys.path[:0] = [str(TESTS / "protection"), str(TESTS)]
 
 import sip
 from bench.failover import family, stat
-from lab import SetupError, run
+from lab import SIGNALS, SetupError, run
 
 Row = dict[str, Any]
 Found = TypeVar("Found")
@@ -61,6 +61,17 @@ def wait(what: str, reached: Callable[[], Found | None], seconds: float = PATIEN
             raise Failure(f"not within {seconds} s: {what}")
         time.sleep(pause)
     return found
+
+
+def exit_on_signals() -> None:
+    """The first signal ends the program. Later ones must not interrupt the removal of its racks."""
+    def end(*_: object) -> None:
+        for number in SIGNALS:
+            signal.signal(number, lambda *_: None)
+        sys.exit(2)
+
+    for number in SIGNALS:
+        signal.signal(number, end)
 
 
 def command_of(process: int) -> list[str]:
