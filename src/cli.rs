@@ -119,7 +119,7 @@ enum Command {
     /// Show who did what, export the audit log, or verify an export
     #[command(subcommand)]
     Audit(audit::Command),
-    /// Create a cluster, show its hosts, or add and remove hosts
+    /// Create a cluster, show its hosts, or add, drain and remove hosts
     #[command(subcommand)]
     Cluster(cluster::Command),
     /// Show the state that a host keeps in memory, or rebuild it from the log

@@ -20,8 +20,8 @@ use projections::read::moment;
 use serde_json::Value;
 
 pub(super) use self::membership::enrol;
-use super::compute::figures;
-use super::print::{number, text};
+use super::compute::{drain, figures};
+use super::print::{number, text, time};
 use super::{Failure, Format, Host, ask, selftest};
 use crate::provision::{self, FirewallSwitch, NewCluster, NewHost};
 
@@ -47,6 +47,11 @@ pub(super) enum Command {
     Exclude(membership::SetMode),
     /// Protect an excluded host again
     Include(membership::SetMode),
+    /// Empty a host for maintenance: move each of its virtual servers away at a moment without a
+    /// call, and keep new ones off it
+    Drain(drain::Arguments),
+    /// End the drain of a host, and move its virtual servers back between calls
+    Undrain(drain::Arguments),
     /// Remove a host from the cluster, even if it does not answer. This cannot be undone
     Remove(membership::Remove),
 }
@@ -92,6 +97,8 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::Authority(command) => authority::run(&command),
         Command::Exclude(arguments) => membership::exclude(&arguments),
         Command::Include(arguments) => membership::include(&arguments),
+        Command::Drain(arguments) => drain::drain(&arguments),
+        Command::Undrain(arguments) => drain::undrain(&arguments),
         Command::Remove(arguments) => membership::remove(&arguments),
     }
 }
@@ -143,6 +150,7 @@ fn status(arguments: &Status) -> Result<(), Failure> {
         println!("{cluster}");
     } else {
         print_cluster(&cluster, &hosts);
+        server_notes(&cluster).iter().for_each(|note| println!("{note}"));
         print_protection(&hosts);
         print_alerts(&hosts);
     }
@@ -185,6 +193,34 @@ fn print_cluster(cluster: &Value, hosts: &[Value]) {
             println!("{}: firewall {}: {reason}", text(&host["name"]), text(&host["firewall"]["mode"]));
         }
     }
+}
+
+/// A line for each host that is drained, has stopped in order, or keeps the waits of older
+/// versions.
+pub(super) fn server_notes(cluster: &Value) -> Vec<String> {
+    let parsed = |at: &Value| Timestamp::parse(text(at));
+    let of_host = |host: &Value| {
+        let (name, until) = (text(&host["name"]), &host["long_lease_until"]);
+        let drained =
+            format!("drained, so it takes no new servers; `palisade cluster undrain {name}` ends that");
+        let stopped = match parsed(&cluster["now"]) < parsed(until) {
+            true => {
+                format!("Palisade has stopped in order; its replicated servers run on until {}", time(until))
+            }
+            false => format!("Palisade has stopped in order; its long lease ended at {}", time(until)),
+        };
+        let old = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
+                   unplug servers (an older host in the cluster, engine service or kernel)";
+        let notes = [
+            (host["draining"] == true, drained),
+            (until.is_string(), stopped),
+            (host["unplugs"] == false, old.to_owned()),
+        ];
+        Vec::from_iter(
+            notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("{name}: {note}")),
+        )
+    };
+    cluster["hosts"].as_array().into_iter().flatten().flat_map(of_host).collect()
 }
 
 fn print_protection(hosts: &[Value]) {
@@ -268,6 +304,20 @@ mod tests {
         assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8   state 0011223344556677 at 7");
         let cluster = json!({ "cluster_id": "09", "term": 2, "commit": 8, "state_hash": null });
         assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8");
+    }
+
+    #[test]
+    fn a_drain_a_long_lease_and_old_waits_each_get_a_line() {
+        let mut cluster = json!({ "now": "2026-01-02T10:00:00Z", "hosts": [
+            { "name": "h1", "draining": true, "long_lease_until": "2026-01-02T11:00:00Z", "unplugs": true },
+            { "name": "h2", "draining": false, "long_lease_until": null, "unplugs": false },
+            { "name": "h3", "unplugs": null },
+        ] });
+        let [drained, stopped, old] = server_notes(&cluster).try_into().unwrap();
+        assert!(drained.starts_with("h1: drained") && old.starts_with("h2: keeps the old waits"));
+        assert!(stopped.ends_with("run on until 2026-01-02 11:00:00 UTC"), "{stopped}");
+        cluster["now"] = json!("2026-01-02T11:00:01Z");
+        assert!(server_notes(&cluster)[1].contains("its long lease ended"));
     }
 
     #[test]

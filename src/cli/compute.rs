@@ -8,12 +8,16 @@
 mod addresses;
 pub(super) mod backup;
 mod copy;
+pub(super) mod drain;
 mod exec;
+mod failover;
 pub(super) mod figures;
+mod idle;
 pub(super) mod image;
 mod limits;
 mod logs;
 pub(super) mod network;
+mod power;
 pub(super) mod quotas;
 pub(super) mod replication;
 mod rows;
@@ -25,11 +29,12 @@ pub(super) mod storage;
 mod switch;
 pub(super) mod tasks;
 pub(super) mod vps;
+mod whole_host;
 
 use std::str::FromStr;
 
 use anyhow::Context;
-use api::compute::{Lack, Time, VpsProblem};
+use api::compute::{Lack, Time, VpsProblem, seconds_in_words as format_seconds};
 use clap::Args;
 use engine_protocol::bytes_in_words;
 use serde::de::DeserializeOwned;
@@ -132,21 +137,6 @@ fn parse_size(typed: &str) -> Result<u64, String> {
 /// Formats a byte count with its unit; `None` gives an empty string.
 fn format_bytes(count: Option<u64>) -> String {
     count.map(bytes_in_words).unwrap_or_default()
-}
-
-/// Formats a duration in its two largest units, such as `2 h 5 min`.
-fn format_seconds(seconds: u64) -> String {
-    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
-    let mut left = seconds;
-    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
-        |(length, unit)| {
-            let count = left / length;
-            left %= length;
-            (count, unit)
-        },
-    );
-    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
-    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
 }
 
 fn format_millis(millis: u64) -> String {

@@ -95,6 +95,7 @@ impl Facts {
         let [dynamic, soft, denied] = ["dynamic", "soft", "denied"].map(|key| number(&blocked[key]));
         let mut lines = vec![self.headline(), String::new()];
         lines.extend(HOSTS.lines(self.hosts()));
+        lines.extend(cluster::server_notes(&self.cluster));
         lines.push(String::new());
         lines.extend(self.service().map(|service| format!("Servers    {service}")));
         lines.extend([

@@ -4,6 +4,7 @@ use api::compute::LinkMeasured;
 use clap::Subcommand;
 use serde_json::json;
 
+use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::{NameArguments, format_bytes, format_seconds, parse_response, send};
 use crate::cli::print::plain;
@@ -25,6 +26,8 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_name = "N")]
         keep: Option<u16>,
         #[command(flatten)]
+        failover: Failover,
+        #[command(flatten)]
         options: Options,
         /// Do not measure the transfer rate to the target host
         #[arg(long)]
@@ -44,7 +47,7 @@ pub(in crate::cli) enum Command {
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { job, to, every, keep, options, no_measure } => {
+        Command::Add { job, to, every, keep, failover, options, no_measure } => {
             let (mut form, mut link) = (options.request_body(Some(*every)), options.selection());
             (form["name"], form["to"], form["keep"], link["to"]) =
                 (json!(job.name), json!(to), json!(keep), json!(to));
@@ -52,7 +55,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             // exist yet, or the link may be up again by the first run.
             let measured =
                 (!no_measure).then(|| parse_response(&send(&job.host, "POST", "/links/measure", link)?));
-            send(&job.host, "POST", "/schedules", form)?;
+            send(&job.host, "POST", "/schedules", failover.add_to(form))?;
             match measured {
                 Some(Ok(link)) => print_link_rate(&link, Some(u64::from(*every) * 60)),
                 Some(Err(failure)) => println!("the link is not measured ({failure})"),

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
 use serde_json::{Value, json};
 
+use super::failover::{self, Failover};
 use super::rows::TableLayout;
 use super::tasks::{self, Wait, poll};
 use super::{
@@ -20,7 +21,7 @@ use crate::cli::{DocumentFormat, Failure, Format, Host, ask};
 /// The most runs that the `show` command lists.
 const MAX_RUNS_SHOWN: usize = 10;
 
-const JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
+const BACKUP_JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
     headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING"],
     row: |job| {
         let last = job.last_run.as_ref().map(|run| underscores_to_spaces(&run.state)).unwrap_or_default();
@@ -35,6 +36,15 @@ const JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
         ]
     },
     empty: "no jobs",
+};
+
+const REPLICATION_JOB_TABLE: TableLayout<Schedule, 8> = TableLayout {
+    headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "FAILOVER", "WARNING"],
+    row: |job| {
+        let [name, to, every, servers, next, last, warning] = (BACKUP_JOB_TABLE.row)(job);
+        [name, to, every, servers, next, last, text_or_empty(job.failover.as_ref()), warning]
+    },
+    empty: BACKUP_JOB_TABLE.empty,
 };
 
 const RUN_TABLE: TableLayout<Run, 7> = TableLayout {
@@ -153,6 +163,8 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_name = "N")]
         keep: Option<u16>,
         #[command(flatten)]
+        failover: Failover,
+        #[command(flatten)]
         options: Options,
     },
     /// Pause a job's schedule. A run in progress continues
@@ -166,14 +178,17 @@ pub(in crate::cli) enum Command {
 /// Runs a subcommand for jobs of one `kind`: `replication` or `backup`.
 pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
     let change = |job: &NameArguments, form| {
-        send(&job.host, "PATCH", &job_path(job, kind)?, form)?;
+        ask(&job.host, "PATCH", &job_path(job, kind)?, Some(&form))?;
         print_next_run(job, "changed")
     };
     match command {
         Command::List(List { format, host }) => {
             let all = ask(host, "GET", "/schedules", None)?;
             let jobs: Vec<Value> = items(&all).iter().filter(|job| job["kind"] == kind).cloned().collect();
-            JOB_TABLE.print(&jobs, *format)?;
+            match kind {
+                "replication" => REPLICATION_JOB_TABLE.print(&jobs, *format)?,
+                _ => BACKUP_JOB_TABLE.print(&jobs, *format)?,
+            }
             if *format == Format::Text {
                 parse_items(&jobs)?.iter().for_each(print_overlapping_jobs);
             }
@@ -183,10 +198,10 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
             show_job(&job.host, &job_path(job, kind)?, run.as_deref(), *format)
         }
         Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
-        Command::Set { job, every, keep, options } => {
+        Command::Set { job, every, keep, failover, options } => {
             let mut form = options.request_body(*every);
             form["keep"] = json!(keep);
-            change(job, form)
+            change(job, failover.add_to(form))
         }
         Command::Pause(job) => change(job, json!({ "enabled": false })),
         Command::Resume(job) => change(job, json!({ "enabled": true })),
@@ -219,6 +234,7 @@ pub(super) fn print_next_run(
         format_target(&job),
         format_next_run(&job)
     );
+    failover::describe(&job).iter().for_each(|words| println!("failover: {words}"));
     print_overlapping_jobs(&job);
     Ok(())
 }
@@ -240,7 +256,7 @@ fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait)
         if run.state != "running" {
             return (0 < run.checking).then(|| "checking the backups".to_owned());
         }
-        let line = tasks.last().map(|task| {
+        let line = tasks.iter().find(|task| task.state == "running").or(tasks.last()).map(|task| {
             let warning = text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
             format!("{}: {} {warning}", tasks::server_name(task), tasks::format_task_detail(task))
         });
@@ -275,6 +291,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: DocumentFormat) 
         ("every", format_interval(&job)),
         ("next run", format_next_run(&job)),
         ("keeps", job.keep.map(|keep| format!("{keep} recovery points")).unwrap_or_default()),
+        ("failover", failover::describe(&job).unwrap_or_default()),
         ("limit", job.limit_mbps.map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
         ("servers", if servers.is_empty() { "none".to_owned() } else { servers.join(", ") }),
         ("warning", format_warnings(&job)),

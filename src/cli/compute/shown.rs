@@ -132,6 +132,12 @@ pub(super) fn format_recovery_status(recovery: &VpsRecovery) -> String {
     format!("{}{}", format_recovery_age(recovery), goal.unwrap_or_default())
 }
 
+/// The hosts that get a server's next copies; `None` if no job replicates it.
+pub(super) fn format_copy_hosts(vps: &Vps) -> Option<String> {
+    let hosts = Vec::from_iter(vps.recovery.as_ref()?.copied_to.iter().map(|host| plain(&host.name)));
+    (!hosts.is_empty()).then(|| hosts.join(", "))
+}
+
 pub(super) fn format_stop(stop: &VpsStop) -> String {
     if stop.graceful {
         format!("gracefully in {}", format_millis(stop.took_ms))
@@ -170,6 +176,13 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
     ];
     let place = vec![
         ("attention", text_or_empty(vps.exposure.as_ref().map(|exposure| &exposure.detail))),
+        (
+            "failover",
+            vps.failover
+                .as_ref()
+                .map(|own| format!("{}: {}", plain(&own.state), plain(&own.detail)))
+                .unwrap_or_default(),
+        ),
         ("task", vps.task.as_deref().map(short_id).unwrap_or_default()),
         ("host", plain(&vps.host.name)),
         ("partition", plain(&vps.partition)),
@@ -184,9 +197,11 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
     let last = vec![
         ("time zone", text_or_empty(vps.time_zone.as_ref())),
         ("grace period", format!("{} s", vps.grace_seconds)),
+        ("priority", if vps.priority == 0 { String::new() } else { vps.priority.to_string() }),
         ("last stop", vps.last_stop.as_ref().map(format_stop).unwrap_or_default()),
         ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),
         ("replication", vps.replication_jobs.join(",")),
+        ("copied to", format_copy_hosts(vps).unwrap_or_default()),
         ("recovery point", vps.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
         ("last drill", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
         ("backup", vps.backup_jobs.join(",")),

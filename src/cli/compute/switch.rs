@@ -1,11 +1,15 @@
 //! The subcommands of `palisade vps` for recovery points and for moving a server to another host.
 
-use api::compute::{HostStorage, Vps, VpsTask};
-use clap::Subcommand;
+use api::compute::{HostStorage, Vps, VpsTask, VpsTaskStarted};
+use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use super::idle::{self, WhenIdle};
+use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
-use super::{List, get, parse_items, resource_path, shown, tasks, text_or_empty};
+use super::{
+    List, get, parse_items, parse_response, resource_path, send, shown, tasks, text_or_empty, whole_host,
+};
 use crate::cli::client::named;
 use crate::cli::print::plain;
 use crate::cli::table::{all_pages, items};
@@ -33,22 +37,31 @@ pub(in crate::cli) enum Command {
         /// The host to move the server to
         #[arg(long, value_name = "HOST")]
         to: String,
+        #[command(flatten)]
+        idle: WhenIdle,
     },
     /// Start a virtual server on another host from a recovery point, even if its current host is
-    /// down
+    /// down. What it has written since that point is left behind
     Takeover {
+        /// The name of the virtual server
+        #[arg(value_parser = named, required_unless_present = "all_of")]
+        name: Option<String>,
+        /// Take over all servers of this host that are switched on, the highest priority first
+        #[arg(long, value_name = "HOST", value_parser = named, conflicts_with_all = ["name", "point"])]
+        all_of: Option<String>,
         #[command(flatten)]
-        target: VpsWaitArguments,
-        /// The host with the recovery point
+        caller: Caller,
+        /// The host with the recovery point [default: of the hosts with room, the one with the
+        /// newest]
         #[arg(long, value_name = "HOST")]
-        to: String,
+        to: Option<String>,
         /// The recovery point [default: the newest]
         #[arg(long, value_name = "ID")]
         point: Option<String>,
         /// A note for the audit log
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// Do not wait until the server's unreachable host is certain to have stopped the server
+        /// Do not wait until the server's unreachable host is certain to have unplugged the server
         #[arg(long, requires = "i_know_the_source_is_off")]
         force: bool,
         /// Confirm --force. If the server's current host is still on, the server runs on two hosts
@@ -64,7 +77,27 @@ pub(in crate::cli) enum Command {
         on: String,
     },
     /// Move a virtual server back to its former host, with all that it has written since
-    Failback(VpsWaitArguments),
+    Failback {
+        /// The name of the virtual server
+        #[arg(value_parser = named, required_unless_present = "all_of")]
+        name: Option<String>,
+        /// Move all servers back whose former host this is
+        #[arg(long, value_name = "HOST", value_parser = named, conflicts_with = "name")]
+        all_of: Option<String>,
+        #[command(flatten)]
+        idle: WhenIdle,
+        #[command(flatten)]
+        caller: Caller,
+    },
+}
+
+/// The host that a command asks, and whether the command waits for the result.
+#[derive(Args)]
+pub(in crate::cli) struct Caller {
+    #[command(flatten)]
+    host: Host,
+    #[command(flatten)]
+    wait: Wait,
 }
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
@@ -84,13 +117,30 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Move { target, to } => move_to_other_host(target, "move", json!({ "to": to })),
-        Command::Failback(target) => move_to_other_host(target, "failback", json!({})),
-        Command::Takeover { target, to, point, reason, force, .. } => move_to_other_host(
-            target,
-            "takeover",
-            json!({ "to": to, "point": point, "reason": reason, "source_is_off": force }),
-        ),
+        Command::Move { target: VpsWaitArguments { vps, wait }, to, idle } => {
+            move_to_other_host(&vps.host, &vps.name, "move", idle.add_to(json!({ "to": to })), *wait)
+        }
+        Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
+            whole_host::run(host, of, "failback", idle.add_to(json!({})), *wait)
+        }
+        Command::Failback { name, idle, caller: Caller { host, wait }, .. } => {
+            let name = name.as_deref().unwrap_or_default();
+            idle.need_support(host, &resource_path("vps", name))?;
+            move_to_other_host(host, name, "failback", idle.add_to(json!({})), *wait)
+        }
+        Command::Takeover { all_of: Some(of), to, reason, force, caller: Caller { host, wait }, .. } => {
+            whole_host::run(
+                host,
+                of,
+                "takeover",
+                json!({ "to": to, "reason": reason, "force": force }),
+                *wait,
+            )
+        }
+        Command::Takeover { name, to, point, reason, force, caller: Caller { host, wait }, .. } => {
+            let form = json!({ "to": to, "point": point, "reason": reason, "source_is_off": force });
+            take_over(host, name.as_deref().unwrap_or_default(), form, *wait)
+        }
         Command::Drill { target, on } => {
             target.start_task("drill", json!({ "to": on }))?.iter().for_each(print_test_boot_result);
             Ok(())
@@ -98,25 +148,40 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-fn move_to_other_host(target: &VpsWaitArguments, verb: &str, form: Value) -> Result<(), Failure> {
-    let Some(task) = target.start_task(verb, form)? else { return Ok(()) };
-    shown::wait_and_print_location(&target.vps.host, &task)?;
-    let name = tasks::server_name(&task);
+fn move_to_other_host(host: &Host, name: &str, verb: &str, form: Value, wait: Wait) -> Result<(), Failure> {
+    let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
+    let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
+    shown::wait_and_print_location(host, &task)?;
+    println!("copied: {}", tasks::format_task_detail(&task));
+    idle::print_outcome(&task);
+    Ok(())
+}
+
+fn take_over(host: &Host, name: &str, form: Value, wait: Wait) -> Result<(), Failure> {
+    let started = send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
+    let Some(task) = wait.wait_for_task(host, &started)? else {
+        let id = parse_response::<VpsTaskStarted>(&started)?.task.unwrap_or_default();
+        let task = get(host, &resource_path("vps-tasks", &id)).ok();
+        task.as_ref().and_then(tasks::format_long_wait).iter().for_each(|wait| eprintln!("{wait}"));
+        return Ok(());
+    };
+    shown::wait_and_print_location(host, &task)?;
     match text_or_empty(task.mac_held_by.as_ref()) {
-        _ if verb != "takeover" => println!("copied: {}", tasks::format_task_detail(&task)),
         holder if !holder.is_empty() => {
             println!("its MAC address is new, since {holder} has the one of the recovery point")
         }
         _ if task.address.is_none() => {}
         _ => println!("it has the MAC address of its recovery point"),
     }
-    if verb == "takeover" {
-        println!("to go back with all new data: palisade vps failback {name}");
-        if let Some(to) = suggest_replication_target(&target.vps.host, &task) {
-            println!(
-                "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --vps {name}"
-            );
-        }
+    let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+    let name = plain(&vps.name);
+    println!("to go back with all new data: palisade vps failback {name}");
+    if let Some(hosts) = shown::format_copy_hosts(&vps) {
+        println!("its next copies go to {hosts}");
+    } else if let Some(to) = suggest_replication_target(host, &task) {
+        println!(
+            "to protect it meanwhile: palisade replication add {name}-back --to {to} --every 4h --vps {name}"
+        );
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between questions")]
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::{
-    List, format_bytes, format_millis, format_time, get, parse_response, print_name_value_rows, problem_text,
-    resource_path, short_id, text_or_empty,
+    List, format_bytes, format_millis, format_time, get, idle, parse_response, print_name_value_rows,
+    problem_text, resource_path, short_id, text_or_empty,
 };
 use crate::cli::client::{escaped, named};
 use crate::cli::print::plain;
@@ -136,6 +137,9 @@ pub(super) fn format_rate(rate: Option<&TransferRate>) -> String {
 
 /// Formats a task's details on one line: its current step, bytes copied, rate and any problem.
 pub(super) fn format_task_detail(task: &VpsTask) -> String {
+    if let Some(wait) = idle::format_task_wait(task) {
+        return wait;
+    }
     let is_open = task.state == "running";
     let data = match (task.done_bytes, task.total_bytes) {
         (None, _) => format_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
@@ -143,6 +147,7 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
         (done, total) => format!("{} of {}", format_bytes(done), format_bytes(total)),
     };
     let parts = [
+        if task.automatic { "automatic failover".to_owned() } else { String::new() },
         text_or_empty(task.steps.get(task.steps_done).filter(|_| is_open)).replace('_', " "),
         text_or_empty(task.sync.as_ref()),
         data,
@@ -153,6 +158,7 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
             Some(false) | None => String::new(),
         },
         text_or_empty(task.waits_for.as_ref()),
+        if task.overdue { "stopped at its deadline".to_owned() } else { String::new() },
         problem_text(task.problem.as_ref()),
         if is_open && 1 < task.attempt { format!("attempt {}", task.attempt) } else { String::new() },
         task.cancelled_by.as_ref().map(|by| format!("by {}", plain(by))).unwrap_or_default(),
@@ -160,25 +166,51 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
+/// What a task waits for, if that may take long: calls, or the end of a lease.
+pub(super) fn format_long_wait(task: &VpsTask) -> Option<String> {
+    let lease = task.waits_for.as_ref().filter(|_| task.kind == "takeover").map(|wait| plain(wait));
+    idle::format_task_wait(task).or(lease)
+}
+
+/// The long waits that a command has printed. They stay when the status line changes, and reach a
+/// script's log, which has no status line.
+#[derive(Default)]
+pub(super) struct Notes(BTreeSet<String>);
+
+impl Notes {
+    /// Prints the first note about a task or a server, to standard error.
+    pub(super) fn print_once(&mut self, about: &str, note: &str) {
+        if self.0.insert(about.to_owned()) {
+            clear_status_line();
+            eprintln!("{note}");
+        }
+    }
+}
+
+pub(super) fn clear_status_line() {
+    show_status_line("");
+}
+
+fn show_status_line(line: &str) {
+    if std::io::stderr().is_terminal() {
+        eprint!("\r\x1b[K{line:.110}");
+    }
+}
+
 /// Polls `path` until `waiting` returns `None`, and returns that response. Meanwhile, a terminal
 /// shows the text from `waiting` as a status line.
 pub(super) fn poll<T: DeserializeOwned>(
     host: &Host,
     path: &str,
-    waiting: impl Fn(&T) -> Option<String>,
+    mut waiting: impl FnMut(&T) -> Option<String>,
 ) -> Result<T, Failure> {
-    let (mut pause, mut silent, is_terminal) = (POLL_INTERVAL_RANGE.0, 0, std::io::stderr().is_terminal());
-    let show = |line: &str| {
-        if is_terminal {
-            eprint!("\r\x1b[K{line:.110}");
-        }
-    };
+    let (mut pause, mut silent) = (POLL_INTERVAL_RANGE.0, 0);
     loop {
         match ask(host, "GET", path, None) {
             Ok(answer) => {
                 let answer = parse_response(&answer)?;
                 let line = waiting(&answer);
-                show(line.as_deref().unwrap_or_default());
+                show_status_line(line.as_deref().unwrap_or_default());
                 if line.is_none() {
                     return Ok(answer);
                 }
@@ -194,19 +226,26 @@ pub(super) fn poll<T: DeserializeOwned>(
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
 fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+    let mut notes = Notes::default();
     let waiting = |task: &VpsTask| {
+        format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
         (task.state == "running")
             .then(|| format!("task {}: {}", short_id(&task.id), format_task_detail(task)))
     };
     let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
+    need_success(&task).map(|()| task)
+}
+
+/// The error of a task that has failed or was cancelled.
+pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
     let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
     match (task.state.as_str(), task.problem.as_ref().map(|problem| problem.code.as_str())) {
-        ("completed", _) => Ok(task),
+        ("completed", _) => Ok(()),
         ("cancelled", _) => {
             Err(anyhow!("task {id} was cancelled by {}", text_or_empty(task.cancelled_by.as_ref())).into())
         }
         _ if task.kind == "drill" => {
-            Err(anyhow!("the check of {} failed: {problem}", server_name(&task)).into())
+            Err(anyhow!("the check of {} failed: {problem}", server_name(task)).into())
         }
         _ if task.kind == "rollback" => Err(anyhow!("task {id} failed: {problem}").into()),
         (_, Some("invalid")) => Err(Failure::Usage(problem)),

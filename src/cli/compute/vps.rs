@@ -3,16 +3,17 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use api::compute::{TemplateList, Vps, VpsCreated, VpsTask, VpsTaskStarted};
+use api::compute::{TemplateList, Vps, VpsCreated, VpsTask};
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
 use serde_json::{Value, json};
 
+use super::idle::WhenIdle;
 use super::limits::{self, Limits};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, copy, exec, figures, get, image, logs, parse_response, parse_size,
+    List, NameArguments, addresses, copy, exec, figures, get, image, logs, parse_response, parse_size, power,
     resource_path, send, shown, snapshots, switch,
 };
 use crate::cli::address::seconds;
@@ -46,10 +47,17 @@ pub(in crate::cli) enum Command {
         #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
         grace: Option<u64>,
         #[command(flatten)]
+        idle: WhenIdle,
+        #[command(flatten)]
         target: VpsWaitArguments,
     },
     /// Stop a virtual server and start it again
-    Restart(VpsWaitArguments),
+    Restart {
+        #[command(flatten)]
+        idle: WhenIdle,
+        #[command(flatten)]
+        target: VpsWaitArguments,
+    },
     /// Run a command in a container. Its input, output and exit code pass through
     Exec {
         #[command(flatten)]
@@ -89,7 +97,7 @@ pub(in crate::cli) enum Command {
         /// The new name
         new: String,
     },
-    /// Change a virtual server's limits, address filter, time zone, backups or protection
+    /// Change a virtual server's limits, address filter, time zone, priority, backups or protection
     Set(Box<Set>),
     /// Add, change or remove an address of a virtual server
     #[command(subcommand)]
@@ -179,6 +187,10 @@ pub(in crate::cli) struct Create {
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
+    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
+    /// comes first [default: 0]
+    #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
+    priority: Option<u32>,
     /// The host that runs the server [default: the host that receives this command while it has
     /// memory and room to spare, and else the host with the most]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
@@ -234,10 +246,11 @@ pub(in crate::cli) struct Set {
 }
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 8] = [
+const CHANGES: [&str; 9] = [
     "memory",
     "cpus",
     "grace",
+    "priority",
     "time_zone",
     "exclude_from_backup",
     "rule",
@@ -257,6 +270,10 @@ struct Changes {
     /// Seconds that the server gets to shut down before it is killed, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
     grace: Option<u64>,
+    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
+    /// comes first
+    #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
+    priority: Option<u32>,
     /// A container's time zone, such as Europe/Berlin; '' leaves it to the guest
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
@@ -278,6 +295,10 @@ struct Changes {
 
 fn parse_grace_seconds(typed: &str) -> Result<u64, String> {
     typed.parse().or_else(|_| seconds(typed))
+}
+
+fn parse_priority(typed: &str) -> Result<u32, &'static str> {
+    typed.trim().parse().map_err(|_| "not a priority; use a number from 0 to 1000")
 }
 
 fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
@@ -302,8 +323,8 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Start(target) => start_or_stop(target, "start", json!({})),
-        Command::Stop { grace, target } => start_or_stop(target, "stop", json!({ "grace_seconds": grace })),
+        Command::Start(target) => power::start(target),
+        Command::Stop { grace, idle, target } => power::stop(target, *grace, *idle),
         Command::Rename { vps: NameArguments { name, host }, new } => {
             send(host, "PATCH", &resource_path("vps", name), json!({ "name": new }))?;
             println!("{name} is now called {new}");
@@ -327,7 +348,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
-        Command::Restart(target) => restart(target),
+        Command::Restart { idle, target } => power::restart(target, *idle),
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
@@ -373,6 +394,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "memory_bytes": arguments.memory,
         "cpus": arguments.cpus.map(Cpus::number),
         "grace_seconds": arguments.grace,
+        "priority": arguments.priority,
         "host": arguments.on,
         "pool": arguments.pool,
         "partition": arguments.partition,
@@ -430,38 +452,6 @@ fn clone(
     target.run_task_and_print_location("clone", form)
 }
 
-/// A server that is switched off is only started, which needs no task.
-fn restart(target: &VpsWaitArguments) -> Result<(), Failure> {
-    let VpsWaitArguments { vps: NameArguments { name, host }, wait } = target;
-    let answer = send(host, "POST", &format!("{}/restart", resource_path("vps", name)), json!({}))?;
-    if parse_response::<VpsTaskStarted>(&answer)?.task.is_none() {
-        return wait_for_start_or_stop(target, "start");
-    }
-    wait.wait_for_task(host, &answer)?.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
-}
-
-fn start_or_stop(target: &VpsWaitArguments, verb: &str, form: Value) -> Result<(), Failure> {
-    let NameArguments { name, host } = &target.vps;
-    send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
-    wait_for_start_or_stop(target, verb)
-}
-
-fn wait_for_start_or_stop(
-    VpsWaitArguments { vps: NameArguments { name, host }, wait }: &VpsWaitArguments,
-    verb: &str,
-) -> Result<(), Failure> {
-    if wait.no_wait {
-        println!("{name} is to {verb}");
-        return Ok(());
-    }
-    let vps = shown::wait_until_settled(host, name)?;
-    match &vps.last_stop {
-        Some(stop) if vps.state == "stopped" => println!("{name} has stopped {}", shown::format_stop(stop)),
-        _ => println!("{}", shown::format_location(&vps)),
-    }
-    Ok(())
-}
-
 fn change_settings(
     Set { vps: NameArguments { name, host }, changes, limits, checks }: &Set,
 ) -> Result<(), Failure> {
@@ -470,6 +460,7 @@ fn change_settings(
         "memory_bytes": changes.memory,
         "cpus": changes.cpus.map(Cpus::number),
         "grace_seconds": changes.grace,
+        "priority": changes.priority,
         "time_zone": changes.time_zone,
         "exclude_from_backup": changes.exclude_from_backup,
     });

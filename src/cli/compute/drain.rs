@@ -1,0 +1,126 @@
+//! `palisade cluster drain` and `undrain`: empty a host, and bring its servers back.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::anyhow;
+use api::compute::{DrainedVps, HostServers};
+use clap::Args;
+use serde_json::json;
+
+use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
+use super::tasks::{Notes, Wait, clear_status_line, poll};
+use super::{parse_response, resource_path, send, text_or_empty};
+use crate::cli::client::named;
+use crate::cli::print::{counted, plain};
+use crate::cli::{Failure, Host};
+
+/// How long `undrain` waits for room on its host, which may have started a moment ago.
+const WAIT_FOR_ROOM: Duration = Duration::from_secs(15);
+
+#[derive(Args)]
+pub(in crate::cli) struct Arguments {
+    /// Id or name of the host, as `palisade cluster status` shows them
+    #[arg(value_name = "HOST", value_parser = named)]
+    id: String,
+    /// Move a server after this time even if it has calls, up to 24h [default: 30m]
+    #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
+    deadline: Option<u32>,
+    #[command(flatten)]
+    wait: Wait,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(in crate::cli) fn drain(arguments: &Arguments) -> Result<(), Failure> {
+    let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
+    let name = plain(&ended.name);
+    println!("{name} is drained and takes no new servers; `palisade cluster undrain {name}` ends that");
+    Ok(())
+}
+
+pub(in crate::cli) fn undrain(arguments: &Arguments) -> Result<(), Failure> {
+    let Some(ended) = run(arguments, "undrain", WAIT_FOR_ROOM)? else { return Ok(()) };
+    println!("{} takes new servers, and has {}", plain(&ended.name), servers(ended.here));
+    Ok(())
+}
+
+/// Returns the host once all its servers have moved; `None` with `--no-wait`.
+fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Option<HostServers>, Failure> {
+    let Arguments { id, deadline, wait, host } = arguments;
+    let (path, form) = (resource_path("hosts", id), json!({ "deadline_seconds": deadline }));
+    let begun: HostServers = parse_response(&send(host, "POST", &format!("{path}/{verb}"), form)?)?;
+    let name = plain(&begun.name);
+    if wait.no_wait {
+        let count = servers(begun.drain.iter().filter(|vps| vps.state != "done").count());
+        println!("started the {verb} of {name}, with {count} to move; `palisade tasks` shows the moves");
+        return Ok(None);
+    }
+    let ended = follow(host, &format!("{path}/servers"), &begun, wait_for_room)?;
+    if ended.draining != begun.draining {
+        return Err(anyhow!("another command has reversed the {verb} of {name}").into());
+    }
+    let stuck = Vec::from_iter(ended.drain.iter().filter(|vps| vps.state != "done"));
+    if stuck.is_empty() {
+        return Ok(Some(ended));
+    }
+    for vps in &stuck {
+        println!("{} has not moved: {}", plain(&vps.name), text_or_empty(vps.problem.as_ref()));
+    }
+    let names = Vec::from_iter(stuck.iter().map(|vps| plain(&vps.name))).join(", ");
+    Err(anyhow!(
+        "the {verb} of {name} has not moved {names}; a server moves once there is room for it, and \
+         `palisade cluster {verb} {name}` repeats a failed move"
+    )
+    .into())
+}
+
+/// Prints each server that has moved, until no move is left that could go on.
+#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
+fn follow(
+    host: &Host,
+    path: &str,
+    begun: &HostServers,
+    wait_for_room: Duration,
+) -> Result<HostServers, Failure> {
+    let is_done = |vps: &&DrainedVps| vps.state == "done";
+    let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
+    let (mut notes, start) = (Notes::default(), Instant::now());
+    poll(host, path, |now: &HostServers| {
+        if now.draining != begun.draining {
+            return None;
+        }
+        for vps in now.drain.iter().filter(is_done).filter(|vps| printed.insert(vps.vps.clone())) {
+            let cut = if vps.overdue { format!("; {OVERDUE}") } else { String::new() };
+            clear_status_line();
+            println!("{} has moved to {}{cut}", plain(&vps.name), text_or_empty(vps.to.as_ref()));
+        }
+        for (vps, deadline) in waiting(now).filter_map(|vps| Some((vps, now.deadline.as_ref()?))) {
+            notes.print_once(&vps.vps, &format_wait(&format_calls(&plain(&vps.name), vps.calls), deadline));
+        }
+        let goes_on = |vps: &DrainedVps| match vps.state.as_str() {
+            "done" | "failed" => false,
+            "no_room" => start.elapsed() < wait_for_room,
+            _ => true,
+        };
+        now.drain.iter().any(goes_on).then(|| progress(now))
+    })
+}
+
+fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedVps> {
+    host.drain.iter().filter(|vps| vps.state == "waiting_for_calls")
+}
+
+fn progress(host: &HostServers) -> String {
+    let done = host.drain.iter().filter(|vps| vps.state == "done").count();
+    let line = format!("{done} of {} moved", host.drain.len());
+    let calls = Vec::from_iter(waiting(host).map(|vps| format_calls(&plain(&vps.name), vps.calls)));
+    match host.deadline.as_ref().filter(|_| !calls.is_empty()) {
+        Some(deadline) => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),
+        None => line,
+    }
+}
+
+fn servers(count: usize) -> String {
+    counted(count as u64, "server", "servers")
+}

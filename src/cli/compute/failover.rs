@@ -1,0 +1,64 @@
+//! The failover settings of a replication job: their options, and what they mean.
+
+use api::compute::Schedule;
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::{Amount, format_seconds, remove_nulls};
+use crate::cli::address::seconds;
+use crate::cli::print::plain;
+
+/// The shortest and the longest age that a host accepts.
+const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
+
+#[derive(Args)]
+#[group(skip)]
+pub(in crate::cli) struct Failover {
+    /// Who takes a replicated server over when its host is down: the cluster (automatic), a person
+    /// (manual, as for a new job), or a person with --force, since the server runs without a lease
+    /// (forced). A takeover loses what was written since the last copy
+    #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "forced"])]
+    failover: Option<String>,
+    /// The age of a recovery point above which an automatic failover waits for a person, such as
+    /// 1h; `default` for two intervals and an hour
+    #[arg(long, value_name = "TIME", value_parser = parse_max_age, allow_hyphen_values = true)]
+    max_age: Option<Amount<u64>>,
+}
+
+impl Failover {
+    /// Completes a request. Afterwards a null in it means the default.
+    pub(super) fn add_to(&self, mut form: Value) -> Value {
+        form["failover"] = json!(self.failover);
+        remove_nulls(&mut form);
+        if let Some(Amount(seconds)) = self.max_age {
+            form["max_age_seconds"] = json!(seconds);
+        }
+        form
+    }
+}
+
+fn parse_max_age(typed: &str) -> Result<Amount<u64>, String> {
+    match (typed != "default").then(|| seconds(typed)).transpose()? {
+        Some(age) if !MAX_AGE_SECONDS.contains(&age) => {
+            Err("use an age from 1m to 31d, such as 1h".to_owned())
+        }
+        age => Ok(Amount(age)),
+    }
+}
+
+/// A job's failover, and what it can lose; `None` for a backup job.
+pub(super) fn describe(job: &Schedule) -> Option<String> {
+    let cycle = format_seconds(u64::from(job.every_minutes) * 60);
+    let loss = format!("it loses what was written since the last copy, usually up to {cycle}");
+    let limit = format_seconds(job.effective_max_age_seconds?);
+    Some(match job.failover.as_deref()? {
+        "automatic" => {
+            format!("automatic; {loss}, and waits for a person if that copy is older than {limit}")
+        }
+        "manual" => format!("manual, with `palisade vps takeover`; {loss}"),
+        "forced" => {
+            format!("forced, with `palisade vps takeover --force`, since its servers have no lease; {loss}")
+        }
+        newer => plain(newer),
+    })
+}

@@ -1,0 +1,104 @@
+//! The options and the output of commands that wait for a moment without a call.
+
+use api::compute::{Time, VpsTask};
+use clap::Args;
+use projections::decide::MAX_DEADLINE_SECONDS;
+use serde_json::{Value, json};
+
+use super::{format_time, tasks};
+use crate::cli::address::seconds;
+use crate::cli::print::counted;
+use crate::cli::{Failure, Host, ask};
+
+/// What a command adds about a server whose wait has ended at the deadline.
+pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
+
+/// Whether a server stops only between calls.
+#[derive(Args, Clone, Copy)]
+pub(in crate::cli) struct WhenIdle {
+    /// Stop the server only at a moment without a call, or at the deadline. `palisade tasks cancel`
+    /// ends the wait
+    #[arg(long)]
+    when_idle: bool,
+    /// With --when-idle: stop the server after this time even if it has calls, up to 24h [default:
+    /// 30m]
+    #[arg(long, value_name = "TIME", requires = "when_idle", value_parser = parse_deadline, allow_hyphen_values = true)]
+    deadline: Option<u32>,
+}
+
+impl WhenIdle {
+    /// Adds the options to a request. One that does not wait stays as older hosts know it.
+    pub(super) fn add_to(self, mut form: Value) -> Value {
+        (form["when_idle"], form["deadline_seconds"]) =
+            (json!(self.when_idle.then_some(true)), json!(self.deadline));
+        form
+    }
+
+    /// An older host ignores the body of a restart and of a failback, and would cut the calls.
+    pub(super) fn need_support(self, host: &Host, vps_path: &str) -> Result<(), Failure> {
+        if self.when_idle
+            && ask(host, "GET", &format!("{vps_path}?usage=false"), None)?.get("priority").is_none()
+        {
+            let advice = "the host runs an older version, which lacks --when-idle; upgrade it first";
+            return Err(Failure::Refused(advice.to_owned()));
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn parse_deadline(typed: &str) -> Result<u32, String> {
+    let seconds = if matches!(typed.trim(), "0" | "0s" | "0m") { 0 } else { seconds(typed)? };
+    let allowed = u32::try_from(seconds).ok().filter(|seconds| *seconds <= MAX_DEADLINE_SECONDS);
+    allowed.ok_or_else(|| "it is more than a day; use a time up to 24h, such as 30m".to_owned())
+}
+
+/// Such as `2 calls of pbx1`.
+pub(super) fn format_calls(name: &str, calls: Option<u32>) -> String {
+    match calls {
+        Some(0) => format!("a quiet moment of {name}"),
+        Some(calls) => format!("{} of {name}", counted(calls.into(), "call", "calls")),
+        None => format!("an unknown number of calls of {name}"),
+    }
+}
+
+/// A deadline is less than a day away, so its date is left out.
+pub(super) fn format_wait(calls: &str, deadline: &Time) -> String {
+    let time = format_time(deadline);
+    format!("waits for {calls}, until {} at the latest", time.split_once(' ').map_or("", |(_, time)| time))
+}
+
+/// What a task waits for; `None` unless it waits for calls.
+pub(super) fn format_task_wait(task: &VpsTask) -> Option<String> {
+    let wait = task.idle.as_ref()?;
+    Some(format_wait(&format_calls(&tasks::server_name(task), wait.calls), &wait.deadline))
+}
+
+/// Says how a completed task's wait for calls has ended, if it had one.
+pub(super) fn print_outcome(task: &VpsTask) {
+    if task.overdue {
+        println!("{OVERDUE}");
+    } else if task.steps.iter().any(|step| step == "await_idle") {
+        println!("it stopped at a moment without a call");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deadline_has_a_unit_and_is_a_day_at_most() {
+        assert_eq!(["0", "90s", "30m", "24h"].map(parse_deadline), [0, 90, 1_800, 86_400].map(Ok));
+        for (wrong, right) in [("30", "30m"), ("25h", "30m"), ("-1m", "15m"), ("soon", "15m")] {
+            assert!(parse_deadline(wrong).unwrap_err().contains(right), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_wait_names_its_calls_and_its_deadline() {
+        let deadline = Time("2026-01-02T14:30:05.000000Z".to_owned());
+        let said = format_wait(&format_calls("pbx1", Some(2)), &deadline);
+        assert_eq!(said, "waits for 2 calls of pbx1, until 14:30:05 UTC at the latest");
+        assert_eq!(format_calls("pbx1", None), "an unknown number of calls of pbx1");
+    }
+}
