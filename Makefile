@@ -130,6 +130,7 @@ advisories:
 seeds:
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --servers
+	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --nodes
 	cargo test --locked --profile simulation -p simulation --lib -- --ignored all_seeds
 
 # In a folder of its own: no other build may contain a planted defect.

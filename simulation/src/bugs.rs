@@ -22,7 +22,7 @@ impl Bug {
         })
     }
 
-    /// Whether the matrix of kills is to find it, and not a seed.
+    /// Whether a scenario or the matrix of kills is to find it, and not a seed.
     pub fn is_of_jobs(self) -> bool {
         self.what.starts_with("jobs:")
     }

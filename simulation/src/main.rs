@@ -5,6 +5,7 @@
 //! simulation --seed 7 --trace
 //! simulation --seeds 1..2001
 //! simulation --seeds 1..2001 --bugs       (of a build that has them: `make bugs`)
+//! simulation --seeds 1..2001 --nodes      (virtual servers over real nodes)
 //! simulation --seeds 1..2001 --servers    (the matrix of kills, then virtual servers alone)
 //! ```
 
@@ -26,7 +27,10 @@ use std::time::Instant;
 use clap::Parser;
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
-use simulation::{Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, shrink};
+use simulation::{
+    Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, run_with_servers,
+    scenarios, shrink,
+};
 
 /// Simulated hosts allocate as much as real ones do.
 #[global_allocator]
@@ -62,6 +66,9 @@ struct Arguments {
     /// log
     #[arg(long, requires = "seeds", conflicts_with = "bugs")]
     servers: bool,
+    /// Run each seed with virtual servers over real nodes, and nothing else
+    #[arg(long, conflicts_with_all = ["bugs", "servers", "planted"])]
+    nodes: bool,
     /// Continue after a failure and count
     #[arg(long)]
     keep_going: bool,
@@ -143,7 +150,8 @@ fn run_seeds(arguments: &Arguments) -> ExitCode {
 /// Returns whether the seed passes.
 fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let echo: Option<Echo> = arguments.trace.then(|| Box::new(|line: &str| println!("{line}")) as Echo);
-    let result = run(seed, arguments.planted, echo);
+    let result =
+        if arguments.nodes { run_with_servers(seed, echo) } else { run(seed, arguments.planted, echo) };
     // Held while printing, so that the output of two seeds does not mix.
     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
     tally.done += 1;
@@ -165,7 +173,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
 
 fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let (mut failed, mut sum) = (0, Work::default());
-    match matrix() {
+    match scenarios().and_then(|_| matrix()) {
         Ok(kinds) => {
             for (kind, Work { done, undone, kills, .. }) in kinds {
                 println!("{kind:<20} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
@@ -173,7 +181,7 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
         }
         Err(violation) => {
             failed += 1;
-            println!("the matrix fails; commit {}; {violation}", commit());
+            println!("a scenario or the matrix fails; commit {}; {violation}", commit());
         }
     }
     for seed in seeds.clone() {
@@ -222,7 +230,9 @@ fn find_bugs(seeds: &Range<u64>, threads: usize) -> ExitCode {
 /// Where a defect is found, and by which check.
 fn search(bug: Bug, seeds: &Range<u64>) -> Option<(String, Checker)> {
     if bug.is_of_jobs() {
-        return matrix().err().map(|violation| ("matrix".to_owned(), violation.checker));
+        let found = scenarios().err().map(|violation| ("script", violation));
+        let (name, violation) = found.or_else(|| Some(("matrix", matrix().err()?)))?;
+        return Some((name.to_owned(), violation.checker));
     }
     let failure = seeds.clone().find_map(|seed| run(seed, Planted::Nothing, None).err())?;
     Some((failure.seed.to_string(), failure.violation.checker))
@@ -240,7 +250,9 @@ fn print_failure(failure: &Failure, arguments: &Arguments) {
         tail.iter().for_each(|line| println!("{line}"));
     }
     println!("seed {seed} fails; commit {}; trace {trace_hash:016x}; {violation}", commit());
-    println!("faults that it needs: {:?}, of {faults:?}", shrink(failure, arguments.planted));
+    if !arguments.nodes {
+        println!("faults that it needs: {:?}, of {faults:?}", shrink(failure, arguments.planted));
+    }
 }
 
 /// The commit of the working tree.

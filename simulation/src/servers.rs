@@ -1,6 +1,6 @@
-//! Hosts with virtual servers: for each an engine service in memory, and the shell that does its
-//! duties. They follow either real nodes (`world/servers.rs`) or a plain log (`plain.rs`), which is
-//! fast enough for the matrix of kills (`matrix.rs`).
+//! Hosts with virtual servers: for each an engine service in memory, and a shell around the
+//! product's reconciler. They follow either real nodes (`world/servers.rs`) or a plain log (`plain.rs`), which is
+//! fast enough for the matrix of kills (`matrix.rs`) and the scenarios (`scenarios.rs`).
 //!
 //! ```text
 //!  log ──state──> Shell ──orders──> Engine        Checks: the log against all engines
@@ -13,6 +13,7 @@ mod engine;
 mod flight;
 mod matrix;
 mod plain;
+mod scenarios;
 mod shell;
 mod users;
 
@@ -20,13 +21,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::envelope::Envelope;
-use log_format::ids::{HostId, LogIndex};
-use projections::decide::{Compute, ComputeCommand, Model};
+use log_format::event::Absence;
+use log_format::ids::{HostId, LogIndex, VpsId};
+use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::Checks;
 use self::engine::Engine;
 pub use self::matrix::matrix;
 pub use self::plain::run_servers;
+pub use self::scenarios::scenarios;
 use self::shell::Shell;
 use crate::check::Violation;
 use crate::prng::Prng;
@@ -37,13 +40,15 @@ pub(crate) const STEP: Duration = Duration::from_millis(500);
 pub(crate) const SETTLED_WITHIN: Duration = Duration::from_secs(300);
 /// Shorter than the product's, so that leases run out often.
 const LEASE_SECONDS: u32 = 8;
+/// The long lease of a process that stops in order; it runs out in some absences.
+const LONG_LEASE_SECONDS: u32 = 40;
 
 /// A defect of the engine or the shell in memory: something that the real ones must not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flaw {
     /// The engine accepts orders of earlier epochs.
     NoFences,
-    /// The engine lets a server run after its lease.
+    /// The engine leaves a server on the network after its lease.
     NoWatchdog,
     /// The store takes a snapshot that it has dropped before.
     DroppedComesBack,
@@ -62,18 +67,21 @@ pub struct Work {
     pub takeovers: u64,
     /// Takeovers that did without their source.
     pub lapses: u64,
+    /// Takeovers that the cluster started by itself.
+    pub failovers: u64,
     /// Processes, engine services and machines that were killed.
     pub kills: u64,
 }
 
 impl Work {
     /// Adds the counters of another run.
-    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, kills }: &Self) {
+    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills }: &Self) {
         self.done += done;
         self.undone += undone;
         self.moves += moves;
         self.takeovers += takeovers;
         self.lapses += lapses;
+        self.failovers += failovers;
         self.kills += kills;
     }
 }
@@ -85,6 +93,8 @@ pub(crate) enum Request {
     Submit(Box<ComputeCommand>),
     /// A majority is to confirm its state; answered by [`Site::confirmed`] with this time.
     Confirm(Duration),
+    /// Its process has stopped in order, and is to end now; after a shutdown with its machine.
+    End(Absence),
 }
 
 /// The cluster during one step.
@@ -106,6 +116,12 @@ pub(crate) struct Site {
     /// People ask for things, orders fail, and servers and engine services end at random.
     is_rough: bool,
     requests: Vec<(HostId, Request)>,
+    /// The lease in the configuration of each host that does not have [`LEASE_SECONDS`].
+    lease_seconds: BTreeMap<HostId, u32>,
+    /// The servers that have a call.
+    calls: BTreeSet<VpsId>,
+    /// Second copies of reports about leases, each with the time at which it is submitted.
+    late_reports: Vec<(Duration, HostId, Report)>,
 }
 
 impl Site {
@@ -117,16 +133,23 @@ impl Site {
             checks: Checks::default(),
             is_rough: false,
             requests: Vec::new(),
+            lease_seconds: BTreeMap::new(),
+            calls: BTreeSet::new(),
+            late_reports: Vec::new(),
         }
     }
 
     /// From now on, until [`Self::calm`], the site has users and faults of its own.
     pub(crate) fn roughen(&mut self) {
         (self.is_rough, self.checks.spares_unwatched) = (true, true);
+        for engine in self.engines.values_mut() {
+            engine.is_older = self.prng.chance(100);
+        }
     }
 
     pub(crate) fn calm(&mut self) {
         self.is_rough = false;
+        self.calls.clear();
     }
 
     /// The fold of all entries so far.
@@ -155,7 +178,12 @@ impl Site {
                 self.serve(host, state, around);
             }
         }
-        self.checks.look(&self.engines)?;
+        for (_, host, report) in
+            Vec::from_iter(self.late_reports.extract_if(.., |(due, ..)| *due <= around.now))
+        {
+            self.report(host, report);
+        }
+        self.checks.look(&self.engines, around.now)?;
         Ok(std::mem::take(&mut self.requests))
     }
 
@@ -173,6 +201,16 @@ impl Site {
                 let down = self.prng.up_to(Duration::from_secs(60));
                 self.kill_service(*host, around.now + down);
             }
+            if self.prng.chance(4) {
+                let long = Absence::Stopped(LONG_LEASE_SECONDS);
+                let absence = if self.prng.chance(300) { Absence::ShutDown } else { long };
+                self.stop_in_order(*host, absence, around.now);
+            }
+            if let Some(vps) =
+                state.servers().find(|_| self.prng.chance(20)).filter(|vps| !self.calls.remove(&vps.id))
+            {
+                self.calls.insert(vps.id);
+            }
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);
             if self.prng.chance(if is_critical { 150 } else { 10 }) {
@@ -184,7 +222,18 @@ impl Site {
     /// The host's process ends. Its servers run on, and some of its orders are still carried out.
     pub(crate) fn kill_process(&mut self, host: HostId) {
         self.checks.work.kills += 1;
-        let before = self.shells.insert(host, Shell::default()).unwrap_or_default();
+        let mut before = self.shells.insert(host, Shell::default()).unwrap_or_default();
+        if let Some(engine) = self.engines.get_mut(&host).filter(|engine| engine.is_up()) {
+            engine.late_grant = before.grant.take();
+        }
+        // The next process may have another configuration.
+        if let Some(seconds) = self
+            .prng
+            .pick(&[0, LEASE_SECONDS, LEASE_SECONDS, 30])
+            .filter(|_| self.is_rough && self.prng.chance(200))
+        {
+            self.lease_seconds.insert(host, *seconds);
+        }
         for flight in before.into_flights().filter(|flight| !flight.is_transfer()) {
             self.abandon(host, flight);
         }
@@ -208,7 +257,8 @@ impl Site {
     }
 
     /// Why the machines do not match the log yet.
-    pub(crate) fn unrest(&self) -> Option<String> {
-        self.checks.unrest(&self.engines)
+    pub(crate) fn unrest(&self, now: Duration) -> Option<String> {
+        let late = self.late_reports.first().map(|late| format!("{late:?} is on its way"));
+        late.or_else(|| self.checks.unrest(&self.engines, now))
     }
 }

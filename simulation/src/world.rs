@@ -33,7 +33,7 @@ use crate::workload::{Wish, Workload};
 
 pub use self::damage::is_panic_caught;
 use self::members::{Administrator, Errand};
-pub use self::phases::{run, run_with, shrink};
+pub use self::phases::{run, run_with, run_with_servers, shrink};
 use self::servers::Servers;
 
 /// Maximum time before the driver handles its inputs.

@@ -1,12 +1,17 @@
 //! The matrix, some seeds, and the proof that their checks find defects.
 
-use simulation::{Flaw, Work, matrix, run_servers};
+use simulation::{Flaw, Work, matrix, run_servers, scenarios};
 
 #[test]
 fn every_job_ends_done_or_undone_whatever_is_killed() {
     let kinds = matrix().unwrap_or_else(|violation| panic!("{violation}"));
-    assert_eq!(kinds.len(), 17);
+    assert_eq!(kinds.len(), 19);
     assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
+}
+
+#[test]
+fn each_rule_of_leases_failover_and_maintenance_holds_in_its_scenario() {
+    assert_eq!(scenarios().unwrap_or_else(|violation| panic!("{violation}")), 21);
 }
 
 #[test]
@@ -17,7 +22,10 @@ fn servers_hold_through_faults_and_come_to_rest() {
             &run_servers(seed, None, None).unwrap_or_else(|violation| panic!("seed {seed}: {violation}")),
         );
     }
-    assert!(20 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 100 < sum.undone, "{sum:?}");
+    assert!(
+        20 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 0 < sum.failovers && 100 < sum.undone,
+        "{sum:?}"
+    );
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The invariants between the log and the simulated engine services.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
@@ -20,8 +21,8 @@ type Engines = BTreeMap<HostId, Engine>;
 pub(super) struct Checks {
     pub(super) model: Model,
     pub(super) work: Work,
-    /// Excuses a server that runs twice because its host is cut off and the engine service, which
-    /// would enforce the lease, is dead.
+    /// Excuses a server that runs twice because its host is cut off, and an older engine service,
+    /// which would have to stop it, is dead.
     pub(super) spares_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
     forced: BTreeSet<(VpsId, HostId)>,
@@ -110,6 +111,7 @@ impl Checks {
             | Kind::ChangePool(_)
             | Kind::Drill { .. }
             | Kind::AddImage { .. }
+            | Kind::Stop { .. }
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => is_done,
@@ -127,6 +129,7 @@ impl Checks {
         self.work.undone += u64::from(!is_done);
         self.work.takeovers += u64::from(is_done && matches!(job.work, Kind::Takeover { .. }));
         self.work.lapses += u64::from(is_done && job.done.iter().any(|done| done.output == Output::Lapsed));
+        self.work.failovers += u64::from(is_done && job.is_failover());
         self.work.moves += u64::from(is_done && matches!(job.work, Kind::Move { .. }));
         Ok(())
     }
@@ -148,20 +151,22 @@ impl Checks {
         })
     }
 
-    /// Checks that no server runs on two hosts.
-    pub(super) fn look(&self, engines: &Engines) -> Result<(), Violation> {
+    /// Checks that no server is on the network from two hosts.
+    pub(super) fn look(&self, engines: &Engines, now: Duration) -> Result<(), Violation> {
         let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
-        for (host, engine) in engines.iter().filter(|(_, engine)| engine.is_up() || !self.spares_unwatched) {
-            for vps in engine.guests.keys().filter(|vps| !self.forced.contains(&(**vps, *host))) {
+        let is_spared = |engine: &Engine| self.spares_unwatched && engine.is_older && !engine.is_up();
+        for (host, engine) in engines.iter().filter(|(_, engine)| !is_spared(engine)) {
+            let plugged_in = engine.guests.keys().filter(|vps| engine.is_plugged_in(**vps, now));
+            for vps in plugged_in.filter(|vps| !self.forced.contains(&(**vps, *host))) {
                 let other = hosts.insert(*vps, *host);
-                holds(other.is_none(), || format!("{vps} runs on {host} and on {other:?}"))?;
+                holds(other.is_none(), || format!("{vps} is on the network from {host} and from {other:?}"))?;
             }
         }
         Ok(())
     }
 
     /// The first thing that is unfinished, or that differs between the log and the engines.
-    pub(super) fn unrest(&self, engines: &Engines) -> Option<String> {
+    pub(super) fn unrest(&self, engines: &Engines, now: Duration) -> Option<String> {
         let state = self.model.compute();
         if let Some(job) = state.open_jobs().next() {
             return Some(format!("the job {} ({}) stays at {:?}", job.id, job.work.name(), job.step()));
@@ -171,7 +176,7 @@ impl Checks {
         let astray = || {
             let vps = state
                 .servers()
-                .find(|vps| !is_as_wanted(state, vps, engines) && !awaits_rollback(state, vps))?;
+                .find(|vps| !is_as_wanted(state, vps, engines, now) && !awaits_rollback(state, vps))?;
             Some(format!("not as wanted: {vps:?}"))
         };
         let stray = || {
@@ -179,7 +184,12 @@ impl Checks {
                 .iter()
                 .find_map(|(host, engine)| Some(format!("host {host} {}", stray(state, *host, engine)?)))
         };
+        let absent = || {
+            let is_back = |host: &&HostId| state.host(**host).is_some() && !state.is_away(**host);
+            engines.keys().find(|host| !is_back(host)).map(|host| format!("host {host} is not back"))
+        };
         left.or_else(open)
+            .or_else(absent)
             .or_else(astray)
             .or_else(stray)
             .or_else(|| Some(check_data(state, engines).err()?.detail))
@@ -200,8 +210,8 @@ fn awaits_rollback(state: &Compute, vps: &Vps) -> bool {
     own.any(|job| job.is_replacing_volume() || is_interrupted(job))
 }
 
-fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines) -> bool {
-    let runs = engines.get(&vps.place.host).is_some_and(|engine| engine.guests.contains_key(&vps.id));
+fn is_as_wanted(state: &Compute, vps: &Vps, engines: &Engines, now: Duration) -> bool {
+    let runs = engines.get(&vps.place.host).is_some_and(|engine| engine.is_plugged_in(vps.id, now));
     runs == vps.is_on && state.state_of(vps) == if vps.is_on { VpsState::Running } else { VpsState::Stopped }
 }
 
@@ -229,7 +239,9 @@ fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> 
             matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
                 && matches!(old.keeper, SnapshotPurpose::Replica(_)))
         };
-        let is_peer = |new: &&Point| (new.vps, &new.keeper, &new.place) == (old.vps, &old.keeper, &old.place);
+        // A job's recovery points may move to another host with their server.
+        let may_move = matches!(old.keeper, SnapshotPurpose::Replica(_));
+        let is_peer = |new: &&Point| new.keeper == old.keeper && (may_move || new.place == old.place);
         let is_older =
             |peer: &Point| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
         let has_newer = state.points_of(old.vps).iter().filter(is_peer).any(|peer| !is_older(peer));

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, Running};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, Running};
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
@@ -39,8 +39,18 @@ pub(super) struct Engine {
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
     fences: BTreeMap<VpsId, (Epoch, bool)>,
-    /// The end of each lease, and its grace period.
-    leases: BTreeMap<VpsId, (Duration, Duration)>,
+    /// The end of each lease, and the grace period within which the service then stops the server;
+    /// `None`: the kernel unplugs it instead.
+    leases: BTreeMap<VpsId, (Duration, Option<Duration>)>,
+    /// The newest grant since the boot.
+    sequence: u64,
+    /// A grant for whose answer no process waits, with its time of arrival.
+    pub(super) late_grant: Option<(Duration, EngineRequest)>,
+    /// Whether the service is of a version that knows no grants.
+    pub(super) is_older: bool,
+    /// Whether it fails to stop servers.
+    pub(super) refuses_stops: bool,
+    is_shutting_down: bool,
     pub(super) volumes: BTreeMap<VpsId, Volume>,
     pub(super) drafts: BTreeSet<VpsId>,
     pub(super) snapshots: BTreeMap<Key, u64>,
@@ -66,11 +76,13 @@ impl Engine {
     pub(super) fn kill(&mut self, until: Duration) {
         (self.back_at, self.life) = (self.back_at.max(Some(until)), self.life + 1);
         self.late.clear();
+        self.late_grant = None;
     }
 
     pub(super) fn lose_power(&mut self) {
         self.kill(Duration::MAX);
         self.guests.clear();
+        (self.sequence, self.is_shutting_down) = (0, false);
         self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
     }
 
@@ -82,11 +94,48 @@ impl Engine {
     pub(super) fn pass(&mut self, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
         if self.is_up() && self.flaw != Some(Flaw::NoWatchdog) {
-            self.guests.retain(|vps, _| self.leases.get(vps).is_none_or(|(end, grace)| now < *end + *grace));
+            let is_due =
+                |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
+            self.guests.retain(|vps, _| !self.leases.get(vps).is_some_and(is_due));
         }
         for vps in self.guests.keys() {
             self.volumes.entry(*vps).and_modify(|volume| volume.writes += 1);
         }
+    }
+
+    /// Whether a server runs, and the kernel passes its frames.
+    pub(super) fn is_plugged_in(&self, vps: VpsId, now: Duration) -> bool {
+        let is_unplugged = matches!(self.leases.get(&vps), Some((end, None)) if *end <= now);
+        self.guests.contains_key(&vps) && (!is_unplugged || self.flaw == Some(Flaw::NoWatchdog))
+    }
+
+    /// Stops all servers for the machine's shutdown. Returns whether the service did so.
+    pub(super) fn shut_down(&mut self) -> bool {
+        self.is_shutting_down = self.is_up() && !self.is_older;
+        if self.is_shutting_down {
+            self.guests.clear();
+        }
+        self.is_shutting_down
+    }
+
+    /// Applies a request about leases. An older service gets it in the older form, as in the product.
+    pub(super) fn grant(&mut self, request: EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
+        if let (EngineRequest::LeaseFrom(grant), true) = (&request, self.is_older) {
+            return self.finish(&grant.clone().into_older_request(now), now);
+        }
+        self.finish(&request, now)
+    }
+
+    fn apply_grant(&mut self, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
+        if grant.sequence < self.sequence {
+            return Err(problem(ProblemCode::Fenced));
+        }
+        self.sequence = grant.sequence;
+        self.leases.retain(|vps, _| !grant.released.contains(vps));
+        let end = Duration::from_millis(grant.until_millis);
+        self.leases.extend(grant.renewed.iter().map(|(vps, _)| (*vps, (end, None))));
+        self.leases.extend(grant.revoked.iter().map(|vps| (*vps, (Duration::ZERO, None))));
+        Ok(EngineResponse::Leased { unplugs: true })
     }
 
     pub(super) fn running(&self) -> Option<Vec<Running>> {
@@ -190,9 +239,10 @@ impl Engine {
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
-            | EngineRequest::LeaseFrom(_)
             | EngineRequest::ShutDown
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
+            EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant),
+            EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
             EngineRequest::Check(needs) => {
                 let key = needs.point.map(|point| (needs.definition.pool.clone(), needs.vps, point));
                 key.is_none_or(|key| self.snapshots.contains_key(&key)).then_some(()).ok_or_else(missing)?;
@@ -208,7 +258,7 @@ impl Engine {
                 self.make_volume(*fence, pool, &Contents::Point { of: fence.vps, point: *point })?;
             }
             EngineRequest::Start(Fence { vps, .. }, definition) => {
-                if self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
+                if self.is_shutting_down || self.leases.get(vps).is_some_and(|(end, _)| *end <= now) {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
@@ -247,7 +297,8 @@ impl Engine {
             EngineRequest::Lease { millis, renewed, released } => {
                 self.leases.retain(|vps, _| !released.contains(vps));
                 let end = now + Duration::from_millis(*millis);
-                let lease = |(vps, grace): &(VpsId, u32)| (*vps, (end, Duration::from_secs((*grace).into())));
+                let lease =
+                    |(vps, grace): &(VpsId, u32)| (*vps, (end, Some(Duration::from_secs((*grace).into()))));
                 self.leases.extend(renewed.iter().map(lease));
             }
         }

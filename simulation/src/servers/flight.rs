@@ -55,13 +55,18 @@ impl Site {
 
     /// Abandons a request whose host process has ended. The service may still carry it out, late.
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
-        if self.prng.chance(500) {
+        if !matches!(flight.planned.action, Action::AwaitIdle(_)) && self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
             self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
         }
     }
 
     pub(super) fn fly_late(&mut self, host: HostId, around: &Around<'_>) {
+        if let Some(engine) = self.engines.get_mut(&host)
+            && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= around.now)
+        {
+            let _unheard = engine.grant(request, around.now);
+        }
         let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
         for mut flight in late.unwrap_or_default() {
             if let Flown::OnItsWay = self.fly(host, &mut flight, around) {
@@ -79,6 +84,9 @@ impl Site {
         let planned = &flight.planned;
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
+            Action::AwaitIdle(vps) => {
+                (flight.has_begun && !self.calls.contains(vps)).then(|| planned.report_step(Ok(Output::Done)))
+            }
             _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.is_rough && self.prng.chance(10) => {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
@@ -119,7 +127,9 @@ impl Site {
                 second
             }
             Action::Request(request, _) | Action::StartLeased(request) => request,
-            Action::Transfer(_) | Action::Report(_) => return Err(problem(ProblemCode::Invalid)),
+            Action::Transfer(_) | Action::AwaitIdle(_) | Action::Report(_) => {
+                return Err(problem(ProblemCode::Invalid));
+            }
         };
         if flight.has_begun {
             engine.finish(request, now).map(Some)

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{BackupExclusion, Destination, JobOutcome, SnapshotPurpose, Step};
+use log_format::event::{
+    BackupExclusion, Destination, FailoverMode, JobOutcome, Output, SnapshotPurpose, Step,
+};
 use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{ComputeCommand, Job, NicRequest};
+use projections::decide::{ComputeCommand, IdleWork, Job, NicRequest};
 use projections::plan::servers::ActionKey;
 
 use super::plain::{BLOWS, Blow, Plain};
@@ -16,9 +18,9 @@ use crate::check::{Checker, Violation, ensure};
 use crate::prng::Prng;
 
 /// The server's host, the target of its replication, and the host of its backups.
-const HOME: HostId = HostId::new(1);
-const STANDBY: HostId = HostId::new(2);
-const VAULT: HostId = HostId::new(3);
+pub(super) const HOME: HostId = HostId::new(1);
+pub(super) const STANDBY: HostId = HostId::new(2);
+pub(super) const VAULT: HostId = HostId::new(3);
 /// How long a fault lasts: shorter than every lease and timeout, or longer than all of them.
 const ABSENCES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(55)];
 
@@ -38,6 +40,9 @@ enum Kind {
     TakeoverAfterLease,
     /// The source has no power.
     ForcedTakeover,
+    /// The same, and no person acts.
+    Failover,
+    RestartWhenIdle,
     Drill,
     Snapshot,
     Restart,
@@ -47,7 +52,7 @@ enum Kind {
     Replace,
 }
 
-const KINDS: [Kind; 17] = [
+const KINDS: [Kind; 19] = [
     Kind::Pool,
     Kind::Create,
     Kind::Clone,
@@ -60,6 +65,8 @@ const KINDS: [Kind; 17] = [
     Kind::Takeover,
     Kind::TakeoverAfterLease,
     Kind::ForcedTakeover,
+    Kind::Failover,
+    Kind::RestartWhenIdle,
     Kind::Drill,
     Kind::Snapshot,
     Kind::Restart,
@@ -82,7 +89,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
         let steps = job(&plain, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
-            let doer = reach(&mut plain, id, (step, moment))?;
+            let Some(doer) = reach(&mut plain, id, (step, moment))? else { continue };
             for hit in hits(job(&plain, id)?, doer) {
                 cases += 1;
                 let mut copy = plain.clone();
@@ -104,7 +111,7 @@ pub fn matrix() -> Result<BTreeMap<String, Work>, Violation> {
 }
 
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
-fn prepare() -> Result<Plain, Violation> {
+pub(super) fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
     let commands = [
@@ -125,12 +132,12 @@ fn prepare() -> Result<Plain, Violation> {
     Ok(plain)
 }
 
-fn submit(plain: &mut Plain, command: ComputeCommand) -> Result<(), Violation> {
+pub(super) fn submit(plain: &mut Plain, command: ComputeCommand) -> Result<(), Violation> {
     let refused = plain.ask(HOME, command)?;
     ensure(refused.is_none(), Checker::Servers, || format!("a command is refused: {refused:?}"))
 }
 
-fn absent(what: &str) -> Violation {
+pub(super) fn absent(what: &str) -> Violation {
     Violation::new(Checker::Servers, format!("{what} is not there"))
 }
 
@@ -138,7 +145,7 @@ fn job(plain: &Plain, id: JobId) -> Result<&Job, Violation> {
     plain.state().job(id).ok_or_else(|| absent("the job"))
 }
 
-fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -> Result<T, Violation> {
+pub(super) fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -> Result<T, Violation> {
     let end = plain.now + SETTLED_WITHIN;
     while plain.now < end {
         if let Some(found) = level(plain) {
@@ -183,7 +190,6 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
-            plain.site.checks.spares_unwatched = true;
             plain.strike(HOME, Blow::CutOff, Duration::from_secs(40));
             takeover(false)
         }
@@ -192,6 +198,12 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
             until(plain, |plain| (plain.site.model().host_is_active(HOME) == Some(false)).then_some(()))?;
             takeover(true)
         }
+        Kind::Failover => {
+            let schedule = users::schedule("geo", Destination::Host(STANDBY, 1));
+            plain.strike(HOME, Blow::PowerCut, Duration::from_secs(40));
+            users::replication(schedule, false, FailoverMode::Automatic, None)
+        }
+        Kind::RestartWhenIdle => ComputeCommand::WhenIdle(vps, IdleWork::Restart, 600),
         Kind::Drill => ComputeCommand::Drill(vps, STANDBY),
         Kind::Snapshot => ComputeCommand::Snapshot(vps, name),
         Kind::Restart => ComputeCommand::Restart(vps),
@@ -216,12 +228,14 @@ fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violat
     oldest.map(|point| point.id).ok_or_else(|| absent("the recovery point"))
 }
 
-/// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out.
-fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<HostId, Violation> {
+/// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
+/// `None`: the leader has ended the step before that moment.
+fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
-        let mut shells = plain.site.shells.iter();
-        shells.find(|(_, shell)| shell.moment(&name) == Some(moment)).map(|(host, _)| *host)
+        let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));
+        let has_lapsed = plain.state().job(id)?.output_of(step) == Some(&Output::Lapsed);
+        (doer.is_some() || has_lapsed).then(|| doer.map(|(host, _)| *host))
     })
 }
 

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use log_format::event::{Event, LEVEL, LevelRaised, Text};
+use log_format::event::{Absence, Event, LEVEL, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection, Report, decide,
 };
+use projections::plan::lapses::{Lapses, Leader};
 
-use super::{Around, Flaw, Request, SETTLED_WITHIN, STEP, Site, Work};
+use super::{Around, Flaw, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work};
 use crate::check::{Checker, Violation, ensure};
 use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
@@ -27,6 +28,8 @@ const ROUGH: Duration = Duration::from_secs(240);
 const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
 /// The most changes that a host applies once more after a crash.
 const MOST_REPLAYED: u64 = 6;
+/// The most copies and moves that the leader starts in one second.
+const MOST_DECISIONS: usize = 8;
 /// How many of the last log entries are printed after a failure.
 const TAIL: usize = 30;
 
@@ -38,8 +41,15 @@ pub(super) enum Blow {
     Service,
     /// The host runs, but reaches no other host.
     CutOff,
+    /// The process is frozen.
+    Pause,
+    /// The process stops in order.
+    Stop,
+    /// The machine shuts down in order.
+    ShutDown,
 }
 
+/// The faults of the matrix.
 pub(super) const BLOWS: [Blow; 4] = [Blow::PowerCut, Blow::Process, Blow::Service, Blow::CutOff];
 
 #[derive(Clone, Default)]
@@ -51,6 +61,8 @@ struct Follower {
     /// The host applies nothing new until then, unless it has a majority confirm its state.
     lags_until: Duration,
     heard_at: Duration,
+    /// How long the host stays away once its process has stopped in order.
+    absence: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -65,6 +77,8 @@ pub(super) struct Plain {
     /// request was made, its host, and the request.
     in_flight: Vec<(Duration, usize, HostId, Request)>,
     tail: VecDeque<(Duration, HostId, Rc<Vec<Event>>)>,
+    /// What the keeper of the log has seen of the hosts, and since when it leads.
+    leader: (Lapses, Duration),
 }
 
 /// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
@@ -88,6 +102,7 @@ impl Plain {
             hosts: hosts.iter().map(|host| (*host, Follower::default())).collect(),
             in_flight: Vec::new(),
             tail: VecDeque::new(),
+            leader: Default::default(),
         };
         for host in hosts {
             let (name, addresses) = (Text::new(format!("host-{host}").as_bytes()), vec![address_of(*host)]);
@@ -102,7 +117,12 @@ impl Plain {
         let faults = 5 + self.prng.below(40);
         while self.now < ROUGH {
             let host = HostId::new(1 + self.prng.below(3));
-            let blow = self.prng.pick(&BLOWS).copied().filter(|_| self.prng.chance(faults));
+            let blow =
+                if self.prng.chance(150) { Some(Blow::Pause) } else { self.prng.pick(&BLOWS).copied() };
+            let blow = blow.filter(|_| self.prng.chance(faults));
+            if self.prng.chance(10) {
+                self.elect();
+            }
             if let Some(blow) = blow {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
                     / if self.prng.chance(500) { 1 } else { 10 };
@@ -125,11 +145,26 @@ impl Plain {
         self.tail.iter().map(|(at, host, events)| format!("{at:?} host {host}: {events:?}"))
     }
 
+    /// Another member of the majority leads from now on. It has heard none of the hosts.
+    pub(super) fn elect(&mut self) {
+        self.leader = (Lapses::default(), self.now);
+    }
+
     pub(super) fn strike(&mut self, id: HostId, blow: Blow, absence: Duration) {
         let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else { return };
         match blow {
             Blow::Service => return self.site.kill_service(id, until),
             Blow::CutOff => return host.cut_until = host.cut_until.max(until),
+            Blow::Pause => return host.down_until = host.down_until.max(until),
+            Blow::Stop | Blow::ShutDown => {
+                host.absence = Some(absence);
+                let long = Absence::Stopped(LONG_LEASE_SECONDS);
+                return self.site.stop_in_order(
+                    id,
+                    if blow == Blow::Stop { long } else { Absence::ShutDown },
+                    self.now,
+                );
+            }
             Blow::PowerCut => self.site.cut_power(id),
             Blow::Process => self.site.kill_process(id),
         }
@@ -141,15 +176,19 @@ impl Plain {
 
     /// Runs the simulation until every host is back and the engines match the log.
     pub(super) fn settle(&mut self) -> Result<(), Violation> {
-        let back =
-            self.hosts.values().map(|host| host.lags_until.max(host.cut_until)).max().unwrap_or_default();
+        let back = self
+            .hosts
+            .values()
+            .map(|host| host.lags_until.max(host.cut_until).max(host.down_until))
+            .max()
+            .unwrap_or_default();
         let end = self.now.max(back) + SETTLED_WITHIN;
         loop {
             self.step()?;
             if back < self.now
                 && self.in_flight.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
             {
-                let Some(unrest) = self.site.unrest() else { return Ok(()) };
+                let Some(unrest) = self.site.unrest(self.now) else { return Ok(()) };
                 ensure(self.now < end, Checker::Liveness, || unrest)?;
             }
         }
@@ -174,9 +213,20 @@ impl Plain {
             around.states.extend(self.states.get(host.applied).map(|state| (*id, &**state)));
         }
         for (host, request) in self.site.step(&around)? {
+            if let Request::End(absence) = request {
+                let away = self.hosts.get_mut(&host).and_then(|host| host.absence.take());
+                let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
+                self.strike(
+                    host,
+                    if absence == Absence::ShutDown { Blow::PowerCut } else { Blow::Process },
+                    away,
+                );
+                continue;
+            }
             let is_slow = self.site.is_rough && self.prng.chance(200);
             let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
             if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
+                self.leader.0.heard(host, now);
                 self.in_flight.push((now + delay, last, host, request));
             }
         }
@@ -192,10 +242,9 @@ impl Plain {
                 Request::Submit(command) => drop(self.ask(id, *command)?),
                 Request::Confirm(asked_at) => {
                     host.applied = host.applied.max(last);
-                    if let Some(state) = self.states.get(host.applied) {
-                        self.site.confirmed(id, state, asked_at, now);
-                    }
+                    self.site.confirmed(id, asked_at);
                 }
+                Request::End(_) => {}
             }
         }
         Ok(())
@@ -211,8 +260,21 @@ impl Plain {
                 })?;
             }
         }
-        if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
-            self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
+        let (state, (lapses, since)) = (self.site.model().compute(), &mut self.leader);
+        lapses.follow(state, self.now);
+        let leader =
+            Leader { host: HostId::new(0), since: *since, now: self.now, log_now: START.after(self.now) };
+        for report in lapses.due(state, leader) {
+            self.lead(CommandBody::compute(ComputeCommand::Report(report)))?;
+        }
+        for _ in 0..MOST_DECISIONS {
+            let revision = self.state().revision();
+            if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
+                self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
+            }
+            if revision == self.state().revision() {
+                break;
+            }
         }
         Ok(())
     }

@@ -1,53 +1,60 @@
-//! The part of a host's process that does its duties and renews its leases.
+//! The shell of the product's reconciler in the simulator: it carries the reconciler's effects to the
+//! engine in memory and to the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use log_format::event::ProblemCode;
+use engine_protocol::EngineRequest;
+use log_format::event::{Absence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, Report};
-use projections::plan::servers::{Action, ActionKey, PlannedAction, lease, may_start, planned_actions};
+use projections::plan::leases::Situation;
+use projections::plan::reconciler::{Effect, Reconciler};
+use projections::plan::servers::ActionKey;
 
 use super::engine::problem;
 use super::flight::{Flight, Flown};
 use super::{Around, LEASE_SECONDS, Request, Site};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
-const RENEW_EVERY: Duration = Duration::from_secs(3);
-/// After so long, a duty that waits for a majority is given up until the next look.
-const CONFIRM_WITHIN: Duration = Duration::from_secs(5);
-/// The pause between two requests for a majority, and after a report.
+/// After so long, a request for a majority has failed.
+const CONFIRM_WITHIN: Duration = Duration::from_secs(4);
+/// The pause between two requests for a majority by the target of a transfer, and between two
+/// reports of the engine's capabilities.
 const PAUSE: Duration = Duration::from_secs(1);
+/// How long a process that stops in order tries to tell the cluster, as in the product.
+const LEAVE_WITHIN: Duration = Duration::from_secs(8);
+/// The longest delay of a grant on its way to the engine service.
+const SLOWEST_GRANT: Duration = Duration::from_secs(12);
+/// The longest delay of the second copy of a report about leases.
+const LATEST_REPORT: Duration = Duration::from_secs(60);
+/// The most times that effects cause further effects within one step.
+const MAX_ROUNDS: usize = 8;
 
 #[derive(Clone, Default)]
 pub(super) struct Shell {
-    tasks: BTreeMap<ActionKey, Task>,
-    /// The revision of the state at the last look, and when the next look is due.
-    looked: (u64, Duration),
-    /// When it last asked for a majority.
-    asked_at: Option<Duration>,
-    is_urgent: bool,
+    /// `None` until the process does its first step.
+    reconciler: Option<Reconciler>,
+    flights: BTreeMap<ActionKey, Flight>,
+    /// The actions that have landed, until the log knows that.
+    landed: BTreeSet<ActionKey>,
+    /// When the reconciler asked for a majority that has not answered yet.
+    confirming: Option<Duration>,
+    /// A grant on its way to the engine service, with its time of arrival.
+    pub(super) grant: Option<(Duration, EngineRequest)>,
     /// When the last request that a majority answered was made.
     confirmed_at: Option<Duration>,
-    /// The same for the last one after which the engine got its leases.
-    leased_at: Option<Duration>,
+    /// Whether a transfer to this host waits for a majority, and when it last asked for one.
+    receiving: (bool, Duration),
+    /// Since when the log has lacked the engine's capabilities.
+    survey_due: Option<Duration>,
+    /// Why the process stops, and when it ends at the latest.
+    leaving: Option<(Absence, Duration)>,
 }
 
-#[derive(Clone)]
-enum Task {
-    /// Until then.
-    Waits(PlannedAction, Duration),
-    /// For a lease that was asked for after this time.
-    Confirms(PlannedAction, Duration),
-    Flies(Flight),
-    /// It has reported; if its name stays, it is repeated after this time.
-    Rests(Duration),
-}
-
-/// Where a host is in a duty.
+/// Where a host is in an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// It knows the duty, and its engine does not.
+    /// It knows the action, and its engine does not.
     Before,
     Middle,
     /// The work is done, and the log does not know it.
@@ -56,124 +63,174 @@ pub(super) enum Moment {
 
 impl Shell {
     pub(super) fn into_flights(self) -> impl Iterator<Item = Flight> {
-        self.tasks
-            .into_values()
-            .filter_map(|task| if let Task::Flies(flight) = task { Some(flight) } else { None })
+        self.flights.into_values()
     }
 
     pub(super) fn moment(&self, name: &ActionKey) -> Option<Moment> {
-        Some(match self.tasks.get(name)? {
-            Task::Flies(flight) if flight.has_begun => Moment::Middle,
-            Task::Waits(..) | Task::Confirms(..) | Task::Flies(_) => Moment::Before,
-            Task::Rests(_) => Moment::After,
-        })
+        match self.flights.get(name) {
+            Some(flight) if flight.has_begun => Some(Moment::Middle),
+            Some(_) => Some(Moment::Before),
+            None if self.landed.contains(name) => Some(Moment::After),
+            None => self.reconciler.as_ref()?.is_waiting(name).then_some(Moment::Before),
+        }
+    }
+
+    /// Whether the reconciler waits for a majority.
+    pub(super) const fn is_confirming(&self) -> bool {
+        self.confirming.is_some()
     }
 
     /// Whether a majority has confirmed its state since then. If not, it asks.
     pub(super) fn has_confirmed(&mut self, since: Duration) -> bool {
-        self.is_urgent |= self.confirmed_at < Some(since);
+        self.receiving.0 |= self.confirmed_at < Some(since);
         Some(since) <= self.confirmed_at
     }
 }
 
+/// A process during one step.
+struct Process<'a> {
+    host: HostId,
+    shell: Shell,
+    reconciler: Reconciler,
+    at: Situation<'a>,
+    effects: Vec<Effect>,
+}
+
 impl Site {
-    /// A majority has confirmed this state of a host, which asked for that at `asked_at`.
-    pub(crate) fn confirmed(&mut self, host: HostId, state: &Compute, asked_at: Duration, now: Duration) {
+    /// A majority has confirmed the state of a host, which asked for that at `asked_at`.
+    pub(crate) fn confirmed(&mut self, host: HostId, asked_at: Duration) {
+        self.shells
+            .entry(host)
+            .and_modify(|shell| shell.confirmed_at = shell.confirmed_at.max(Some(asked_at)));
+    }
+
+    /// A process begins to stop in order. It asks for its own end with [`Request::End`].
+    pub(super) fn stop_in_order(&mut self, host: HostId, absence: Absence, now: Duration) {
         let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host)) else {
             return;
         };
-        shell.confirmed_at = shell.confirmed_at.max(Some(asked_at));
-        let left = Duration::from_secs(LEASE_SECONDS.into()).saturating_sub(now - asked_at);
-        if engine.is_up()
-            && shell.leased_at < Some(asked_at)
-            && engine.finish(&lease(state, host, left), now).is_ok()
-        {
-            shell.leased_at = Some(asked_at);
-        }
+        let Some(reconciler) = shell.reconciler.as_mut().filter(|_| shell.leaving.is_none()) else { return };
+        let absence =
+            if absence != Absence::ShutDown || engine.shut_down() { absence } else { Absence::Stopped(0) };
+        reconciler.leave(absence);
+        shell.leaving = Some((absence, now + LEAVE_WITHIN));
     }
 
     /// One step of a running process.
-    pub(super) fn serve(&mut self, host: HostId, state: &Compute, around: &Around<'_>) {
-        let (now, Some(shell)) = (around.now, self.shells.get_mut(&host)) else { return };
-        let (mut tasks, leased_at) = (std::mem::take(&mut shell.tasks), shell.leased_at);
-        if shell.looked.0 != state.revision() || shell.looked.1 <= now {
-            shell.looked = (state.revision(), now + LOOK_EVERY);
-            self.look(host, state, &mut tasks, now);
+    pub(super) fn serve(&mut self, host: HostId, compute: &Compute, around: &Around<'_>) {
+        let (now, Some(mut shell)) = (around.now, self.shells.remove(&host)) else { return };
+        let lease_seconds = self.lease_seconds.get(&host).copied().unwrap_or(LEASE_SECONDS);
+        let reconciler = shell.reconciler.take().unwrap_or_else(|| Reconciler::new(host, now));
+        let at = Situation { compute, lease_seconds, now };
+        let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
+        self.take_answers(&mut process, around);
+        self.report_survey(&mut process);
+        for _ in 0..MAX_ROUNDS {
+            process.reconciler.advance(at, &mut process.effects);
+            if process.effects.is_empty() {
+                break;
+            }
+            for effect in std::mem::take(&mut process.effects) {
+                self.carry_out(&mut process, effect);
+            }
         }
-        let go_on = |(name, task)| Some((name, self.go_on((host, leased_at), task, state, around)?));
-        let tasks: BTreeMap<ActionKey, Task> = tasks.into_iter().filter_map(go_on).collect();
-        let Some(shell) = self.shells.get_mut(&host) else { return };
-        let is_urgent = shell.is_urgent || tasks.values().any(|task| matches!(task, Task::Confirms(..)));
-        shell.tasks = tasks;
-        if shell.asked_at.is_none_or(|at| at + if is_urgent { PAUSE } else { RENEW_EVERY } <= now) {
-            (shell.asked_at, shell.is_urgent) = (Some(now), false);
+        let Process { mut shell, reconciler, .. } = process;
+        if shell.receiving.0 && shell.receiving.1 + PAUSE <= now {
+            shell.receiving = (false, now);
             self.requests.push((host, Request::Confirm(now)));
         }
+        if let Some((absence, _)) =
+            shell.leaving.filter(|(_, end)| *end <= now || reconciler.leases.has_left())
+        {
+            self.requests.push((host, Request::End(absence)));
+        }
+        self.shells.insert(host, Shell { reconciler: Some(reconciler), ..shell });
     }
 
-    fn look(&mut self, host: HostId, state: &Compute, tasks: &mut BTreeMap<ActionKey, Task>, now: Duration) {
-        let Some(engine) = self.engines.get(&host) else { return };
-        let (survey, due) = (engine.survey(), planned_actions(state, host, engine.running().as_deref()));
-        if !state.has_survey(host, survey.as_ref(), LEASE_SECONDS) {
-            self.report(host, Report::Survey(survey, LEASE_SECONDS));
+    fn take_answers(&mut self, process: &mut Process<'_>, around: &Around<'_>) {
+        let Process { host, shell, reconciler, at, effects } = process;
+        let is_confirmed = shell.confirming <= shell.confirmed_at;
+        if shell.confirming.take_if(|asked| is_confirmed || *asked + CONFIRM_WITHIN <= at.now).is_some() {
+            reconciler.leases.confirmed(*at, is_confirmed, effects);
         }
-        let is_gone = |name: &&ActionKey| {
-            !matches!(name, ActionKey::Power(_)) && due.iter().all(|planned| planned.name != **name)
+        if let Some((_, request)) = shell.grant.take_if(|(due, _)| *due <= at.now) {
+            let engine = self.engines.get_mut(host).filter(|engine| engine.is_up());
+            let unreachable = || Err(problem(ProblemCode::EnginesUnreachable));
+            reconciler.leases.granted(
+                *at,
+                engine.map_or_else(unreachable, |engine| engine.grant(request, at.now)),
+                effects,
+            );
+        }
+        shell.landed.retain(|name| {
+            matches!(name, ActionKey::Step(job, step, _) if at.compute.job(*job).is_some_and(|job| job.step() == Some(*step)))
+        });
+        shell.flights.retain(|name, flight| {
+            let Flown::Landed(report) = self.fly(*host, flight, around) else { return true };
+            reconciler.ended(name, report.as_ref());
+            shell.landed.insert(name.clone());
+            report.into_iter().for_each(|report| self.report(*host, report));
+            false
+        });
+    }
+
+    /// Leases are held before the log says so, as in the product's task.
+    fn report_survey(&mut self, process: &mut Process<'_>) {
+        let Process { host, shell, reconciler, at, .. } = process;
+        let survey = self.engines.get(host).and_then(|engine| engine.survey());
+        if at.compute.has_survey(*host, survey.as_ref(), at.lease_seconds) {
+            shell.survey_due = None;
+            return;
+        }
+        let since = *shell.survey_due.get_or_insert(at.now);
+        let needs_renewal = survey.is_some() && 0 < at.lease_seconds && !at.compute.has_leases(*host);
+        let renewal = if needs_renewal && since <= at.now {
+            reconciler.leases.renewal_since(since)
+        } else {
+            Some(Ok(()))
         };
-        for name in tasks.keys().filter(is_gone).cloned().collect::<Vec<_>>() {
-            if let Some(Task::Flies(flight)) = tasks.remove(&name) {
-                self.abandon(host, flight);
-            }
-        }
-        for planned in due {
-            let until = now + planned.after;
-            tasks.entry(planned.name.clone()).or_insert(Task::Waits(planned, until));
+        if let Some(renewal) = renewal.filter(|_| since <= at.now) {
+            shell.survey_due = Some(at.now + 2 * PAUSE);
+            renewal
+                .iter()
+                .for_each(|()| self.report(*host, Report::Survey(survey.clone(), at.lease_seconds)));
         }
     }
 
-    /// `None`: the task is over.
-    fn go_on(
-        &mut self,
-        (host, leased_at): (HostId, Option<Duration>),
-        task: Task,
-        state: &Compute,
-        around: &Around<'_>,
-    ) -> Option<Task> {
-        let now = around.now;
-        Some(match task {
-            Task::Waits(planned, until) if until <= now => match planned.action {
-                Action::StartLeased(_) | Action::Transfer(_) => Task::Confirms(planned, now),
-                Action::Request(..) | Action::Both(..) | Action::Probed(..) | Action::Report(_) => {
-                    Task::Flies(self.launch(host, planned, now))
-                }
-            },
-            Task::Confirms(planned, since) if Some(since) <= leased_at => {
-                if matches!(&planned.action, Action::StartLeased(start) if !may_start(state, start)) {
-                    return None;
-                }
-                Task::Flies(self.launch(host, planned, now))
+    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect) {
+        let Process { host, shell, reconciler, at, effects } = process;
+        let Some(engine) = self.engines.get_mut(host) else { return };
+        match effect {
+            Effect::Observe => reconciler.observed(*at, engine.running().as_deref(), effects),
+            Effect::Run(planned) => {
+                shell.flights.insert(planned.name.clone(), self.launch(*host, *planned, at.now));
             }
-            // Without a service the request fails, and so a step uses up its attempts.
-            Task::Confirms(planned, _) if !self.engines.get(&host)?.is_up() => {
-                let unreachable = problem(ProblemCode::EnginesUnreachable);
-                self.rest(host, planned.report(Err(unreachable)), now)
+            Effect::Abort(name) => {
+                shell.flights.remove(&name).into_iter().for_each(|flight| self.abandon(*host, flight))
             }
-            Task::Confirms(_, since) if since + CONFIRM_WITHIN <= now => return None,
-            Task::Flies(mut flight) => match self.fly(host, &mut flight, around) {
-                Flown::OnItsWay => Task::Flies(flight),
-                Flown::Landed(report) => self.rest(host, report, now),
-            },
-            Task::Rests(until) if until <= now => return None,
-            Task::Waits(..) | Task::Confirms(..) | Task::Rests(_) => task,
-        })
+            Effect::Confirm => {
+                shell.confirming = Some(at.now);
+                self.requests.push((*host, Request::Confirm(at.now)));
+            }
+            // An older service counts a lease from its arrival, which the wait of a takeover allows
+            // for only up to its margin.
+            Effect::Lease(request)
+                if !engine.is_up() || (!engine.is_older && self.is_rough && self.prng.chance(50)) =>
+            {
+                let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
+                shell.grant = Some((at.now + delay, request));
+            }
+            Effect::Lease(request) => reconciler.leases.granted(*at, engine.grant(request, at.now), effects),
+            Effect::Report(report) => {
+                if self.is_rough && self.prng.chance(300) {
+                    self.late_reports.push((at.now + self.prng.up_to(LATEST_REPORT), *host, report.clone()));
+                }
+                self.report(*host, report);
+            }
+        }
     }
 
-    fn rest(&mut self, host: HostId, report: Option<Report>, now: Duration) -> Task {
-        report.into_iter().for_each(|report| self.report(host, report));
-        Task::Rests(now + PAUSE)
-    }
-
-    fn report(&mut self, host: HostId, report: Report) {
+    pub(super) fn report(&mut self, host: HostId, report: Report) {
         self.requests.push((host, Request::Submit(Box::new(ComputeCommand::Report(report)))));
     }
 }

@@ -2,11 +2,11 @@
 //! from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, Dataset, Destination, Mac, PoolRef, PoolSite, Retention, Schedule, Selection, Source,
-    StoreKind, VpsNetwork,
+    BackupExclusion, Dataset, Destination, FailoverMode, FailoverPolicy, Mac, PoolRef, PoolSite, Retention,
+    Schedule, Selection, Source, StoreKind, VpsNetwork,
 };
 use log_format::ids::HostId;
-use projections::decide::{Compute, ComputeCommand, NewVps, NicRequest, SYSTEM, Vps, VpsChange};
+use projections::decide::{Compute, ComputeCommand, IdleWork, NewVps, NicRequest, SYSTEM, Vps, VpsChange};
 
 use super::engine::{POOL, TEMPLATE};
 use crate::prng::Prng;
@@ -49,6 +49,20 @@ pub(super) fn schedule(name: &str, destination: Destination) -> Schedule {
     }
 }
 
+pub(super) fn replication(
+    schedule: Schedule,
+    is_new: bool,
+    mode: FailoverMode,
+    max_age_seconds: Option<u32>,
+) -> ComputeCommand {
+    let failover = FailoverPolicy { mode, max_age_seconds };
+    ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time: false, failover }
+}
+
+fn failover_mode(prng: &mut Prng) -> FailoverMode {
+    prng.pick(&FailoverMode::ALL).copied().filter(|_| prng.chance(600)).unwrap_or(FailoverMode::Automatic)
+}
+
 pub(super) fn new_vps(name: &str) -> NewVps {
     NewVps { grace_seconds: Some(2), ..NewVps::named(name, Source::Template(TEMPLATE.to_owned())) }
 }
@@ -71,7 +85,7 @@ pub(super) fn rescue(
     let mut lost = state.servers().filter(|vps| is_away(vps.place.host));
     let point = lost.find_map(|vps| state.replicas(vps).rfind(|point| !is_away(point.place.host)))?;
     let (vps, to, is_forced) = (point.vps, point.place.host, prng.chance(30));
-    prng.chance(500).then(|| ComputeCommand::Takeover {
+    prng.chance(300).then(|| ComputeCommand::Takeover {
         vps,
         to,
         point: None,
@@ -95,11 +109,13 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     };
     if plans.len() < 2 {
         let keep = if prng.chance(500) { 1 } else { 2 };
-        return enabled(&format!("to-{host}"), Destination::Host(host, keep));
+        let schedule =
+            Schedule { is_enabled: true, ..schedule(&format!("to-{host}"), Destination::Host(host, keep)) };
+        return Some(replication(schedule, true, failover_mode(prng), None));
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng.pick(&state.points().collect::<Vec<_>>()).map(|point| point.id);
-    Some(match prng.below(40) {
+    Some(match prng.below(43) {
         0..=6 => ComputeCommand::Run(plan),
         7..=8 if state.dataset(DATASET).is_none() => {
             ComputeCommand::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
@@ -113,6 +129,9 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
             ComputeCommand::Restore { point: point?, name: Some(name(prng)), card: Some(card(prng)) }
         }
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
+        15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
+        16..=17 if state.is_draining(host) => ComputeCommand::Undrain(host, 20),
+        16 => ComputeCommand::Drain(host, 20),
         _ => {
             let vps = *prng.pick(&servers)?;
             about(prng, state, vps, host)?
@@ -145,7 +164,12 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
             };
             ComputeCommand::Change(vps.id, change)
         }
-        9..=11 => ComputeCommand::Move(vps.id, Some(host)),
+        9..=10 => ComputeCommand::Move(vps.id, Some(host)),
+        11 => {
+            let works =
+                [IdleWork::Move(Some(host)), IdleWork::Move(None), IdleWork::Restart, IdleWork::Stop(None)];
+            ComputeCommand::WhenIdle(vps.id, *prng.pick(&works)?, 20)
+        }
         12 => ComputeCommand::Move(vps.id, None),
         13 => ComputeCommand::Drill(vps.id, replica?.0),
         14 if prng.chance(500) => ComputeCommand::Restart(vps.id),

@@ -46,6 +46,13 @@ pub fn run(seed: u64, planted: Planted, echo: Option<Echo>) -> Result<Report, Bo
     run_with(&Options { seed, planted, without: BTreeSet::new() }, echo)
 }
 
+/// Runs only the part of a seed that has virtual servers. [`run`] does so for a share of the seeds.
+pub fn run_with_servers(seed: u64, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
+    let options = Options { seed, planted: Planted::Nothing, without: BTreeSet::new() };
+    let (figures, trace) = run_one(&options, Load::Servers, Trace::new(echo))?;
+    Ok(Report { seed, trace_hash: trace.hash(), figures })
+}
+
 /// Excludes one class of faults after the other while the run still fails. Returns the classes that
 /// the failure needs.
 pub fn shrink(failure: &Failure, planted: Planted) -> Vec<Class> {

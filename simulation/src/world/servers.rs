@@ -4,21 +4,23 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consensus::core::{Role, Ticket};
-use log_format::event::{LEVEL, LevelRaised};
+use log_format::event::{Absence, LEVEL, LevelRaised};
 use log_format::ids::{CommandId, HostId};
 use node::Input;
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
 
 use super::{Event, World};
 use crate::check::Violation;
+use crate::disk::End;
 use crate::faults::Class;
-use crate::host::Host;
 use crate::servers::{Around, Request, STEP, Site};
 
 /// Every seed that this divides has a second run, with virtual servers.
 pub(super) const SHARE: u64 = 16;
 /// Their phase with faults is longer by this, since jobs wait for leases and for silent hosts.
 pub(super) const LONGER: Duration = Duration::from_secs(100);
+/// The longest absence of a host that has stopped in order.
+const LONGEST_ABSENCE: Duration = Duration::from_secs(60);
 /// These runs keep their hosts, and their clocks do not leap for an erasure.
 pub(super) const WITHOUT: [Class; 7] = [
     Class::Members,
@@ -76,6 +78,13 @@ impl World {
                 self.trace.line(self.now, format_args!("host {host}: {command:?}"));
                 self.submit(host, id, CommandBody::Compute(command));
             }
+            Request::End(absence) => {
+                let down = self.prng.up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
+                if absence == Absence::ShutDown {
+                    self.site().into_iter().for_each(|site| site.cut_power(host));
+                }
+                self.crash(host, End::Killed, down);
+            }
             Request::Confirm(asked_at) => {
                 let ticket = self.workload.fresh_ticket();
                 self.servers
@@ -95,9 +104,8 @@ impl World {
     pub(super) fn confirm(&mut self, ticket: Ticket) {
         if let Some(Servers { site, reads }) = &mut self.servers
             && let Some((host, asked_at)) = reads.remove(&ticket)
-            && let Some(node) = self.hosts.get(&host).and_then(Host::node)
         {
-            site.confirmed(host, node.model().compute(), asked_at, self.now);
+            site.confirmed(host, asked_at);
         }
     }
 
@@ -107,6 +115,6 @@ impl World {
 
     /// Why the machines do not match the log yet.
     pub(super) fn unrest_of_servers(&self) -> Option<String> {
-        self.servers.as_ref()?.site.unrest()
+        self.servers.as_ref()?.site.unrest(self.now)
     }
 }
