@@ -56,8 +56,16 @@ const PIECE: u64 = 1 << 20;
 const RECORDS: usize = 256;
 /// Small files that are copied: the host's identity, its panic-open order, the addresses of names
 /// in its configuration, the token for monitoring, and the position of the webhook.
-const OWN_FILES: [&str; 7] =
-    ["starts", INCARNATION, "tls/witness.key", panic_open::FILE, "names", METRICS_TOKEN, "webhook-told"];
+const OWN_FILES: [&str; 8] = [
+    "starts",
+    INCARNATION,
+    "tls/witness.key",
+    panic_open::FILE,
+    "names",
+    METRICS_TOKEN,
+    "webhook-told",
+    "direct-alerts.json",
+];
 
 /// The result of a forced recovery.
 #[derive(Debug)]

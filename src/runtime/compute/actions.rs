@@ -23,6 +23,9 @@ const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
 /// How many counts in a row must find no call. The sensors tell of calls twice a second, so a
 /// shorter gap may be over already.
 const IDLE_COUNTS: u32 = 10;
+/// A call with the thinnest codec sends more than so many bytes within this time.
+const QUIET_BYTES: u64 = 600;
+const QUIET_TIME: Duration = Duration::from_millis(400);
 
 /// Runs an action, and submits the report that it returns.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
@@ -68,23 +71,53 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
 async fn await_idle(engines: &EngineHost, vps: VpsId) {
     let mut idle_counts = 0;
     while idle_counts < IDLE_COUNTS {
-        idle_counts = if is_idle(engines, vps) { idle_counts + 1 } else { 0 };
+        let is_idle = match calls_of(engines, vps) {
+            Calls::None => true,
+            Calls::SomeOrUnknown => false,
+            Calls::NeverSeen => sends_no_audio(engines, vps).await,
+        };
+        idle_counts = if is_idle { idle_counts + 1 } else { 0 };
         sleep(CALL_COUNT_INTERVAL).await;
     }
 }
 
-/// A telephone system whose calls are unknown is not idle. A server that never spoke SIP is.
-fn is_idle(engines: &EngineHost, id: VpsId) -> bool {
+enum Calls {
+    None,
+    SomeOrUnknown,
+    /// The server is a telephone system that this host has not seen answer any request, as after a
+    /// move.
+    NeverSeen,
+}
+
+fn calls_of(engines: &EngineHost, id: VpsId) -> Calls {
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
-        let Some(vps) = compute.vps(id) else { return true };
+        let Some(vps) = compute.vps(id) else { return Calls::None };
         let addresses: Vec<IpAddr> = vps.profile.addresses().map(|own| own.address).collect();
         (addresses, compute.required_check(vps).is_some())
     };
-    let Some(sensors) = engines.sensors.get() else { return false };
+    let Some(sensors) = engines.sensors.get() else { return Calls::SomeOrUnknown };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
-    let speaks_sip = !addresses.is_empty() && (is_telephone_system || summary.served.is_some());
-    summary.calls.map_or(!speaks_sip, |calls| calls == 0)
+    match (summary.calls, summary.served) {
+        (None, None) if is_telephone_system && !addresses.is_empty() => Calls::NeverSeen,
+        (Some(0), _) | (None, None) => Calls::None,
+        (Some(_), _) | (None, Some(_)) => Calls::SomeOrUnknown,
+    }
+}
+
+/// Whether a server sends less for a moment than the audio of a single call.
+async fn sends_no_audio(engines: &EngineHost, vps: VpsId) -> bool {
+    let sent = async || {
+        let answer = engines.query(EngineRequest::Counters(vec![vps])).await;
+        if let Ok(EngineResponse::Counters(counters)) = answer {
+            counters.first()?.1.sent_bytes
+        } else {
+            None
+        }
+    };
+    let before = sent().await;
+    sleep(QUIET_TIME).await;
+    before.zip(sent().await).is_some_and(|(before, after)| after.abs_diff(before) < QUIET_BYTES)
 }
 
 /// Puts root's password, and the keys, variables and accounts of a new guest, into the request that

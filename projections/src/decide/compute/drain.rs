@@ -118,11 +118,8 @@ impl Compute {
         let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
-        // Overbooking lets no single server have more memory than its host.
-        let is_large_enough =
-            |host| self.capacity_of(host).is_none_or(|own| vps.profile.memory_bytes <= own.memory_bytes);
         hosts
-            .filter(|host| is_large_enough(*host) && self.usable_pool(*host, needs).is_some())
+            .filter(|host| self.usable_pool(*host, needs).is_some())
             .min_by_key(|host| (!has_points(*host), Reverse(self.unbooked_memory(*host))))
     }
 

@@ -183,6 +183,16 @@ impl Rules<'_> {
 
     /// Why a job cannot continue: a host that it needs has not answered for too long.
     fn reason_job_is_stuck(&self, job: &Job) -> Option<Problem> {
+        // Its source fell silent after the takeover was accepted, and has no lease to wait for.
+        if job.ends_lease()
+            && job.step() == Some(Step::Stop)
+            && job.failures == 0
+            && !self.compute.may_lapse(job)
+            && self.silent_since(job.at.host).is_some()
+        {
+            let detail = self.advice_to_force(job.at.host, &job.subject.as_ref()?.name);
+            return Some(Problem::new(ProblemCode::HostInactive, detail));
+        }
         let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.

@@ -52,12 +52,7 @@ impl<'a> Rules<'a> {
         // safer.
         let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
         if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_lease(vps) {
-            let detail = format!(
-                "host {} does not answer, and has no lease that would stop {}; switch that machine off, and add \
-                 --force --i-know-the-source-is-off",
-                self.host_name(vps.place.host),
-                vps.profile.name
-            );
+            let detail = self.advice_to_force(vps.place.host, &vps.profile.name);
             return Err(Refused::Conflict("host_inactive", detail));
         }
         // A forced takeover replaces a takeover that is still waiting for the source's lease to
@@ -84,6 +79,14 @@ impl<'a> Rules<'a> {
         let work = JobKind::Takeover { to, point: point.id, is_forced, reason };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
+    }
+
+    pub(super) fn advice_to_force(&self, host: HostId, server: &str) -> String {
+        format!(
+            "host {} does not answer, and has no lease that would stop {server}; switch that machine off, and add \
+             --force --i-know-the-source-is-off",
+            self.host_name(host)
+        )
     }
 
     fn need_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
