@@ -115,6 +115,9 @@ pub(crate) struct Site {
     checks: Checks,
     /// People ask for things, orders fail, and servers and engine services end at random.
     is_rough: bool,
+    /// People ask for little once a server has a recovery point, and take none over, so failovers
+    /// get their turn.
+    is_unattended: bool,
     requests: Vec<(HostId, Request)>,
     /// The lease in the configuration of each host that does not have [`LEASE_SECONDS`].
     lease_seconds: BTreeMap<HostId, u32>,
@@ -132,6 +135,7 @@ impl Site {
             shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
             checks: Checks::default(),
             is_rough: false,
+            is_unattended: false,
             requests: Vec::new(),
             lease_seconds: BTreeMap::new(),
             calls: BTreeSet::new(),
@@ -142,6 +146,7 @@ impl Site {
     /// From now on, until [`Self::calm`], the site has users and faults of its own.
     pub(crate) fn roughen(&mut self) {
         (self.is_rough, self.checks.spares_unwatched) = (true, true);
+        self.is_unattended = self.prng.chance(400);
         for engine in self.engines.values_mut() {
             engine.is_older = self.prng.chance(100);
         }
@@ -189,11 +194,19 @@ impl Site {
 
     fn make_trouble(&mut self, around: &Around<'_>) {
         for (host, state) in &around.states {
+            let is_protected = state.servers().any(|vps| vps.is_on && state.replicas(vps).next().is_some());
+            if self.is_unattended && !is_protected && self.prng.chance(200) {
+                let command = users::protect(&mut self.prng, state, *host);
+                self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
+            }
+            if self.is_unattended && self.prng.chance(800) {
+                continue;
+            }
             if self.prng.chance(150) {
                 let hosts: Vec<_> = self.engines.keys().copied().collect();
                 let is_away =
                     |other| !around.states.contains_key(&other) || around.cut.contains(&(*host, other));
-                let rescue = users::rescue(&mut self.prng, state, is_away);
+                let rescue = users::rescue(&mut self.prng, state, is_away).filter(|_| !self.is_unattended);
                 let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
                 self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }

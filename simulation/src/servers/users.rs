@@ -76,6 +76,21 @@ pub(super) fn pool(host: HostId) -> ComputeCommand {
     }
 }
 
+/// The next command towards a running server with an automatic failover to this host.
+pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
+    let job = format!("to-{host}");
+    match (state.networks().next(), state.servers().next(), state.plan(&job)) {
+        (None, ..) => network(),
+        (_, None, _) => Some(ComputeCommand::Create(new_vps(&name(prng)))),
+        (_, Some(vps), _) if !vps.is_on => Some(ComputeCommand::Start(vps.id)),
+        (.., Some(_)) => Some(ComputeCommand::Run(job)),
+        (.., None) => {
+            let schedule = Schedule { is_enabled: true, ..schedule(&job, Destination::Host(host, 1)) };
+            Some(replication(schedule, true, FailoverMode::Automatic, None))
+        }
+    }
+}
+
 /// Often the takeover of a server whose host is away, if there is one.
 pub(super) fn rescue(
     prng: &mut Prng,
