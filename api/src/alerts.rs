@@ -6,6 +6,7 @@
 
 mod cluster;
 mod copies;
+mod failover;
 mod hosts;
 mod servers;
 
@@ -26,6 +27,7 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
     let (shown, mut findings) = (ComputeView::new(views, now), Findings::default());
     findings.found.extend(cluster::troubles(views, now));
     hosts::find(shown, cluster, &mut findings);
+    failover::find(shown, &mut findings);
     servers::find(shown, &mut findings);
     copies::find(shown, cluster, &mut findings);
     findings

@@ -1,6 +1,5 @@
 //! The troubles of replication and backups: jobs that fail, and servers without a fresh copy.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::event::{
@@ -9,7 +8,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
+use projections::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
 use projections::times::DAY;
 
 use super::is_working;
@@ -45,16 +44,28 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
             ),
         ];
         let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there);
-        findings.found.extend(troubles.map(|(_, kind, trouble)| alert(kind, &trouble)));
+        for (_, kind, trouble) in troubles {
+            let is_displaced = |vps: &Vps| plan.selects(vps) && awaits_copy_after_takeover(shown, vps);
+            let is_explained = kind == AlertKind::JobEmpty && shown.compute.servers().any(is_displaced);
+            findings.add(alert(kind, &trouble), is_explained);
+        }
     }
     for vps in shown.compute.servers() {
         of_server(shown, vps, findings);
     }
 }
 
-fn target_of(shown: ComputeView<'_>, plan: &ScheduleState) -> Option<HostId> {
+/// Whether a server's former host is down, and no other host has got a recovery point since. The
+/// alert about that host stands for it.
+fn awaits_copy_after_takeover(shown: ComputeView<'_>, vps: &Vps) -> bool {
+    vps.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
+        && !shown.compute.replicas(vps).any(|point| is_working(shown, point.place.host))
+}
+
+/// The host that gets a job's copies of a server.
+fn target_of(shown: ComputeView<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
     match &plan.schedule.destination {
-        Destination::Host(host, _) => Some(*host),
+        Destination::Host(..) => shown.compute.copy_host(plan, vps),
         Destination::Dataset(name) => shown.compute.dataset(name).map(|dataset| dataset.place.host),
     }
 }
@@ -84,12 +95,29 @@ fn failed_run(
         );
     let is_away = |host: HostId| {
         !is_working(shown, host)
+            || shown.compute.is_away(host)
             || cluster.hosts.iter().any(|seen| seen.id == host && seen.unknown_since.is_some())
             || failure.is_some_and(|(at, _)| was_away(shown, host, at))
     };
-    let sources = BTreeSet::from_iter(failing().map(|vps| &vps.place));
-    let is_explained = target_of(shown, plan).is_some_and(is_away)
-        || sources.into_iter().all(|place| is_away(place.host) || has_pool_fault(shown, place));
+    // The failure was on a host that the server has left since.
+    let is_outdated = |vps: &Vps| {
+        let mut jobs = plan
+            .runs
+            .iter()
+            .rev()
+            .flat_map(|run| run.jobs.iter().rev())
+            .filter_map(|id| shown.compute.job(*id));
+        let is_failed =
+            |job: &Job| job.vps() == Some(vps.id) && matches!(job.end, Some((_, JobOutcome::Failed(_))));
+        vps.former_place.is_some()
+            && jobs.find(|job| is_failed(job)).is_some_and(|job| job.at.host != vps.place.host)
+    };
+    let is_explained = failing().all(|vps| {
+        target_of(shown, plan, vps).is_some_and(is_away)
+            || is_away(vps.place.host)
+            || has_pool_fault(shown, &vps.place)
+            || is_outdated(vps)
+    });
     let alert = with_error(alert, failure.map_or("", |(_, problem)| &problem.detail));
     findings.add(with_servers(alert, failing()), is_explained);
 }
@@ -109,9 +137,11 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
     let remedy = format!("`palisade vps show {name}` names its jobs and copies");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
-        plan.failing.contains(&vps.id) || target_of(shown, plan).is_some_and(|host| !is_working(shown, host))
+        plan.failing.contains(&vps.id)
+            || target_of(shown, plan, vps).is_some_and(|host| !is_working(shown, host))
     };
     let is_explained = !is_working(shown, vps.place.host)
+        || awaits_copy_after_takeover(shown, vps)
         || shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
     let gap = shown.compute.protection_gap(vps);
     if let Some(failed @ ProtectionGap::CheckFailed(..)) = shown.compute.failed_check(vps) {

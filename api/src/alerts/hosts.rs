@@ -1,13 +1,15 @@
 //! The troubles of hosts: those that do not answer, and what the others report of themselves.
 
-use log_format::event::{Alert, EnforcementMode, SubjectKind, TestOutcome};
+use log_format::event::{Absence, Alert, EnforcementMode, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::alerts::{About, AlertKind, Findings, with_servers};
-use projections::decide::HostState;
+use projections::decide::{HostState, Vps};
 use projections::host_status::{FirewallMode, GeoStatus, HostStatus};
+use projections::read::moment;
 use projections::times::DAY;
 
+use super::failover::with_fates;
 use crate::dto::compute::ComputeView;
 use crate::ports::{ClusterView, HostView};
 
@@ -52,29 +54,69 @@ pub(super) fn unheard<'a>(shown: ComputeView<'a>, cluster: &'a ClusterView) -> i
 fn own_alerts(shown: ComputeView<'_>, host: HostId) -> impl Iterator<Item = String> {
     let alerts = shown.views.mail.alerts.open().map(|open| &open.alert);
     let own = alerts.filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
-    own.filter(|alert| AlertKind::of(alert) != Some(AlertKind::HostInactive)).map(|alert| alert.id.clone())
-}
-
-fn with_running_servers(shown: ComputeView<'_>, alert: Alert, host: HostId) -> Alert {
-    with_servers(alert, shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
+    let is_in_log = |kind| matches!(kind, Some(AlertKind::HostInactive | AlertKind::FailoverHeld));
+    own.filter(move |alert| !is_in_log(AlertKind::of(alert))).map(|alert| alert.id.clone())
 }
 
 fn down(shown: ComputeView<'_>, host: &HostView, since: Timestamp) -> Alert {
-    let text = format!("{} does not answer", host.name);
-    let remedy = "check its power and its network, and `systemctl status palisade` there";
-    let alert = About::host(host.id, &host.name).alert(AlertKind::HostInactive, &text, remedy);
-    let mut alert = Alert { since, ..with_running_servers(shown, alert, host.id) };
-    if !alert.servers.is_empty() {
-        alert.remedy += "; `palisade vps takeover NAME --to HOST` starts a server from its newest copy";
+    let (name, long_lease) = (&host.name, shown.long_lease_until(host.id));
+    let alert = |text: &str, remedy: &str| Alert {
+        since,
+        ..About::host(host.id, name).alert(
+            AlertKind::HostInactive,
+            &format!("{name} does not answer{text}"),
+            remedy,
+        )
+    };
+    let running = || shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host.id);
+    let (start, look) = (
+        "run `systemctl start palisade` there",
+        "check its power and its network, and `systemctl status palisade` there",
+    );
+    let alert = match (shown.compute.leases_of(host.id).terms.absence, long_lease) {
+        (None, _) => alert("", look),
+        (Some(Absence::ShutDown), _) => alert(", since it was shut down", "start the machine"),
+        (Some(Absence::Stopped(_)), until) => {
+            let text = ", since Palisade was stopped there";
+            match until.filter(|until| shown.now < *until) {
+                // No server is affected yet, so no customer sees this alert.
+                Some(_) if running().next().is_none() => return alert(text, start),
+                Some(until) => return alert(&format!("{text}; {}", runs_on_until(until)), start),
+                None => alert(text, start),
+            }
+        }
+    };
+    match shown.compute.down_since(host.id) {
+        Some(_) => with_fates(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
+        // Until the log has the host as silent, no failover is planned.
+        None => with_servers(alert, running()),
     }
-    alert
+}
+
+fn runs_on_until(end: Timestamp) -> String {
+    format!(
+        "its servers run on, the replicated ones until {}, when they are unplugged and automatic failovers begin",
+        moment(end)
+    )
 }
 
 fn engines(shown: ComputeView<'_>, about: &About, host: HostId) -> Option<Alert> {
-    shown.compute.host(host).filter(|known| !known.is_answering)?;
+    let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
+    let is_unplugged = |vps: &Vps| {
+        vps.place.host == host && vps.is_on && shown.compute.is_leased(vps) && shown.compute.has_lease(vps)
+    };
     let text = format!("the engine service of {} does not answer", about.name());
-    let alert = about.alert(AlertKind::EnginesDown, &text, "run `systemctl restart palisade-engines` there");
-    Some(with_running_servers(shown, alert, host)).filter(|alert| !alert.servers.is_empty())
+    let alert = |text: &str| {
+        about.alert(AlertKind::EnginesDown, text, "run `systemctl restart palisade-engines` there")
+    };
+    let alert = if shown.compute.down_since(host).is_none() {
+        with_servers(alert(&text), shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
+    } else if shown.compute.servers().any(is_unplugged) {
+        with_fates(shown, alert(&format!("{text}, so its replicated servers are unplugged")), host, since)
+    } else {
+        with_fates(shown, alert(&text), host, since)
+    };
+    Some(alert).filter(|alert| !alert.servers.is_empty())
 }
 
 fn firewall(about: &About, status: &HostStatus) -> Option<Alert> {

@@ -16,10 +16,11 @@ use serde_json::{Value, json};
 use super::compute::{set_up, work};
 use super::host::{Client, Host};
 use super::world::World;
-use crate::dto::compute::{Phone, PhoneList, VpsEndings, VpsName};
+use crate::dto::compute::{Phone, PhoneList, Service, VpsEndings, VpsName};
 use crate::ports::{Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth};
 
-/// Hosts at which each server has one phone with the server's name, and `bank1` keeps ending.
+/// Hosts at which each server has one phone with the server's name, `bank1` keeps ending, and
+/// `busy` has two calls.
 pub(super) struct Lookout(pub(super) Arc<World>);
 
 impl Health for Lookout {
@@ -37,7 +38,14 @@ impl Health for Lookout {
                 ServerHealth { log_since: vps.condition.1, condition, service: Default::default(), endings },
             )
         });
-        Arc::new(HostHealth { servers: servers.into_iter().collect(), ..HostHealth::default() })
+        let busy = self.0.views().compute.named("busy").map(|vps| {
+            let service = Service { calls: Some(2), ..Service::default() };
+            (
+                vps.id.to_string(),
+                ServerHealth { log_since: vps.condition.1, condition: None, service, endings: None },
+            )
+        });
+        Arc::new(HostHealth { servers: servers.into_iter().chain(busy).collect(), ..HostHealth::default() })
     }
 
     fn report(&self, _: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, JobId, VpsId};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -86,15 +86,23 @@ pub(super) fn work(host: &Host) {
         report(host, Report::Due);
         let due = host.world.views().compute.open_jobs().find_map(|job| Some((job.id, job.step()?)));
         let Some((job, step)) = due else { return };
-        let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate: SLOW });
-        let done = if step == Step::Unpack { Output::Unpacked(1 << 20) } else { Output::Done };
-        let output = if step == Step::Send { sent } else { done };
-        report(host, Report::Step { job, step, failures: 0, result: Ok(output) });
+        report(host, Report::Step { job, step, failures: 0, result: Ok(output_of(step)) });
     }
 }
 
-/// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
-pub(super) async fn set_up(host: &Host) {
+pub(super) fn output_of(step: Step) -> Output {
+    if matches!(step, Step::Send | Step::SecondSend | Step::LastSend) {
+        let base = (step != Step::Send).then_some(PointId::new([1; 16]));
+        Output::Sent(Transfer { base, fallback: None, resumed_from: 0, rate: SLOW })
+    } else if step == Step::Unpack {
+        Output::Unpacked(1 << 20)
+    } else {
+        Output::Done
+    }
+}
+
+/// A host with containers and two pools.
+pub(super) fn survey() -> HostCapabilities {
     let [name, about, location] = ["busybox", "A shell.", "/srv/pool"].map(str::to_owned);
     let pool = |name: &str| Pool {
         name: name.to_owned(),
@@ -102,7 +110,7 @@ pub(super) async fn set_up(host: &Host) {
         location: location.clone(),
         lack: None,
     };
-    let survey = HostCapabilities {
+    HostCapabilities {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,
@@ -110,8 +118,12 @@ pub(super) async fn set_up(host: &Host) {
             .map(|name| Template { name, engine: EngineKind::Lxc, about: about.clone(), lack: None })
             .into(),
         pools: ["btrfs", "second"].map(pool).into(),
-    };
-    report(host, Report::Survey(Some(survey), 20));
+    }
+}
+
+/// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
+pub(super) async fn set_up(host: &Host) {
+    report(host, Report::Survey(Some(survey()), 20));
     for (path, form) in [
         ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),

@@ -10,6 +10,7 @@ mod compute;
 mod contract;
 mod endpoints;
 mod explain;
+mod failover;
 mod feeds;
 mod figures;
 mod files;

@@ -254,6 +254,7 @@ async fn hosts_and_cluster_show_reported_state() {
         hosts["items"][0],
         json!({
             "id": "1", "name": "pbx-a", "address": "198.51.100.7:7400", "role": "leader", "status": "active",
+            "draining": false, "long_lease_until": null, "unplugs": null,
             "last_heard_ms": 120, "unknown_since": null, "applied": 2, "commit": 2, "lag": 0, "enforced": 0,
             "firewall": { "mode": "enforcing", "reason": "" }, "excluded": null, "alerts": [],
             "sensor": { "source": "eth0", "packets": 12, "sip_messages": 11, "malformed": 1, "dropped": 0 },

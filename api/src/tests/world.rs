@@ -56,6 +56,8 @@ struct State {
     /// Event streams can no longer read entries up to here.
     forgotten: LogIndex,
     sequence: u64,
+    /// The host from which commands come.
+    origin: HostId,
     now: Timestamp,
     enforced: [LogIndex; 2],
     outage: Option<SubmitError>,
@@ -85,6 +87,7 @@ impl World {
             log: Vec::new(),
             forgotten: LogIndex::default(),
             sequence: 0,
+            origin: HostId::new(1),
             now: START,
             enforced: [LogIndex::default(); 2],
             outage: None,
@@ -124,7 +127,7 @@ impl World {
     ) -> Result<LogIndex, SubmitError> {
         let mut state = self.state();
         let origin = Origin {
-            host: HostId::new(1),
+            host: state.origin,
             incarnation: Incarnation::new(1),
             sequence: OriginSequence::new(sequence),
         };
@@ -183,6 +186,14 @@ impl World {
     pub(super) fn submit_command(&self, body: CommandBody) -> LogIndex {
         let id = u128::from(self.applied().get()) | (8 << 120);
         self.decide(CommandId::new(id.to_be_bytes()), administrator().into(), body, 0).unwrap()
+    }
+
+    /// The same from a certain host.
+    pub(super) fn submit_as(&self, host: HostId, body: CommandBody) {
+        let before = std::mem::replace(&mut self.state().origin, host);
+        let id = u128::from(self.applied().get()) | (8 << 120);
+        self.decide(CommandId::new(id.to_be_bytes()), Caller::SYSTEM, body, 0).unwrap();
+        self.state().origin = before;
     }
 
     /// The kernel of host 1 or 2 enforces the log up to `index`.

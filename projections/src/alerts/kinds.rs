@@ -45,6 +45,7 @@ kinds! {
     NoLeader = "no-leader", Critical, SET_UP, "No Leader";
     HostInactive = "host-inactive", Critical, Some(0), "Host Down";
     EnginesDown = "engines-down", Critical, Some(20), "Engine Service Down";
+    FailoverHeld = "failover-held", Critical, Some(0), "Failover Needs a Person";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
@@ -60,6 +61,7 @@ kinds! {
     Secrets = "secrets", Critical, SET_UP, "Secrets Readable";
     PhonesGone = "phones-gone", Warning, Some(15), "Phones Gone";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
+    DrainStuck = "drain-stuck", Warning, Some(30), "Drain Stuck";
     RunFailed = "run-failed", Warning, Some(2), "Replication Failed";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     LateCopy = "late-copy", Warning, Some(30), "Copy Late";

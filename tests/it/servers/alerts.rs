@@ -3,6 +3,7 @@
 
 mod copies;
 mod direct;
+mod failover;
 mod hosts;
 mod phones;
 mod pools;

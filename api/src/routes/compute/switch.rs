@@ -65,8 +65,8 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTakeover"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostTakeover {
-    /// The host with the recovery point. Defaults to the host with the newest one, and one with room
-    /// comes first.
+    /// The host with the recovery point. Defaults to the host with the newest one, and one with
+    /// room comes first.
     to: Option<String>,
     /// The id of the recovery point to start from. Defaults to the newest.
     point: Option<String>,
@@ -95,8 +95,8 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     call.submit_task(ComputeCommand::Takeover { vps, to, point, is_forced: source_is_off, reason }).await
 }
 
-/// The host that takes a server over if the request names none. If no host could, it is the one with
-/// the newest recovery point, so that the refusal says what that host lacks.
+/// The host that takes a server over if the request names none. If no host could, it is the one
+/// with the newest recovery point, so that the refusal says what that host lacks.
 pub(super) fn takeover_target(
     compute: &Compute,
     vps: &Vps,

@@ -1,0 +1,210 @@
+//! What becomes of the servers of a host that is down or is being drained.
+//!
+//! Names of servers go into an alert's `error` only, which a reader gets only if he may see all of
+//! the alert's servers. Its `text` and `remedy` name hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{Alert, JobKind, JobOutcome, Point};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
+use projections::decide::{FailoverHold, Job, Vps};
+
+use crate::dto::compute::{ComputeView, has_left, seconds_in_words};
+
+/// The most servers that are named with the same fate.
+const MAX_NAMED: usize = 8;
+/// The most characters about the fates of servers. An alert cuts a longer text.
+const MAX_CHARACTERS: usize = 600;
+/// The most characters of one reason, so that a long error leaves room for other servers.
+const MAX_REASON_CHARACTERS: usize = 250;
+
+/// What becomes of a server. The order is that of the sentence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    FailsOver(HostId),
+    TakenOver(HostId),
+    HasLeft(HostId),
+    NeedsPerson,
+    NoPoint,
+    /// It has no lease, and only its host's engine service is down.
+    StaysPluggedIn,
+}
+
+/// Adds to the alert about a host that is down what becomes of each of its servers, and the
+/// commands that a person needs. The servers have been off the network since `since`.
+pub(super) fn with_fates(shown: ComputeView<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
+    let here = shown.compute.servers_by_priority(host).into_iter().filter(|vps| vps.is_on);
+    let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
+    let mut fates: BTreeMap<Fate, Vec<String>> = BTreeMap::new();
+    let mut needs_force = false;
+    for vps in &all {
+        let (fate, point) = fate_of(shown, vps, host);
+        let age = point.map(|point| seconds_in_words(since.since(point.taken_at).as_secs()));
+        let age = age.map(|age| format!(" (recovery point {age} old)")).unwrap_or_default();
+        fates.entry(fate).or_default().push(format!("{}{age}", vps.profile.name));
+        needs_force |= fate == Fate::NeedsPerson && !shown.compute.has_lease(vps);
+    }
+    let name = shown.host_name(host);
+    if fates.contains_key(&Fate::NeedsPerson) {
+        alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
+    }
+    if fates.keys().any(|fate| *fate < Fate::NoPoint) {
+        alert.remedy += &format!(
+            "; once it works again, `palisade vps failback --all-of {name}` brings its servers back"
+        );
+    }
+    let groups = Vec::from_iter(fates.into_iter().map(|(fate, names)| {
+        let words = fate_in_words(shown, fate, names.len());
+        (names, format!(" {words}"))
+    }));
+    with_servers(with_error(alert, &groups_in_words(&groups)), all.into_iter())
+}
+
+/// The servers that have been taken over since a host went down. The recorded alert remembers them
+/// for longer than the state keeps their tasks.
+fn taken_over<'a>(
+    shown: ComputeView<'a>,
+    alert: &Alert,
+    host: HostId,
+) -> impl Iterator<Item = &'a Vps> + use<'a> {
+    let since = shown.compute.down_since(host).unwrap_or(alert.since);
+    let is_takeover = |job: &&Job| matches!((&job.work, &job.end), (JobKind::Takeover { .. }, Some((at, JobOutcome::Completed))) if since <= *at);
+    let recorded = shown.views.mail.alerts.get(&alert.id).into_iter().flat_map(|open| &open.alert.servers);
+    let ids = shown.compute.jobs().filter(is_takeover).filter_map(Job::vps).chain(recorded.map(|vps| vps.id));
+    BTreeSet::from_iter(ids)
+        .into_iter()
+        .filter_map(move |id| shown.compute.vps(id))
+        .filter(move |vps| has_left(vps, host))
+}
+
+fn fate_of<'a>(shown: ComputeView<'a>, vps: &'a Vps, host: HostId) -> (Fate, Option<&'a Point>) {
+    let compute = shown.compute;
+    if vps.place.host != host {
+        return (Fate::HasLeft(vps.place.host), None);
+    }
+    if let Some(job) = compute.takeover_of(vps)
+        && let JobKind::Takeover { to, point, .. } = &job.work
+    {
+        let fate = if job.is_failover() { Fate::FailsOver(to.host) } else { Fate::TakenOver(to.host) };
+        return (fate, compute.point(vps.id, *point, to));
+    }
+    match (compute.failover_of(vps, shown.now), compute.takeover_point(vps)) {
+        (Some(Ok(point)), _) => (Fate::FailsOver(point.place.host), Some(point)),
+        _ if shown.is_active(host) && !(compute.is_leased(vps) && compute.has_lease(vps)) => {
+            (Fate::StaysPluggedIn, None)
+        }
+        (_, Some(point)) => (Fate::NeedsPerson, Some(point)),
+        (_, None) => (Fate::NoPoint, None),
+    }
+}
+
+fn fate_in_words(shown: ComputeView<'_>, fate: Fate, servers: usize) -> String {
+    let verb = |one, many| if servers == 1 { one } else { many };
+    let name = |host| shown.host_name(host);
+    match fate {
+        Fate::FailsOver(to) => format!("{} over to {} automatically", verb("fails", "fail"), name(to)),
+        Fate::TakenOver(to) => format!("{} being taken over by {}", verb("is", "are"), name(to)),
+        Fate::HasLeft(to) => format!("{} taken over by {}", verb("was", "were"), name(to)),
+        Fate::NeedsPerson => format!("{} for a person", verb("waits", "wait")),
+        Fate::StaysPluggedIn => format!("{} not unplugged", verb("is", "are")),
+        Fate::NoPoint => format!("{} no recovery point that another host could start", verb("has", "have")),
+    }
+}
+
+fn takeover_remedy(host: &str, needs_force: bool) -> String {
+    let force =
+        "; for those without a lease, switch the machine off and add `--force --i-know-the-source-is-off`";
+    let force = if needs_force { force } else { "" };
+    format!("`palisade vps takeover --all-of {host}` takes over the servers that wait{force}")
+}
+
+/// Joins groups of servers, each followed by its words, and names as many as fit.
+fn groups_in_words(groups: &[(Vec<String>, String)]) -> String {
+    let naming = |most: usize| {
+        let group = |(names, words): &(Vec<String>, String)| {
+            let named = Vec::from_iter(names.iter().take(most).map(String::as_str)).join(", ");
+            match names.len().saturating_sub(most) {
+                0 => format!("{named}{words}"),
+                more => format!("{named} and {more} more{words}"),
+            }
+        };
+        Vec::from_iter(groups.iter().map(group)).join("; ")
+    };
+    let fitting = (2..=MAX_NAMED).rev().map(naming).find(|text| text.chars().count() <= MAX_CHARACTERS);
+    fitting.unwrap_or_else(|| naming(1))
+}
+
+/// An alert with the reason for each of its servers. Servers with the same reason share it.
+fn with_reasons(alert: Alert, servers: &[(&Vps, String)]) -> Alert {
+    let mut names: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (vps, reason) in servers.iter().take(Alert::MAX_SERVERS) {
+        names.entry(reason).or_default().push(vps.profile.name.clone());
+    }
+    let groups = Vec::from_iter(
+        names.into_iter().map(|(reason, names)| (names, format!(" ({reason:.MAX_REASON_CHARACTERS$})"))),
+    );
+    with_servers(with_error(alert, &groups_in_words(&groups)), servers.iter().map(|(vps, _)| *vps))
+}
+
+pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+    for host in shown.compute.engine_hosts() {
+        findings.found.extend(held(shown, host).into_iter().chain(stuck_drain(shown, host)));
+    }
+}
+
+/// It is found when the alert about the host itself is due, so that both share a mail.
+fn held(shown: ComputeView<'_>, host: HostId) -> Option<Alert> {
+    let since = shown.compute.down_since(host)?;
+    let patience = AlertKind::EnginesDown.patience().filter(|_| shown.is_active(host)).unwrap_or_default();
+    if shown.now.since(since) < patience
+        || shown.long_lease_until(host).is_some_and(|until| shown.now < until)
+    {
+        return None;
+    }
+    let servers = shown.compute.servers_by_priority(host).into_iter();
+    let holds = servers.filter_map(|vps| Some((vps, shown.compute.failover_of(vps, shown.now)?.err()?)));
+    // A server without a lease runs on if only Palisade or its engine service has stopped.
+    let has_stopped = shown.long_lease_until(host).is_some() || shown.is_active(host);
+    let holds = Vec::from_iter(holds.filter(|(_, hold)| !has_stopped || *hold != FailoverHold::NoLease));
+    holds.first()?;
+    let name = shown.host_name(host);
+    let needs_force = holds.iter().any(|(_, hold)| *hold == FailoverHold::NoLease);
+    let remedy =
+        format!("find out whether {name} comes back soon; if not, {}", takeover_remedy(&name, needs_force));
+    let text = format!("the automatic failover of servers of {name} needs a person");
+    let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_in_words(vps, *hold))));
+    Some(with_reasons(About::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
+}
+
+/// A drained host that is away has an alert of its own, and none of its servers can move.
+fn stuck_drain(shown: ComputeView<'_>, host: HostId) -> Option<Alert> {
+    shown.compute.drain_of(host).filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
+    let progress = shown.compute.drain_progress(host).into_iter();
+    let stuck =
+        Vec::from_iter(progress.filter_map(|(vps, state)| Some((vps, shown.drain_problem(host, state)?))));
+    stuck.first()?;
+    let name = shown.host_name(host);
+    let remedy = format!(
+        "make room on another host; `palisade cluster drain {name}` repeats failed moves, and \
+         `palisade cluster undrain {name}` ends the drain"
+    );
+    let text = format!("the drain of {name} cannot move all servers");
+    Some(with_reasons(About::host(host, &name).alert(AlertKind::DrainStuck, &text, &remedy), &stuck))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_servers_do_not_crowd_out_the_last_group() {
+        let names =
+            Vec::from_iter((0..100).map(|number| format!("{number:031} (recovery point 2 h 5 min old)")));
+        let groups =
+            [" fail over to h2", " fail over to h3", " wait"].map(|words| (names.clone(), words.to_owned()));
+        let text = groups_in_words(&groups);
+        assert!(text.len() <= MAX_CHARACTERS && text.ends_with(" and 98 more wait"), "{text}");
+    }
+}

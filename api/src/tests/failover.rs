@@ -1,0 +1,413 @@
+//! Failovers, waits for calls and drains: what is shown, and to which user. `tests/it/servers` has
+//! real engines; here the test reports for both hosts.
+
+use std::time::Duration;
+
+use http::{Method, StatusCode};
+use log_format::event::{
+    Absence, AlertsEnded, AlertsRaised, Condition, LeaseTerms, Output, Problem, ProblemCode, Step,
+};
+use log_format::ids::HostId;
+use projections::alerts::Tracker;
+use projections::decide::{Channel, CommandBody, ComputeCommand, Report};
+use serde_json::{Value, json};
+
+use super::compute::{output_of, survey};
+use super::contract::check_answer;
+use super::host::{Client, Host};
+use crate::ports::Reads;
+
+const A: HostId = HostId::new(1);
+const B: HostId = HostId::new(2);
+const MAX_STEPS: usize = 500;
+const UNPLUGS: LeaseTerms = LeaseTerms { seconds: 20, unplugs: true, absence: None };
+
+/// On `pbx-b`: `busy` and `bank2` (in `bank`), which fail over to `pbx-a`; `slow`, which a person
+/// takes over; `bare`, which has no copy; and `off`, which is switched off.
+struct Site {
+    host: Host,
+    tracker: Tracker,
+}
+
+impl Site {
+    async fn start() -> Self {
+        let site =
+            Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
+        for host in [A, B] {
+            site.report(host, Report::Survey(Some(survey()), 20));
+            site.set_terms(host, UNPLUGS);
+        }
+        let server =
+            |name: &str, priority: u32| json!({ "name": name, "host": "pbx-b", "priority": priority });
+        let job = |name: &str, servers: Value, failover: &str| json!({ "name": name, "to": "pbx-a", "every_minutes": 1_440, "vps": servers, "failover": failover });
+        for (path, form) in [
+            ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
+            ("vps", server("busy", 9)),
+            ("vps", server("slow", 5)),
+            ("vps", server("bare", 0)),
+            ("vps", json!({ "name": "off", "host": "pbx-b", "start": false })),
+            ("vps", json!({ "name": "bank2", "host": "pbx-b", "partition": "bank" })),
+            ("schedules", job("fast", json!(["busy", "bank2"]), "automatic")),
+            ("schedules", job("daily", json!(["slow"]), "manual")),
+            ("schedules/fast/runs", json!({})),
+            ("schedules/daily/runs", json!({})),
+        ] {
+            site.post(path, form).await;
+            site.work();
+        }
+        site
+    }
+
+    fn report(&self, host: HostId, report: Report) {
+        self.host.world.submit_as(host, CommandBody::compute(ComputeCommand::Report(report)));
+    }
+
+    fn set_terms(&self, host: HostId, terms: LeaseTerms) {
+        let replaced = self.host.world.views().compute.leases_of(host).since;
+        self.report(host, Report::Terms(replaced, terms));
+    }
+
+    /// The hosts that answer do every step that is due, but end no wait for calls.
+    fn work(&self) {
+        for _ in 0..MAX_STEPS {
+            let jobs_count = || self.host.world.views().compute.jobs().count();
+            let before = jobs_count();
+            self.report(A, Report::Due);
+            let due = {
+                let compute = &self.host.world.views().compute;
+                let mut jobs = compute
+                    .open_jobs()
+                    .filter(|job| !job.awaits_idle() && compute.down_since(job.host()).is_none());
+                let step = jobs.find_map(|job| Some((job.host(), job.id, job.step()?)));
+                let step = step.map(|(host, job, step)| {
+                    (host, Report::Step { job, step, failures: 0, result: Ok(output_of(step)) })
+                });
+                let mut started = compute.servers().filter(|vps| {
+                    vps.is_on
+                        && !matches!(vps.condition.0, Condition::Running(_))
+                        && compute.down_since(vps.place.host).is_none()
+                });
+                let (condition, is_quiet) = (Condition::Running(None), compute.open_jobs().next().is_none());
+                let start = started.next().filter(|_| is_quiet);
+                step.or(start.map(|vps| {
+                    (vps.place.host, Report::Condition { vps: vps.id, turn: vps.generation, condition })
+                }))
+            };
+            match due {
+                Some((host, report)) => self.report(host, report),
+                None if jobs_count() == before => return,
+                None => {}
+            }
+        }
+        panic!("the work does not end");
+    }
+
+    /// Ends the current step of a server's task.
+    fn end_step(&self, name: &str, result: Result<Output, Problem>) {
+        let (host, job, step) = {
+            let compute = &self.host.world.views().compute;
+            let job =
+                compute.open_jobs().find(|job| job.vps() == compute.named(name).map(|vps| vps.id)).unwrap();
+            (job.host(), job.id, job.step().unwrap())
+        };
+        self.report(host, Report::Step { job, step, failures: 0, result });
+    }
+
+    /// `pbx-b` falls silent after so many seconds, and the log has that 15 s later.
+    fn lose_host(&self, seconds: u64) {
+        let world = &self.host.world;
+        world.advance(Duration::from_secs(seconds));
+        let last_heard = world.now();
+        world.advance(Duration::from_secs(15));
+        world.submit_command(CommandBody::MarkHostInactive { host: B, last_heard });
+    }
+
+    fn fail_over(&self, name: &str) {
+        let id = self.host.world.views().compute.named(name).unwrap().id;
+        self.report(A, Report::FailOver(id));
+    }
+
+    /// The leader finds that the leases have ended, and the takeovers complete.
+    fn end_leases(&self) {
+        self.work();
+        let waiting = Vec::from_iter(self.host.world.views().compute.open_jobs().map(|job| job.id));
+        waiting.into_iter().for_each(|job| self.report(A, Report::Lapsed(job)));
+        self.work();
+    }
+
+    /// After some seconds, the leader records the alerts. Returns the number of mails so far.
+    fn look(&mut self, seconds: u64) -> usize {
+        let world = &self.host.world;
+        world.advance(Duration::from_secs(seconds));
+        let (cluster, now) = (world.cluster(), world.now());
+        let findings = crate::alerts::findings(&world.views(), &cluster, now);
+        let changes = self.tracker.changes(&findings, &world.views().mail.alerts, now);
+        world.submit_command(CommandBody::mail(AlertsRaised { alerts: changes.raised, is_silenced: false }));
+        world.submit_command(CommandBody::mail(AlertsEnded { alerts: changes.ended, is_silenced: false }));
+        world.views().mail.outbox.queue(Channel::Mail).waiting().len()
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        self.host.local().get(&format!("/api/v1/{path}")).await.ok()
+    }
+
+    async fn post(&self, path: &str, form: Value) -> Value {
+        self.host.local().post(&format!("/api/v1/{path}"), &form).await.ok()
+    }
+
+    async fn refusal(&self, path: &str, form: Value) -> String {
+        let answer = self.host.local().post(&format!("/api/v1/{path}"), &form).await;
+        assert!(answer.status.is_client_error(), "{path}: {}", answer.body);
+        text(&answer.json()["detail"]).to_owned()
+    }
+
+    async fn task(&self, started: &Value) -> Value {
+        let task = self.get(&format!("vps-tasks/{}", text(&started["task"]))).await;
+        check_answer("VpsTask", &task);
+        task
+    }
+
+    async fn alert(&self, kind: &str) -> Value {
+        alert_for(&self.host.local(), kind).await
+    }
+}
+
+async fn alert_for(client: &Client, kind: &str) -> Value {
+    let all = client.get("/api/v1/alerts").await.ok();
+    all["items"].as_array().unwrap().iter().find(|alert| alert["kind"] == kind).cloned().unwrap_or_default()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is no text"))
+}
+
+fn column(rows: &Value, pointer: &str) -> Value {
+    rows.as_array().unwrap().iter().map(|row| row.pointer(pointer).unwrap().clone()).collect()
+}
+
+#[tokio::test]
+async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
+    let site = Site::start().await;
+    let change = async |form: Value| {
+        site.host.local().patch("/api/v1/schedules/fast", &form).await.ok();
+        let job = site.get("schedules/fast").await;
+        json!([job["failover"], job["max_age_seconds"], job["effective_max_age_seconds"]])
+    };
+    assert_eq!(change(json!({ "max_age_seconds": 600 })).await, json!(["automatic", 600, 600]));
+    assert_eq!(change(json!({ "every_minutes": 5 })).await, json!(["automatic", 600, 600]));
+    let forced = json!({ "failover": "forced", "max_age_seconds": null });
+    assert_eq!(change(forced).await, json!(["forced", null, 4_200]));
+    site.post("datasets", json!({ "name": "vault", "pool": "second" })).await;
+    for (mut form, said) in [
+        (json!({ "to": "pbx-a", "failover": "auto" }), "manual, automatic, forced"),
+        (json!({ "to": "pbx-a", "max_age_seconds": 5 }), "60"),
+        (json!({ "dataset": "vault", "failover": "manual" }), "a backup job takes no server over"),
+    ] {
+        (form["name"], form["every_minutes"]) = (json!("new"), json!(60));
+        let refusal = site.refusal("schedules", form).await;
+        assert!(refusal.contains(said), "{refusal}");
+    }
+}
+
+#[tokio::test]
+async fn a_customer_may_lower_a_priority_but_not_raise_it() {
+    let site = Site::start().await;
+    site.host.local().patch("/api/v1/vps/bank2", &json!({ "priority": 7 })).await.ok();
+    let customer = site.host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let set = async |priority: u32| {
+        customer.patch("/api/v1/vps/bank2", &json!({ "priority": priority })).await.status
+    };
+    assert_eq!([set(8).await, set(3).await], [StatusCode::FORBIDDEN, StatusCode::OK]);
+    assert_eq!(site.get("vps/bank2").await["priority"], 3);
+}
+
+#[tokio::test]
+async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_first() {
+    let site = Site::start().await;
+    let counted = site.post("vps/busy/stop", json!({ "when_idle": true, "deadline_seconds": 60 })).await;
+    let unknown = site.post("vps/slow/restart", json!({ "when_idle": true })).await;
+    let [idle, other] = [site.task(&counted).await["idle"].take(), site.task(&unknown).await["idle"].take()];
+    assert_eq!([&idle["calls"], &other["calls"]], [&json!(2), &Value::Null]);
+    assert!(text(&idle["deadline"]).contains("T00:01:00") && text(&other["deadline"]).contains("T00:30:00"));
+    site.end_step("slow", Ok(Output::Done));
+    site.host.world.advance(Duration::from_secs(61));
+    site.work();
+    for (started, is_overdue) in [(counted, true), (unknown, false)] {
+        let task = site.task(&started).await;
+        assert_eq!(
+            json!([task["state"], task["idle"], task["overdue"]]),
+            json!(["completed", null, is_overdue])
+        );
+    }
+    let stopped = site.host.local().post("/api/v1/vps/off/stop", &json!({ "when_idle": true })).await;
+    assert_eq!(stopped.status, StatusCode::OK);
+    assert!(site.refusal("vps/slow/restart", json!({ "deadline_seconds": 5 })).await.contains("when_idle"));
+    let late = json!({ "to": "pbx-a", "when_idle": true, "deadline_seconds": 90_000 });
+    assert!(site.refusal("vps/slow/move", late).await.contains("86400"));
+    let without_body = site.host.local().send(Method::POST, "/api/v1/vps/slow/restart", "").await;
+    assert_eq!(without_body.status, StatusCode::ACCEPTED);
+}
+
+#[tokio::test]
+async fn a_whole_host_is_taken_over_by_priority_and_failed_back() {
+    let site = Site::start().await;
+    site.lose_host(40);
+    site.fail_over("busy");
+    assert!(site.refusal("hosts/pbx-b/takeover", json!({ "to": "pbx-b" })).await.contains("another one"));
+    assert!(site.refusal("hosts/nowhere/takeover", json!({})).await.contains("'nowhere' is no host"));
+    let started = site.post("hosts/pbx-b/takeover", json!({ "reason": "smoke" })).await;
+    check_answer("HostTasksStarted", &started);
+    assert_eq!(column(&started["tasks"], "/vps/name"), json!(["busy", "slow", "bank2"]));
+    assert_eq!(column(&started["tasks"], "/automatic"), json!([true, false, false]));
+    assert_eq!(column(&started["skipped"], "/code"), json!(["no_recovery_point", "switched_off"]));
+    let wait = text(&started["tasks"][1]["waits_for"]);
+    assert!(wait.contains("waits 7 s"), "the lease and its margin count from the last renewal: {wait}");
+    site.end_leases();
+    assert!(site.get("audit").await.to_string().contains("smoke"));
+    let host = site.get("hosts/pbx-b/servers").await;
+    assert_eq!([&host["here"], &host["moved_away"]], [2, 3]);
+
+    let early = site.post("hosts/pbx-b/failback", json!({})).await;
+    assert_eq!(column(&early["skipped"], "/name"), json!(["busy", "slow", "bank2"]));
+    site.host.world.submit_command(CommandBody::MarkHostActive { host: B });
+    assert_eq!(column(&site.get("vps/busy").await["recovery"]["copied_to"], "/name"), json!(["pbx-b"]));
+    let back = site.post("hosts/pbx-b/failback", json!({ "when_idle": true })).await;
+    assert_eq!(column(&back["tasks"], "/to/name"), json!(["pbx-b", "pbx-b", "pbx-b"]));
+    let again = site.post("hosts/pbx-b/failback", json!({})).await;
+    assert_eq!(column(&again["tasks"], "/id"), column(&back["tasks"], "/id"));
+}
+
+#[tokio::test]
+async fn a_token_for_one_partition_neither_sees_nor_moves_the_servers_of_another() {
+    let site = Site::start().await;
+    let administrator = site.host.user("ad@a.net", "administrator", &[]).await;
+    let narrow = site.host.token(&administrator, json!({ "partitions": ["system"] })).await;
+    assert_eq!(narrow.post("/api/v1/hosts/pbx-b/drain", &json!({})).await.status, StatusCode::FORBIDDEN);
+    site.post("hosts/pbx-b/drain", json!({})).await;
+    let shown = narrow.get("/api/v1/hosts/pbx-b/servers").await.ok();
+    assert!(shown["here"] == 4 && !shown.to_string().contains("bank"), "{shown}");
+    site.lose_host(0);
+    let started = narrow.post("/api/v1/hosts/pbx-b/takeover", &json!({})).await.ok();
+    assert!(!started.to_string().contains("bank"), "{started}");
+    assert_eq!(site.get("vps/bank2").await["task"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() {
+    let mut site = Site::start().await;
+    assert_eq!(site.post("hosts/pbx-b/drain", json!({ "deadline_seconds": 600 })).await["draining"], true);
+    assert_eq!(column(&site.get("hosts").await["items"], "/draining"), json!([false, true]));
+    site.report(A, Report::Due);
+    site.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
+    site.work();
+    site.look(0);
+    site.look(30);
+    let stuck = site.alert("drain-stuck").await;
+    assert!(text(&stuck["text"]).contains("busy (its move failed: host pbx-a cannot run busy"), "{stuck}");
+
+    site.post("hosts/pbx-b/drain", json!({})).await;
+    site.work();
+    site.end_step("slow", Ok(Output::Done));
+    site.work();
+    let shown = site.get("hosts/pbx-b/servers").await;
+    check_answer("HostServers", &shown);
+    let row = |row: &Value| json!([row["name"], row["state"], row["to"], row["calls"]]);
+    assert_eq!(row(&shown["drain"][0]), json!(["busy", "waiting_for_calls", "pbx-a", 2]));
+    assert_eq!(row(&shown["drain"][1]), json!(["slow", "done", "pbx-a", null]));
+    assert_eq!(site.alert("drain-stuck").await, Value::Null);
+    let back = site.post("hosts/pbx-b/undrain", json!({})).await;
+    let audit = site.get("audit").await.to_string();
+    assert!(audit.contains("host.drain") && audit.contains("host.undrain"), "{audit}");
+    assert_eq!((&back["draining"], column(&back["drain"], "/name")), (&json!(false), json!(["slow"])));
+}
+
+#[tokio::test]
+async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
+    let mut site = Site::start().await;
+    site.look(0);
+    site.look(60);
+    super::mail::set_up(&site.host.local()).await;
+    site.post("schedules/fast/runs", json!({})).await;
+    site.report(A, Report::Due);
+    site.lose_host(30);
+    assert_eq!(site.look(0), 1);
+    let alert = site.alert("host-inactive").await;
+    let fates = "pbx-b does not answer: busy (recovery point 1 min 29 s old), bank2 (recovery point 1 min 29 s old) \
+                 fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a person; bare has no";
+    assert!(text(&alert["text"]).starts_with(fates), "{alert}");
+    assert!(text(&alert["remedy"]).contains("`palisade vps takeover --all-of pbx-b`"), "{alert}");
+    let shown = site.get("vps/busy").await;
+    check_answer("VpsWithUsage", &shown);
+    assert_eq!(shown["failover"]["state"], "waiting");
+    let customer = site.host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let own = alert_for(&customer, "host-inactive").await.to_string();
+    assert!(own.contains("bank2") && !own.contains("busy") && !own.contains("slow"), "{own}");
+
+    let mails = site.look(2);
+    for name in ["busy", "bank2"] {
+        site.fail_over(name);
+    }
+    site.end_leases();
+    assert_eq!([2, 100, 100, 3_600].map(|seconds| site.look(seconds)), [mails; 4]);
+    let alert = site.alert("host-inactive").await;
+    assert!(text(&alert["text"]).contains(" were taken over by pbx-a; slow"), "{alert}");
+    assert!(text(&alert["remedy"]).contains("`palisade vps failback --all-of pbx-b`"), "{alert}");
+}
+
+#[tokio::test]
+async fn a_failover_that_is_held_says_why_in_the_same_mail() {
+    let mut site = Site::start().await;
+    site.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": 60 })).await.ok();
+    site.look(0);
+    site.look(60);
+    super::mail::set_up(&site.host.local()).await;
+    site.lose_host(600);
+    assert_eq!([site.look(0), site.look(2)], [1, 1]);
+    let held = site.alert("failover-held").await;
+    assert!(text(&held["text"]).contains("busy, bank2 (its recovery point was 10 min"), "{held}");
+    assert_eq!(site.get("vps/busy").await["failover"]["reason"], "too_old");
+
+    site.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": null })).await.ok();
+    for _ in 0..projections::decide::MAX_FAILOVERS_AN_HOUR {
+        site.fail_over("busy");
+        site.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
+    }
+    let held = site.alert("failover-held").await;
+    assert!(text(&held["text"]).contains("the last failover failed: host pbx-a cannot run busy"), "{held}");
+    assert_eq!(site.task(&site.post("vps/busy/takeover", json!({})).await).await["to"]["name"], "pbx-a");
+    assert_eq!(site.alert("failover-held").await, Value::Null);
+}
+
+#[tokio::test]
+async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
+    let site = Site::start().await;
+    site.set_terms(B, LeaseTerms { absence: Some(Absence::Stopped(3_600)), ..UNPLUGS });
+    site.lose_host(0);
+    assert!(text(&site.get("hosts").await["items"][1]["long_lease_until"]).contains("T01:00:00"));
+    assert_eq!(site.get("hosts/pbx-b/servers").await["lease"]["state"], "stopped");
+    let alert = site.alert("host-inactive").await;
+    let runs_on = "its servers run on, the replicated ones until 2026-01-01 01:00:00 UTC";
+    assert!(text(&alert["text"]).contains(runs_on) && alert["servers"] == json!([]), "{alert}");
+    let task = site.task(&site.post("vps/slow/takeover", json!({})).await).await;
+    assert!(text(&task["waits_for"]).contains("the takeover waits 59 min 54 s"), "{task}");
+    site.host.world.advance(Duration::from_secs(3_600));
+    assert!(text(&site.alert("host-inactive").await["text"]).contains("fail over to pbx-a"));
+}
+
+#[tokio::test]
+async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers() {
+    let mut site = Site::start().await;
+    site.report(B, Report::Survey(None, 20));
+    site.look(0);
+    site.look(20);
+    let alert = site.alert("engines-down").await;
+    assert!(text(&alert["text"]).contains("so its replicated servers are unplugged: busy"), "{alert}");
+    assert!(text(&alert["text"]).contains("bare is not unplugged"), "{alert}");
+    site.fail_over("busy");
+    site.end_step("busy", Ok(Output::Done));
+    let task = site.task(&site.get("vps/busy").await).await;
+    assert_eq!(task["steps"][1], Step::Stop.name());
+    assert!(text(&task["waits_for"]).contains("the takeover waits up to 22 s"), "{task}");
+    site.end_leases();
+    assert!(text(&site.alert("engines-down").await["text"]).contains("busy was taken over by pbx-a"));
+}

@@ -1,0 +1,79 @@
+//! Hosts whose servers fail over, wait for a person, or cannot be drained.
+
+use traffic::namespaces::Place::{Host1, Host2};
+
+use super::{DEADLINES, RECIPIENT, Site};
+use crate::support::{wait_for, wait_until};
+
+impl Site {
+    fn wait_until_it_runs_on(&self, name: &str, host: &str) {
+        wait_for(DEADLINES, &format!("{name} runs on {host}"), || {
+            let vps = self.lab.vps(name);
+            vps["state"] == "running" && vps["host"]["name"] == host && vps["task"].is_null()
+        });
+    }
+}
+
+#[test]
+#[ignore = "waits for a lease to end: make test-alerts"]
+fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
+    let Some(mut site) = Site::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
+    site.reconfigure(Host2, "lease_seconds = 600", "lease_seconds = 15");
+    wait_until("the host is back", || site.lab.cluster.is_whole());
+    site.lab.add_pools("1G");
+    for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
+        site.run(&format!("vps create {name} --host host2 --template registrar --check sip --grace 1"));
+        site.run(&format!(
+            "replication add {name} --to host1 --every 24h --vps {name} --failover {failover} --no-measure"
+        ));
+    }
+    site.run("replication run auto");
+    site.run("replication run manual");
+    let mails = |site: &Site| site.mail.mails_to(RECIPIENT, "").len();
+    let before = mails(&site);
+
+    site.lab.kill(Host2);
+    let dead = [("failover-held", "host2"), ("host-inactive", "host2")];
+    let alert = site.tells_of(&dead);
+    let text = alert["text"].as_str().unwrap();
+    for words in
+        ["old) fails over to host1 automatically", "old) waits for a person", "held has no recovery point"]
+    {
+        assert!(text.contains(words), "{text}");
+    }
+    assert!(alert["remedy"].as_str().unwrap().contains("`palisade vps takeover --all-of host2`"), "{alert}");
+    site.wait_until_it_runs_on("auto", "host1");
+    site.lab.refused(
+        "vps takeover --all-of host2",
+        1,
+        "held is left out: no other host has a recovery point",
+    );
+    site.wait_until_it_runs_on("manual", "host1");
+    assert!(site.run("alerts").contains("were taken over by host1"));
+    assert_eq!(mails(&site), before + 1, "{:?}", site.mail.mails_to(RECIPIENT, ""));
+
+    site.lab.revive(Host2);
+    site.ends(&dead);
+    site.wait_until_it_runs_on("held", "host2");
+    let said = site.run("vps failback --all-of host2 --when-idle --deadline 1m");
+    assert!(said.contains("auto runs on host2") && said.contains("manual runs on host2"), "{said}");
+}
+
+#[test]
+#[ignore = "waits half a minute until a drain counts as stuck: make test-alerts"]
+fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
+    let Some(mut site) = Site::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
+    site.run("vps create pbx1 --host host2 --template registrar --check sip --grace 1");
+    site.lab.kill_engine_service(Host1);
+    wait_until("the log has the engine service as down", || {
+        site.run("storage list").contains("host1 is not ready")
+    });
+    site.lab.refused("cluster drain host2 --deadline 1m", 1, "pbx1 has not moved: no other host has");
+    assert!(site.run("cluster status").contains("host2: drained"));
+    let stuck = [("drain-stuck", "host2")];
+    site.tells_of(&stuck);
+    site.lab.start_engine_service(Host1, false);
+    site.ends(&stuck);
+    site.wait_until_it_runs_on("pbx1", "host1");
+    assert!(site.run("cluster undrain host2 --deadline 1m").contains("pbx1 has moved to host2"));
+}
