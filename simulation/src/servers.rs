@@ -1,6 +1,7 @@
 //! Hosts with virtual servers: for each an engine service in memory, and a shell around the
-//! product's reconciler. They follow either real nodes (`world/servers.rs`) or a plain log (`plain.rs`), which is
-//! fast enough for the matrix of kills (`matrix.rs`) and the scenarios (`scenarios.rs`).
+//! product's reconciler. They follow either real nodes (`world/servers.rs`) or a plain log
+//! (`plain.rs`), which is fast enough for the matrix of kills (`matrix.rs`) and the scenarios
+//! (`scenarios.rs`).
 //!
 //! ```text
 //!  log ──state──> Shell ──orders──> Engine        Checks: the log against all engines

@@ -167,23 +167,16 @@ impl Host {
         startup.start_compute(&services.engines);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
-        let server = {
-            let _inside = tokio.enter();
-            api_server::start(config, console, backend, stopped)?
-        };
+        let server = startup.inside_tokio(|| api_server::start(config, console, backend, stopped))?;
         startup.start_renewal(&services, &transport, &server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
-        let engines = startup.share_sensors(&services.engines, &sensors);
-        startup.start_task(ServiceMonitor::new(config, Arc::clone(&services.health), Arc::clone(&sensors)));
-        startup.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
-        startup.start_task(HandoverTask::new(Arc::clone(&services.figures)));
+        let engines = startup.start_watching(&services, &sensors);
         startup.start_reports(firewall, services, &sensors, &server)?;
-        let (handle, firewall) = (host, firewall_thread);
         Ok(Self {
-            handle,
+            handle: host,
             driver,
-            firewall,
+            firewall: firewall_thread,
             orders,
             sensors,
             transport,
@@ -381,15 +374,20 @@ impl Startup<'_> {
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 
-    /// Lets the tasks for virtual servers count calls, and passes the guests' reports to the sensors.
-    fn share_sensors(
-        &self,
-        engines: &Arc<EngineHost>,
-        sensors: &Arc<sensor::SensorState>,
-    ) -> Arc<EngineHost> {
-        engines.sensors.get_or_init(|| Arc::clone(sensors));
-        self.start_task(SipReportTask::new(engines, sensors));
-        Arc::clone(engines)
+    /// Starts the tasks that watch virtual servers, which need the sensors. Returns the client of
+    /// the engine service, which counts calls from now on.
+    fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
+        services.engines.sensors.get_or_init(|| Arc::clone(sensors));
+        self.start_task(SipReportTask::new(&services.engines, sensors));
+        self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
+        self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
+        self.start_task(HandoverTask::new(Arc::clone(&services.figures)));
+        Arc::clone(&services.engines)
+    }
+
+    fn inside_tokio<T>(&self, start: impl FnOnce() -> T) -> T {
+        let _inside = self.tokio.enter();
+        start()
     }
 
     fn start_task(&self, task: impl BackgroundTask) {

@@ -2,8 +2,8 @@
 //!
 //! A host renews its leases from the moment at which it asks the leader to confirm its state. That
 //! question has reached this leader, or an earlier one before this one was elected. So no lease
-//! counts from later than the host's last message or the election. A renewal that is confirmed after
-//! a takeover is committed leaves its server out.
+//! counts from later than the host's last message or the election. A renewal that is confirmed
+//! after a takeover is committed leaves its server out.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

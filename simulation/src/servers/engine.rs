@@ -118,7 +118,8 @@ impl Engine {
         self.is_shutting_down
     }
 
-    /// Applies a request about leases. An older service gets it in the older form, as in the product.
+    /// Applies a request about leases. An older service gets it in the older form, as in the
+    /// product.
     pub(super) fn grant(&mut self, request: EngineRequest, now: Duration) -> Result<EngineResponse, Problem> {
         if let (EngineRequest::LeaseFrom(grant), true) = (&request, self.is_older) {
             return self.finish(&grant.clone().into_older_request(now), now);

@@ -1,5 +1,5 @@
-//! One scenario for each rule of leases, failover and maintenance. Throughout each of them, no server
-//! may be on the network twice.
+//! One scenario for each rule of leases, failover and maintenance. Throughout each of them, no
+//! server may be on the network twice.
 
 use std::time::Duration;
 

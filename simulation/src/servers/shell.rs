@@ -1,5 +1,5 @@
-//! The shell of the product's reconciler in the simulator: it carries the reconciler's effects to the
-//! engine in memory and to the cluster.
+//! The shell of the product's reconciler in the simulator: it carries the reconciler's effects to
+//! the engine in memory and to the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

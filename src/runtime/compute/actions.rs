@@ -1,4 +1,5 @@
-//! Carries out one planned action: a step of a job, a start or a stop, or the removal of a leftover.
+//! Carries out one planned action: a step of a job, a start or a stop, or the removal of a
+//! leftover.
 
 use std::net::IpAddr;
 use std::time::Duration;

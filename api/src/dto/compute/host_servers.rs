@@ -56,8 +56,8 @@ pub struct DrainedVps {
     /// The server's id.
     pub vps: String,
     pub name: String,
-    /// A server with `no_room` moves once a host has room. A failed move is repeated only by another
-    /// drain or undrain.
+    /// A server with `no_room` moves once a host has room. A failed move is repeated only by
+    /// another drain or undrain.
     #[cfg_attr(test, schemars(extend("enum" = [
         "queued", "no_room", "moving", "waiting_for_calls", "failed", "done"
     ])))]

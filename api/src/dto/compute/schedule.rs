@@ -22,8 +22,8 @@ pub struct Schedule {
     pub kind: String,
     pub to: Option<HostName>,
     pub keep: Option<u16>,
-    /// How a server is taken over when its host is down: by the cluster, by a person, or by a person
-    /// with force, since it runs without a lease. Null for a backup job.
+    /// How a server is taken over when its host is down: by the cluster, by a person, or by a
+    /// person with force, since it runs without a lease. Null for a backup job.
     #[cfg_attr(test, schemars(extend("enum" = event::FailoverMode::ALL.map(event::FailoverMode::name))))]
     pub failover: Option<String>,
     /// The age of a recovery point above which a failover needs a person, if one is set.

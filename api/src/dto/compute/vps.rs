@@ -152,8 +152,8 @@ pub struct VpsRecovery {
     pub taken_at: Option<Time>,
     /// The host that stores the server's newest recovery point.
     pub host: Option<HostName>,
-    /// The hosts that get the server's next copies. After a move they may differ from the targets of
-    /// its jobs.
+    /// The hosts that get the server's next copies. After a move they may differ from the targets
+    /// of its jobs.
     pub copied_to: Vec<HostName>,
     /// The age of the newest recovery point on another host.
     pub age_seconds: Option<u64>,

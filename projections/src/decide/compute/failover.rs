@@ -154,12 +154,14 @@ impl Compute {
     ) -> Result<&'a Point, FailoverHold> {
         points.retain(|(point, _)| self.could_take_over(vps, point));
         let (newest, limit) = *points.last().ok_or(FailoverHold::NoTarget)?;
+        // The server may have written until its host fell silent, or until its long lease ended.
+        let leases = self.leases_of(vps.place.host);
+        let end = if leases.long_lease().is_zero() { since } else { leases.since.after(leases.long_lease()) };
         #[cfg(bug = "failover_from_old_point")]
-        let since =
-            if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { since };
-        points.retain(|(point, limit)| since.since(point.taken_at) <= *limit);
+        let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
+        points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
         if points.is_empty() {
-            return Err(FailoverHold::TooOld { age: since.since(newest.taken_at), limit });
+            return Err(FailoverHold::TooOld { age: end.since(newest.taken_at), limit });
         }
         let has_failed = |host| vps.failovers.iter().any(|(at, tried)| *tried == host && since <= *at);
         let with_room = points.into_iter().rev().map(|(point, _)| point);

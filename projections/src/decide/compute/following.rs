@@ -68,8 +68,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// What a new recovery point in the pool `to` makes needless: the job's points on hosts that only
-    /// stood in, their bases, and the bases from the time when the server ran in `to`.
+    /// What a new recovery point in the pool `to` makes needless: the job's points on hosts that
+    /// only stood in, their bases, and the bases from the time when the server ran in `to`.
     pub(super) fn left_by_former_targets(
         &self,
         vps: &Vps,

@@ -292,8 +292,8 @@ impl Compute {
         self.hosts.get(&host)
     }
 
-    /// Whether a host takes its replicated servers off the network when it loses contact with the majority. If not,
-    /// its servers may still be running while it is unreachable.
+    /// Whether a host takes its replicated servers off the network when it loses contact with the
+    /// majority. If not, its servers may still be running while it is unreachable.
     pub fn has_leases(&self, host: HostId) -> bool {
         self.host(host).is_some_and(|known| 0 < known.lease_seconds)
     }
