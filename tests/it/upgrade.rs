@@ -168,6 +168,12 @@ fn a_data_directory_of_format_12_opens_completely() {
     opens_completely("format-12.tar.gz", &["AlertsRaised", "AlertSilenced", "AlertsEnded", "work=restart"]);
 }
 
+#[test]
+fn a_data_directory_of_format_13_opens_completely() {
+    let kinds = ["FailoverSet", "LeaseTermsSet", "JobDeadlineSet", "DrainSet"];
+    opens_completely("format-13.tar.gz", &[&kinds[..], &["work=stop", "priority/900"]].concat());
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
