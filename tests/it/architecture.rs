@@ -57,7 +57,7 @@ const WRAPPED: &[(&str, &str)] = &[
     ("raft", "consensus"),
     ("bincode", "log-format"),
     ("sled", "palisade"),
-    ("aya", "actuators"),
+    ("aya", "actuators engines"),
 ];
 
 type Graph = BTreeMap<String, BTreeSet<String>>;
@@ -98,7 +98,10 @@ fn violations(graph: &Graph) -> Vec<String> {
             if ours.contains(to.as_str()) && !allowed.contains(&to.as_str()) {
                 found.push(format!("{from} may not depend on {to}"));
             }
-            if WRAPPED.iter().any(|(wrapped, only)| wrapped == to && only != from) {
+            if WRAPPED
+                .iter()
+                .any(|(wrapped, only)| wrapped == to && !only.split(' ').any(|user| user == from))
+            {
                 found.push(format!("{from} may not use {to}"));
             }
         }
@@ -133,7 +136,8 @@ fn deny_toml_names_the_same_single_users() {
     for (wrapped, only) in
         WRAPPED.iter().filter(|(wrapped, _)| graph().values().any(|uses| uses.contains(*wrapped)))
     {
-        let line = format!("{{ crate = \"{wrapped}\", wrappers = [\"{only}\"] }}");
+        let users = Vec::from_iter(only.split(' '));
+        let line = format!("{{ crate = \"{wrapped}\", wrappers = {users:?} }}");
         assert!(text.contains(&line), "deny.toml lacks {line}");
     }
 }
