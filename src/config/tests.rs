@@ -150,6 +150,21 @@ fn reports_are_taken_where_not_anybody_can_send_them() {
 }
 
 #[test]
+fn leases_have_defaults_and_bounds() {
+    let with = |lines: &str| format!("{GOOD}[vps]\n{lines}\n");
+    let leases = |lines: &str| {
+        let config = parse(Path::new("palisade.toml"), &with(lines)).unwrap();
+        (config.lease_seconds, config.long_lease_seconds)
+    };
+    assert_eq!(leases(""), (15, 3_600));
+    assert_eq!(leases("lease_seconds = 0\nlong_lease_seconds = 0"), (0, 0));
+    assert_eq!(leases("lease_seconds = 10\nlong_lease_seconds = 86400"), (10, 86_400));
+    assert!(refusal(&with("lease_seconds = 9")).contains("vps.lease_seconds: 9"));
+    let refused = refusal(&with("long_lease_seconds = 86401"));
+    assert!(refused.contains("vps.long_lease_seconds: 86401 is more than a day"), "{refused}");
+}
+
+#[test]
 fn text_that_is_not_toml_is_refused_with_its_line() {
     assert!(refusal("[host\n").contains("line 1"));
 }

@@ -6,6 +6,7 @@
 
 mod alerts;
 mod copies;
+mod failover;
 mod figures;
 mod inside;
 mod kills;

@@ -1,9 +1,10 @@
 //! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
 use log_format::event::{
-    Cpus, Credential, CredentialKind, EngineKind, HostCapabilities, HostRole, LEVEL, OLDEST_LEVEL,
-    Output as StepOutput, Pool, SessionEnd, SessionsEnded, SignedIn, Source, Standing, StandingSeen, Step,
-    StoreKind, TOO_OLD, Template, Virtualization, VpsNetwork, VpsOption,
+    Cpus, Credential, CredentialKind, Destination, EngineKind, FailoverMode, FailoverPolicy,
+    HostCapabilities, HostRole, LEVEL, OLDEST_LEVEL, Output as StepOutput, Pool, Schedule, Selection,
+    SessionEnd, SessionsEnded, SignedIn, Source, Standing, StandingSeen, Step, StoreKind, TOO_OLD, Template,
+    Virtualization, VpsNetwork, VpsOption,
 };
 use log_format::ids::{CredentialId, JoinTokenId, Level};
 use projections::decide::{ComputeCommand, NewVps, NicRequest, Report, SYSTEM};
@@ -53,6 +54,42 @@ fn with_a_host_of_level_4_a_plain_server_is_made_and_a_limit_or_an_address_waits
     }
     cluster.report_levels([(THREE, LEVEL)]);
     for (number, body) in (7..).zip(later) {
+        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
+    }
+}
+
+#[test]
+fn with_a_host_of_level_10_failovers_priorities_and_drains_wait() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(10))]);
+    let survey = CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(capabilities()), 20)));
+    for (number, host, body) in [(1, ONE, add_network()), (2, ONE, survey.clone()), (3, TWO, survey)] {
+        cluster.submit(host, id(number), body);
+    }
+    let schedule = Schedule {
+        name: "offsite".to_owned(),
+        destination: Destination::Host(TWO, 2),
+        selection: Selection::All,
+        is_enabled: false,
+        cycle_minutes: 5,
+        start_minute: 0,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    };
+    let failover = FailoverPolicy { mode: FailoverMode::Automatic, max_age_seconds: None };
+    let new = NewVps::named("first", Source::Template("busybox".to_owned()));
+    let later = [
+        ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: false, failover },
+        ComputeCommand::create(new, vec![VpsOption::Priority(9)], None),
+        ComputeCommand::Drain(TWO, 60),
+        ComputeCommand::Undrain(TWO, 60),
+    ]
+    .map(CommandBody::compute);
+    for (number, body) in (4..).zip(later.clone()) {
+        assert_eq!(code(cluster.submit(ONE, id(number), body)), "older_host");
+    }
+    cluster.report_levels([(THREE, LEVEL)]);
+    for (number, body) in (8..).zip(later) {
         assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
     }
 }

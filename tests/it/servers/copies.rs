@@ -90,8 +90,9 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 }
 
 #[test]
-fn a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over() {
-    let Some(lab) = Lab::start("a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over") else {
+fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
+    let Some(lab) = Lab::start("a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over")
+    else {
         return;
     };
     lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
@@ -100,13 +101,19 @@ fn a_host_that_is_cut_off_stops_its_server_before_another_takes_it_over() {
     let wire = |state: &str| {
         output_of(lab.cluster.network.run_in(Wire, "/usr/sbin/ip").args(["link", "set", "to-host1", state]));
     };
+    let answers_its_host = || {
+        let mut ping = lab.cluster.network.run_in(Host1, "/usr/bin/env");
+        ping.args(["busybox", "ping", "-c", "1", "-W", "1", ADDRESS]).output().unwrap().status.success()
+    };
+    wait_until("the server answers", answers_its_host);
     wire("down");
     wait_until("the others notice", || lab.rows_at(Host3, "vps list")[0]["state"] == "unknown");
     let (code, failed) = lab.attempt(Host3, "replication run offsite");
     assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
     lab.run_at(Host3, "vps takeover pbx1 --to host2 --no-wait");
     wait_until("the second host runs it", || lab.containers(Host2) == 1);
-    assert_eq!(lab.containers(Host1), 0, "its lease has run out");
+    assert!(!answers_its_host(), "its lease has run out");
+    assert_eq!(lab.containers(Host1), 1, "it runs on until its host learns of the takeover");
     lab.register_at(ADDRESS);
     wire("up");
     lab.settle();

@@ -100,10 +100,13 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let (code, said) = lab.attempt(Host1, &format!("vps takeover pbx1 --to host2 --point {lost}"));
     assert!(code != 0 && lab.vps("pbx1")["since"] == since, "{said}");
     assert_eq!(replicas(), [oldest]);
+    lab.run("replication pause offsite");
     let said = lab.run("vps takeover pbx1 --to host2");
-    assert!(said.contains("it runs on the target of the job offsite"), "{said}");
+    assert!(said.contains("it has no recovery point until the job offsite runs"), "{said}");
     let needs = attention(&lab);
-    assert!(needs.contains("pbx1: it runs on the target") && needs.contains("no server to copy"), "{needs}");
+    assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");
+    lab.run("replication run offsite");
+    wait_until("it is protected again", || !attention(&lab).contains("pbx1"));
 }
 
 #[test]

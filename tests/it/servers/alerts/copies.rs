@@ -33,14 +33,14 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     site.run("backup job run nightly");
     site.ends(&[("check-failed", "pbx1")]);
 
-    site.run("vps create pbx2 --grace 1");
-    site.run("replication add offsite --to host2 --every 24h --vps pbx2 --no-measure");
+    site.run("vps create pbx2 --host host2 --grace 1");
+    site.run("replication add offsite --to host1 --every 24h --vps pbx2 --no-measure");
     site.run("replication run offsite");
-    site.run("vps move pbx2 --to host2");
+    // The server moves to the job's target, and the only other host takes no copy.
+    site.run("cluster drain host2 --deadline 1s");
     let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
     site.tells_of(&missing);
-    site.run("vps move pbx2 --to host1");
-    site.run("replication run offsite");
+    site.run("cluster undrain host2 --deadline 1s");
     site.ends(&missing);
 }
 

@@ -1,0 +1,132 @@
+//! A host loses its power, is restarted, or is emptied for maintenance.
+
+use std::fs;
+use std::thread;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office, Wire};
+
+use super::Lab;
+use super::telephone::{Call, create_pbx};
+use crate::support::{output_of, thread_in, wait_for, wait_until};
+
+const ADDRESS: &str = "10.77.0.20";
+
+impl Lab {
+    /// A server as the third host knows it, which no test here stops.
+    fn listed(&self, name: &str) -> Value {
+        self.rows_at(Host3, "vps list").into_iter().find(|vps| vps["name"] == name).unwrap()
+    }
+
+    fn wait_until_it_runs(&self, name: &str, place: Place) {
+        wait_for(3, &format!("{name} runs on {place}"), || {
+            let vps = self.listed(name);
+            vps["host"]["name"] == place.name() && vps["state"] == "running"
+        });
+    }
+
+    /// Waits until this host, and no other beside the server's own, has recovery points of `pbx1`.
+    fn wait_until_copied_to(&self, place: Place) {
+        wait_for(2, &format!("the copy is on {place}"), || {
+            let (own, mut points) =
+                (self.listed("pbx1")["host"].clone(), self.rows_at(Host3, "vps points pbx1"));
+            points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != own["name"]);
+            !points.is_empty() && points.iter().all(|point| point["host"]["name"] == place.name())
+        });
+    }
+
+    fn newest_task(&self, kind: &str) -> Value {
+        self.rows_at(Host3, "tasks").into_iter().find(|task| task["kind"] == kind).unwrap()
+    }
+
+    fn set_cable_of_host1(&self, state: &str) {
+        output_of(self.cluster.network.run_in(Wire, "/usr/sbin/ip").args(["link", "set", "to-host1", state]));
+    }
+}
+
+#[test]
+fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut() {
+    let test = "a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut";
+    let Some(mut lab) = Lab::bare_with_lease(test, 10) else { return };
+    lab.add_pools("1G");
+    lab.start_engine_service(Host3, false);
+    lab.run_at(Host3, "storage init --loop 1G");
+    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
+    lab.run("replication add offsite --to host2 --every 24h --failover automatic --no-measure");
+    wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
+    stop_palisade_for_longer_than_the_lease(&mut lab);
+
+    lab.set_cable_of_host1("down");
+    lab.kill(Host1);
+    assert!(lab.shut_down(Host1));
+    lab.wait_until_it_runs("pbx1", Host2);
+    lab.register_at(ADDRESS);
+    assert_eq!(lab.newest_task("takeover")["automatic"], true);
+    lab.wait_until_copied_to(Host3);
+
+    lab.set_cable_of_host1("up");
+    lab.revive(Host1);
+    lab.wait_until_copied_to(Host1);
+    lab.settle();
+    assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
+    assert_eq!(Place::HOSTS.map(|place| lab.containers(place)), [0, 1, 0]);
+
+    lab.run("vps failback --all-of host1");
+    lab.wait_until_it_runs("pbx1", Host1);
+    lab.register_at(ADDRESS);
+    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
+    lab.wait_until_copied_to(Host2);
+    lab.settle();
+    assert!(lab.subvolumes(Host3).is_empty(), "the host that stood in keeps nothing");
+}
+
+/// The others take a host for silent after 15 s, which is longer than this test's lease.
+fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
+    let since = lab.listed("pbx1")["since"].clone();
+    lab.cluster.signal(Host1, "TERM");
+    wait_until("the process ends", || lab.cluster.has_exited(Host1));
+    wait_until("the others miss the host", || lab.listed("pbx1")["state"] == "unknown");
+    lab.register_at(ADDRESS);
+    lab.cluster.restart(Host1);
+    lab.wait_until_it_runs("pbx1", Host1);
+    assert_eq!(lab.listed("pbx1")["since"], since, "it has run all the time");
+    wait_until("the host has its usual lease again", || {
+        let log = lab.run_at(Host3, "log dump");
+        let terms = log.lines().rfind(|line| line.contains("LeaseTermsSet host=1 "));
+        terms.is_some_and(|terms| terms.contains("state=running"))
+    });
+}
+
+#[test]
+fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
+    let test = "a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back";
+    let Some(mut lab) = Lab::bare(test) else { return };
+    lab.add_pools("3G");
+    create_pbx(&lab);
+    let office = lab.cluster.network.door(Office).unwrap();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            office.enter().unwrap();
+            let call = Call::to_the_echo(100);
+            call.hears_its_echo();
+            lab.run("cluster drain host1 --no-wait");
+            wait_for(3, "the move waits for the call", || {
+                lab.rows("tasks").iter().any(|task| task["idle"]["calls"] == 1)
+            });
+            lab.refused("vps create other --host host1", 3, "palisade cluster undrain host1");
+            // That takes longer than the gap for which a move waits.
+            (0..8).for_each(|_| call.hears_its_echo());
+            assert!(lab.newest_task("move")["idle"].is_object());
+            call.hang_up();
+        });
+    });
+    lab.wait_until_it_runs("pbx", Host2);
+    assert_eq!(lab.containers(Host1), 0);
+
+    // The calls of a system that has not answered on its new host yet are unknown.
+    lab.run("cluster undrain host1 --deadline 1s --no-wait");
+    lab.wait_until_it_runs("pbx", Host1);
+    let talk = thread_in(&lab.cluster.network, Office, || Call::to_the_echo(100).hears_its_echo());
+    talk.join().unwrap();
+}
