@@ -49,7 +49,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Dependencies that exactly one crate may use (deny.toml, `wrappers`).
+/// Dependencies that only these crates, separated by spaces, may use (deny.toml, `wrappers`).
 const WRAPPED: &[(&str, &str)] = &[
     ("warp", "api"),
     ("maxminddb", "sensors"),
