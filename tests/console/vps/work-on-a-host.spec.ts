@@ -48,7 +48,7 @@ test('a short cycle proposes the automatic failover, and a drained host gets its
   await expect(job).toContainText('up to 1 h 2 min old');
 
   await page.goto(`/hosts?open=${(await read(page, '/vps/depot')).host.id}`);
-  const badge = page.getByRole('rowheader', { name: /host2/ }).getByText('drained');
+  const badge = page.getByRole('rowheader', { name: /host2/ }).getByText('draining');
   await press('Drain');
   await dialog.getByLabel('Deadline').fill('5s');
   await submit('Drain');

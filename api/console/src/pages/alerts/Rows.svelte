@@ -7,10 +7,9 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
   import { laterWithTexts } from '../guest/later';
   import Item from './Item.svelte';
-  import { linkOf, nameOf, rowsOf, type Row } from './rows';
+  import { isAboutLostServers, linkOf, nameOf, rowsOf, type Row } from './rows';
   import Silence from './Silence.svelte';
 
   const { alerts }: { alerts: readonly Alert[] } = $props();
@@ -22,10 +21,9 @@
   const say = words.alerts;
   const rows = $derived(rowsOf(alerts));
   const shown = $derived(Math.max(SHOWN, rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null).length));
-  const form = laterWithTexts(() => import('../failover/HostTakeoverForm.svelte'), ['compute', 'failover']);
-  /** The host whose takeover is asked for. Its form outlives the alert. */
-  let source = $state.raw<Alert['subject'] | null>(null);
-  $effect(() => (source === null ? undefined : void form.load()));
+  const offersTakeover = (alert: Alert) => isAboutLostServers(alert) && may('vps.takeover') && may('host.read');
+  const takeover = laterWithTexts(() => import('../failover/HostTakeover.svelte'), ['compute', 'failover']);
+  $effect(() => (alerts.some(offersTakeover) ? void takeover.load() : undefined));
 </script>
 
 {#snippet item({ alerts, what, advice, isWorded, link }: Row)}
@@ -40,8 +38,7 @@
       </p>
     {/each}
     {#snippet actions()}
-      {@const { kind, subject, servers } = alerts[0]}
-      {#if kind === 'host-inactive' && servers.length > 0 && may('vps.takeover')}<Act kind="small" label={say.takeOverOf(subject.name)} onclick={() => (source = subject)}>{say.takeOver}</Act>{/if}
+      {#if takeover.Component !== null && offersTakeover(alerts[0])}<takeover.Component host={alerts[0].subject} />{/if}
       {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>{link.text}</a>{/if}
       <Silence {alerts} {what} />
     {/snippet}
@@ -55,7 +52,6 @@
     <ul>{#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}</ul>
   </details>
 {/if}
-{#if source !== null && form.Component !== null}<form.Component host={source} onclose={() => (source = null)} />{/if}
 
 <style>
   ul {

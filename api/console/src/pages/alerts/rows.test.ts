@@ -19,6 +19,12 @@ test('each dead host leads to its servers, or to itself if it has none', () => {
   expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts?open=2']);
 });
 
+test('a held failover leads to the servers of its host, and a stuck drain to its progress', () => {
+  const servers = [{ id: 'v1', name: 'pbx1' }];
+  const rows = rowsOf([alert('failover-held', 'host', '1', { servers }), alert('drain-stuck', 'host', '2', { servers }), alert('drain-stuck', 'host', '3', { servers })]);
+  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts?open=2', '/hosts?open=3']);
+});
+
 test('pools, jobs and named systems lead to their pages', () => {
   const job = alert('run-failed', 'job', 'nightly', { subject: { type: 'job', id: 'backup/nightly', name: 'nightly' } });
   const rows = rowsOf([alert('pool-gone', 'pool', 'fast', { host }), job, alert('system-silent', 'system', '192.0.2.1'), alert('phones-gone', 'system', '192.0.2.8/29')]);

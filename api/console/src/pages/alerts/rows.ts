@@ -27,7 +27,7 @@ type Place = [text: keyof typeof words.alerts.see, href: string];
 
 const MAX_NAMES = 3;
 /** Kinds whose alerts each lead to a page of their own. */
-const ALONE = /^(?:host-inactive|drain-stuck|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
+const ALONE = /^(?:host-inactive|failover-held|drain-stuck|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
 const PLACES: Record<string, Place> = {
   countries: ['countries', COUNTRIES],
@@ -76,6 +76,9 @@ export function linkOf(alerts: Row['alerts']): Link | null {
   return place === null ? null : { text: words.alerts.see[place[0]], href: place[1] };
 }
 
+/** Whether an alert is about the servers of a host that is down. */
+export const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>): boolean => (kind === 'host-inactive' || kind === 'failover-held') && servers.length > 0;
+
 function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place | null {
   const id = encodeURIComponent(subject.id);
   if (Object.hasOwn(PLACES, kind)) return PLACES[kind] ?? null;
@@ -83,7 +86,7 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];
       if (kind === 'drain-stuck') return ['drain', `/hosts?open=${id}`];
-      if ((kind === 'host-inactive' || kind === 'failover-held') && servers.length > 0) return ['itsServers', `/vps?host=${id}`];
+      if (isAboutLostServers({ kind, servers })) return ['itsServers', `/vps?host=${id}`];
       return [kind === 'unprotected' || kind === 'untested' ? 'test' : 'hosts', isOne ? `/hosts?open=${id}` : '/hosts'];
     case 'server': {
       if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];

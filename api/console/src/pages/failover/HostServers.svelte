@@ -9,6 +9,7 @@
   import { may } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Loading from '../../components/Loading.svelte';
+  import { openAlerts } from '../alerts/open';
   import type { HostServers } from '../compute/dto';
   import DrainForm from './DrainForm.svelte';
   import DrainProgress from './DrainProgress.svelte';
@@ -21,11 +22,13 @@
   const say = words.failover;
   const id = $props.id();
   const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
+  const alerts = openAlerts();
   $effect(() => own.follow());
+  $effect(() => alerts.follow());
 
   let asked = $state<Offer | null>(null);
   const onclose = () => (asked = null);
-  const isDown = $derived(!isHeard(host) || host.alerts.some(({ kind }) => kind === 'engines-down'));
+  const isDown = $derived(!isHeard(host) || (alerts.value ?? []).some(({ kind, subject }) => kind === 'engines-down' && subject.id === host.id));
 </script>
 
 {#if own.problem !== null}<Loading of={own} />{/if}
@@ -39,7 +42,7 @@
         {say.here(here)}
         {#if here > 0}<a href="/vps?host={host.id}">{say.seeThem}</a>.{/if}
         {#if away > 0 && !draining}{say.movedAway(away)}{/if}
-        {#if draining}{say.draining}{/if}
+        {#if draining}{here > 0 ? say.draining : say.drained}{/if}
         {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
       {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>

@@ -49,7 +49,7 @@
     <span class="under dim small mono">{host.address?.replace(/:\d+$/, '') ?? ''}</span>
     {#if host.draining || lease !== null}
       <div class="badges small">
-        {#if host.draining}<span>{say.drained}</span>{/if}
+        {#if host.draining}<span>{say.draining}</span>{/if}
         {#if lease !== null}<span>{say.stoppedInOrder}, {say.leaseUntil(shortTime(lease, clock.now))}</span>{/if}
       </div>
     {/if}

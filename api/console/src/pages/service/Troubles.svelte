@@ -32,7 +32,6 @@
   /** The kinds of alerts that an item below tells, with more to it. */
   const told = $derived<Record<string, boolean>>({
     'host-inactive': vps.state === 'unknown',
-    'failover-held': vps.state === 'unknown' && vps.failover?.state === 'held',
     'server-silent': vps.state === 'not_answering',
     'server-paused': vps.state === 'paused',
     'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,

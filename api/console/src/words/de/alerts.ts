@@ -18,7 +18,7 @@ export const alerts: Words['alerts'] = {
   kinds: {
     'host-inactive': [(host) => `Host ${host} antwortet nicht.`, 'Bringen Sie ihn zurück, oder lassen Sie einen anderen Host seine Server übernehmen. Ist er nur abgeschnitten, behält er seine Sperren.'],
     'engines-down': [(hosts) => `Der Engine-Dienst von ${hosts} antwortet nicht.`, 'Server lassen sich dort weder starten noch stoppen oder prüfen. Starten Sie den Dienst auf dem Host.'],
-    'failover-held': [(names) => `Der Failover von ${names} wartet auf Sie.`, 'Er beginnt nicht von selbst. Bringen Sie den Host zurück, oder starten Sie die Übernahme.'],
+    'failover-held': [(host) => `Der Failover von Servern auf ${host} beginnt nicht von selbst.`, 'Bringen Sie den Host zurück, oder übernehmen Sie sie.'],
     'drain-stuck': [(hosts) => `Die Räumung von ${hosts} stockt.`, 'Ein Server ist nicht umgezogen. Schaffen Sie Platz oder beheben Sie den Fehler, und räumen Sie erneut.'],
     'firewall-failing': [(hosts) => `Die Firewall von ${hosts} lehnt ab.`, 'Sperren erreichen den Kernel dort nicht.'],
     'not-dropping': [(hosts, n) => `${hosts} ${verb(n, 'beobachtet', 'beobachten')} nur.`, 'Angriffe werden dort aufgezeichnet, aber nicht blockiert.'],
@@ -90,8 +90,6 @@ export const alerts: Words['alerts'] = {
     license: 'Zur Lizenz',
   },
 
-  takeOver: 'Seine Server übernehmen',
-  takeOverOf: (host) => `Seine Server übernehmen: ${host}`,
   silence: 'Stummschalten',
   silenceNamed: (what) => `Stummschalten: ${what}`,
   silenceMore: 'Er bleibt auf dieser Liste und löst keine Nachricht aus.',

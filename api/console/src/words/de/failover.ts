@@ -33,7 +33,8 @@ export const failover: Words['failover'] = {
   seeThem: 'Zur Liste',
   stopped: (time) => `Palisade wurde geordnet beendet. Seine Server dürfen bis ${time} weiterlaufen; so lange wartet eine Übernahme.`,
   shutDown: 'Die Maschine hat ihre Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
-  draining: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',
+  draining: 'Er wird geräumt und nimmt keine neuen Server an.',
+  drained: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',
   movesBy: (time) => `Ab ${time} ziehen die Server auch mit Gesprächen um.`,
 
   takeOverAll: 'Seine Server übernehmen',

@@ -21,7 +21,7 @@ export const hosts: Words['hosts'] = {
   answers: 'antwortete',
   excluded: 'ausgenommen',
   excludedBy: (by) => `Vom Schutz ausgenommen durch ${by}`,
-  drained: 'geräumt',
+  draining: 'in Räumung',
   stoppedInOrder: 'geordnet beendet',
   leaseUntil: (time) => `Lease bis ${time}`,
 

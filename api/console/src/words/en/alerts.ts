@@ -9,7 +9,7 @@ const verb = (n: number, one: string, several: string): string => (n === 1 ? one
 const kinds = {
   'host-inactive': [(host) => `Host ${host} does not answer.`, 'Bring it back, or let another host take its servers over. If it is only cut off, it keeps its blocks.'],
   'engines-down': [(hosts) => `The engine service of ${hosts} does not answer.`, 'Servers there cannot be started, stopped or checked. Start that service on the host.'],
-  'failover-held': [(names) => `The failover of ${names} waits for you.`, 'It does not start by itself. Bring the host back, or start the takeover.'],
+  'failover-held': [(host) => `Servers of ${host} do not fail over by themselves.`, 'Bring the host back, or take them over.'],
   'drain-stuck': [(hosts) => `The drain of ${hosts} is stuck.`, 'A server has not moved. Make room for it or mend its move, then drain again.'],
   'firewall-failing': [(hosts) => `The firewall of ${hosts} refuses.`, 'Blocks do not reach its kernel.'],
   'not-dropping': [(hosts, n) => `${hosts} only ${verb(n, 'watches', 'watch')}.`, 'Attacks are recorded there, but not blocked.'],
@@ -94,8 +94,6 @@ export const alerts = {
     license: 'See the licence',
   },
 
-  takeOver: 'Take over its servers',
-  takeOverOf: (host: string) => `Take over its servers: ${host}`,
   silence: 'Silence',
   silenceNamed: (what: string) => `Silence: ${what}`,
   silenceMore: 'It stays on this list, and brings no message.',

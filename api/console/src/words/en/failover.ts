@@ -34,7 +34,8 @@ export const failover = {
   seeThem: 'See them',
   stopped: (time: string) => `Palisade was stopped in order. Its servers may run on until ${time}, and a takeover waits for that.`,
   shutDown: 'The machine stopped its servers and shut down. A takeover does not wait.',
-  draining: 'It is drained, and takes no new servers.',
+  draining: 'It is being drained, and takes no new servers.',
+  drained: 'It is drained, and takes no new servers.',
   movesBy: (time: string) => `At ${time} the servers move even if they have calls.`,
 
   takeOverAll: 'Take over its servers',

@@ -20,7 +20,7 @@ export const hosts = {
   answers: 'answered',
   excluded: 'excluded',
   excludedBy: (by: string) => `Excluded from protection by ${by}`,
-  drained: 'drained',
+  draining: 'draining',
   stoppedInOrder: 'stopped in order',
   leaseUntil: (time: string) => `lease until ${time}`,
 

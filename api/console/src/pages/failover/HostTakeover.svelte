@@ -1,0 +1,18 @@
+<!-- The button of an alert that takes over a host's servers, while it still has some. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { Polled } from '../../state/polled.svelte';
+  import Act from '../../components/Act.svelte';
+  import type { HostServers, Vps } from '../compute/dto';
+  import HostTakeoverForm from './HostTakeoverForm.svelte';
+
+  const { host }: { host: Vps['host'] } = $props();
+
+  const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`);
+  $effect(() => own.follow());
+
+  let isAsked = $state(false);
+</script>
+
+{#if own.value?.here !== 0}<Act kind="small" onclick={() => (isAsked = true)}>{words.failover.takeOverAll}</Act>{/if}
+{#if isAsked}<HostTakeoverForm {host} onclose={() => (isAsked = false)} />{/if}
