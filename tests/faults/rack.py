@@ -149,11 +149,12 @@ class Host:
         return said
 
     def palisade(self, line: str, given: str = "", seconds: int = 5 * PATIENCE) -> str:
-        try:
-            return self.run("timeout", seconds, self.program, *line.split(), "--config", self.configuration, given=given)
-        except SetupError as error:
-            said = str(error).partition("palisade.toml: ")[2].strip() or f"no end within {seconds} s"
-            raise Failure(f"`palisade {line}` on {self.name}: {said}") from None
+        command = self.enter("timeout", seconds, self.program, *line.split(), "--config", self.configuration)
+        done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
+        if done.returncode:
+            said = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
+            raise Failure(f"`palisade {line}` on {self.name}: {said}")
+        return done.stdout
 
     def processes(self, subcommand: str) -> list[int]:
         """The processes of `palisade SUBCOMMAND`, as the real machine numbers them."""
