@@ -184,13 +184,15 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(panel.getByRole('status')).toHaveText('Completed', { timeout: 60_000 });
   await expect(panel).toContainText('Replication transfer rate low.');
   await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\.\d+, 10\.77\.0\.203.*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  // The job also copies the server that has moved to its target, back to that server's former host.
+  const copy = panel.getByRole('listitem').filter({ hasText: 'pbx1' });
+  await expect(copy).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\.\d+, 10\.77\.0\.203.*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
   await checkLooks(page, 'run');
   await submit(page, 'Close');
 
   await press(page, 'Run now: offsite');
   await expect(panel.getByRole('status')).toHaveText('Completed');
-  await expect(panel.getByRole('listitem')).toHaveText([/pbx1\s+INCR/]);
+  await expect(copy).toHaveText([/pbx1\s+INCR/]);
 });
 
 test('the list of backups follows the chosen dataset, even if an earlier answer comes late', async ({ watch }) => {
