@@ -82,7 +82,6 @@ fn with_a_host_of_level_10_failovers_priorities_and_drains_wait() {
         ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: false, failover },
         ComputeCommand::create(new, vec![VpsOption::Priority(9)], None),
         ComputeCommand::Drain(TWO, 60),
-        ComputeCommand::Undrain(TWO, 60),
     ]
     .map(CommandBody::compute);
     for (number, body) in (4..).zip(later.clone()) {
