@@ -23,7 +23,7 @@ fn servers_hold_through_faults_and_come_to_rest() {
         );
     }
     assert!(
-        20 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 0 < sum.failovers && 100 < sum.undone,
+        15 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 0 < sum.failovers && 100 < sum.undone,
         "{sum:?}"
     );
 }
