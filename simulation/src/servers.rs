@@ -235,6 +235,10 @@ impl Site {
 
     /// The host's process ends. Its servers run on, and some of its orders are still carried out.
     pub(crate) fn kill_process(&mut self, host: HostId) {
+        // A machine that is shutting down starts no further process before its next boot.
+        if self.engines.get(&host).is_some_and(|engine| engine.is_shutting_down) {
+            return self.cut_power(host);
+        }
         self.checks.work.kills += 1;
         let mut before = self.shells.insert(host, Shell::default()).unwrap_or_default();
         if let Some(engine) = self.engines.get_mut(&host).filter(|engine| engine.is_up()) {

@@ -50,7 +50,7 @@ pub(super) struct Engine {
     pub(super) is_older: bool,
     /// Whether it fails to stop servers.
     pub(super) refuses_stops: bool,
-    is_shutting_down: bool,
+    pub(super) is_shutting_down: bool,
     pub(super) volumes: BTreeMap<VpsId, Volume>,
     pub(super) drafts: BTreeSet<VpsId>,
     pub(super) snapshots: BTreeMap<Key, u64>,
