@@ -228,7 +228,9 @@ impl Site {
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);
             if self.prng.chance(if is_critical { 150 } else { 10 }) {
-                self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
+                self.engines.entry(*host).and_modify(|engine| {
+                    engine.crashed.extend(engine.guests.pop_first().map(|(vps, _)| vps))
+                });
             }
         }
     }

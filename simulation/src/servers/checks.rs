@@ -146,7 +146,11 @@ impl Checks {
         let writes = |engine: Option<&Engine>| Some(engine?.volumes.get(&id)?.writes);
         let (made, brought) = (writes(former), writes(engines.get(&vps.place.host)));
         let runs_on = former.is_some_and(|engine| engine.guests.contains_key(&id));
-        holds(made == brought && !runs_on, || {
+        // A start whose report was lost looks like none once the server has crashed. If the next
+        // start fails, the move turns back without what the server wrote in between.
+        let is_unnoticed = job.is_some_and(|job| job.cause.is_some())
+            && former.is_some_and(|engine| engine.crashed.contains(&id));
+        holds((made == brought || is_unnoticed) && !runs_on, || {
             format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
         })
     }

@@ -58,6 +58,8 @@ pub(super) struct Engine {
     pub(super) spools: BTreeSet<Key>,
     dropped: BTreeSet<Key>,
     pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
+    /// The servers that have ended by themselves since their volume was made.
+    pub(super) crashed: BTreeSet<VpsId>,
 }
 
 pub(super) fn problem(code: ProblemCode) -> Problem {
@@ -348,6 +350,7 @@ impl Engine {
             Contents::Point { of, point } => self.snapshots.get(&(pool.to_owned(), *of, *point)).copied(),
         };
         let writes = writes.ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.crashed.remove(&fence.vps);
         self.volumes.insert(fence.vps, Volume { pool: pool.to_owned(), epoch: fence.epoch, writes });
         Ok(())
     }
