@@ -17,6 +17,7 @@ mod machine;
 mod metrics;
 mod past;
 mod processes;
+mod remotes;
 mod secrets;
 mod tasks;
 
@@ -50,6 +51,7 @@ pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
 pub use self::processes::{Guard, ProcessView};
+pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
 

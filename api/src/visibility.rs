@@ -127,10 +127,13 @@ impl Viewer<'_> {
             E::PointLost(event) => subject(&event.subject),
             E::SnapshotRemoved(event) => subject(&event.subject),
             E::PointChecked(event) => subject(&event.subject),
+            E::VpsAdopted(event) => subject(&event.subject),
+            E::WhereaboutsSet(event) => subject(&event.subject),
             E::PointKept(kept) => partition(&kept.point.profile.partition),
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
                     && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
+                    && !matches!(started.work, JobKind::AdoptPool(_) | JobKind::Tidy(_))
             }
             E::JobEnded(ended) => ended.subject.iter().all(subject),
             E::JobPlanned(event) => job(event.job),
@@ -156,6 +159,10 @@ impl Viewer<'_> {
                 Selection::Partition(name) => partition(name),
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
+            // Sites and repositories concern all partitions.
+            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
+            E::SitePointExpected(_) | E::SitePointReceived(_) => false,
+            E::RepositoryDefined(_) | E::StateBackedUp(_) => false,
             // These name no server, network or partition.
             E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,

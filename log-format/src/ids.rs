@@ -172,6 +172,10 @@ impl ImageId {
 }
 
 bytes16!(
+    /// The identity of a pairing of two clusters, the same in both.
+    PairingId
+);
+bytes16!(
     /// The identity of one run of a schedule.
     RunId
 );

@@ -211,6 +211,20 @@ impl Fetcher {
         self.special_use(address.to_canonical()).map(|what| Reason::Inside { address, what })
     }
 
+    /// Checks a server to which another program will connect. That program resolves the name again
+    /// and may take any of its addresses, so all must be allowed.
+    pub async fn check_server(&self, host: &str, is_encrypted: bool) -> Result<(), Reason> {
+        for address in crate::resolver::resolve(host).await.map_err(Reason::Name)? {
+            if let Some(what) = self.special_use(address) {
+                return Err(Reason::Inside { address, what });
+            }
+            if !is_encrypted && !self.is_allowed(address) {
+                return Err(Reason::InClear);
+            }
+        }
+        Ok(())
+    }
+
     /// Gets one file.
     pub async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, FetchError> {
         let fetching = timeout(wanted.within, self.follow(wanted)).await;

@@ -5,6 +5,7 @@
 //!           one thread each                   leases ─> deadlines, watchdog
 //! ```
 
+mod archives;
 mod busiest;
 mod capacity;
 mod checks;
@@ -28,6 +29,7 @@ mod locks;
 mod output;
 mod questions;
 mod renewals;
+mod repository;
 mod requests;
 mod rollback;
 mod runs;

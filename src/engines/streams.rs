@@ -25,7 +25,7 @@ use log_format::event::{Problem, ProblemCode, Transfer};
 use serde::{Deserialize, Serialize};
 
 pub use self::noise::measure;
-pub use self::receiver::receive;
+pub use self::receiver::{Admission, Arrival, receive, receive_admitted};
 pub use self::sender::{send, ship};
 pub(crate) use self::service::serve;
 use crate::Client;

@@ -27,9 +27,11 @@ use super::clocks::Clocks;
 use super::compute::bridges::BridgeTask;
 use super::compute::host::EngineHost;
 use super::compute::isolation::IsolationTask;
+use super::compute::manifests::ManifestTask;
 use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::ReconcilerTask;
 use super::compute::sip_reports::SipReportTask;
+use super::compute::sites::{SiteDesk, SiteTask};
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
 use super::figures::handover::HandoverTask;
@@ -301,6 +303,10 @@ impl Startup<'_> {
                 bulk: Some(Arc::new(source)),
                 desk: Some(services.enrolment.clone()),
                 datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),
+                pairings: Some(Arc::new(SiteDesk::new(
+                    Arc::clone(&services.engines),
+                    Arc::clone(&services.files),
+                ))),
             },
         };
         self.start_task(MemberList { host: host(), written: None });
@@ -371,6 +377,8 @@ impl Startup<'_> {
         self.start_task(IsolationTask::new(engines()));
         self.start_task(LostSnapshotCheckTask(engines()));
         self.start_task(SnapshotSizeTask::new(engines()));
+        self.start_task(ManifestTask::new(engines()));
+        self.start_task(SiteTask::new(engines()));
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 

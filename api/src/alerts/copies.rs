@@ -66,6 +66,7 @@ fn awaits_copy_after_takeover(shown: ComputeView<'_>, vps: &Vps) -> bool {
 fn target_of(shown: ComputeView<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
     match &plan.schedule.destination {
         Destination::Host(..) => shown.compute.copy_host(plan, vps),
+        Destination::Site(..) => None,
         Destination::Dataset(name) => shown.compute.dataset(name).map(|dataset| dataset.place.host),
     }
 }

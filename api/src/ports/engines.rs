@@ -24,7 +24,7 @@ pub struct GuestSession {
 }
 
 /// Asks the engine services of the cluster's hosts.
-pub trait Engines: Send + Sync + 'static {
+pub trait Engines: super::Remotes {
     /// How far the steps are that a host is doing; empty if it does not answer.
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>>;
 

@@ -2,20 +2,20 @@
 //! real engines; here the test reports for the host.
 
 use engine_protocol::session::{Frame, SessionRequest};
-use engine_protocol::{Process, Progress, Space, Usage};
+use engine_protocol::{Holding, Process, Progress, RepositoryAccess, Space, Usage};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, Report};
+use log_format::ids::{ClusterId, HostId, JobId, PairingId, PointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, Pairing, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::host::Host;
 use crate::dto::compute::{TransferRate, VpsWithUsage};
-use crate::ports::{Engines, GuestSession, Reads};
+use crate::ports::{DraftInvitation, Engines, GuestSession, Reads, Remotes, SiteInventory};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
 
@@ -73,6 +73,54 @@ impl Engines for Figures {
 
     fn measure(&self, _: HostId, _: HostId) -> BoxFuture<'_, Result<Rate, String>> {
         async { Ok(Rate { bytes: 25_000_000, millis: 8_000, busy_millis: 8_000, ..SLOW }) }.boxed()
+    }
+}
+
+fn unreachable<T: Send + 'static>() -> BoxFuture<'static, Result<T, Problem>> {
+    async { Err(Problem::new(ProblemCode::TargetUnreachable, "nothing lies outside this test")) }.boxed()
+}
+
+/// A cluster that reaches nothing outside itself.
+impl Remotes for Figures {
+    fn cluster(&self) -> ClusterId {
+        ClusterId::parse(&"7".repeat(32)).unwrap()
+    }
+
+    fn draft_invitation(
+        &self,
+        _: Option<PairingId>,
+        _: HostId,
+        _: Option<String>,
+    ) -> BoxFuture<'_, Result<DraftInvitation, Problem>> {
+        unreachable()
+    }
+
+    fn pair(&self, _: String, _: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
+        unreachable()
+    }
+
+    fn inventory(&self, _: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
+        unreachable()
+    }
+
+    fn refresh_site(&self, _: String) -> BoxFuture<'_, Result<(), Problem>> {
+        unreachable()
+    }
+
+    fn measure_site(&self, _: String) -> BoxFuture<'_, Result<Rate, Problem>> {
+        unreachable()
+    }
+
+    fn check_repository(&self, _: String) -> BoxFuture<'_, Result<(), Problem>> {
+        async { Ok(()) }.boxed()
+    }
+
+    fn repository_access(&self, _: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
+        unreachable()
+    }
+
+    fn holdings(&self, _: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>> {
+        async { Ok(Vec::new()) }.boxed()
     }
 }
 

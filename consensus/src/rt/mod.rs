@@ -25,6 +25,7 @@ pub mod bulk;
 mod frame;
 pub mod join;
 mod message;
+pub mod pairing;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]

@@ -201,7 +201,7 @@ impl TlsSetup {
 }
 
 /// Disables resumption, so that an old session gives no access.
-fn without_memory(mut config: ServerConfig, alpn: &[u8]) -> ServerConfig {
+pub(super) fn without_memory(mut config: ServerConfig, alpn: &[u8]) -> ServerConfig {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     config.alpn_protocols = vec![alpn.to_vec()];
@@ -395,7 +395,7 @@ fn refused(error: impl std::error::Error + Send + Sync + 'static) -> TlsError {
     TlsError::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(error))))
 }
 
-fn no_tls12() -> TlsError {
+pub(super) fn no_tls12() -> TlsError {
     TlsError::PeerIncompatible(PeerIncompatible::Tls12NotOffered)
 }
 

@@ -84,6 +84,8 @@ pub struct Services {
     pub desk: Option<Arc<dyn JoinDesk>>,
     /// Receives datagrams on the UDP port with the same number.
     pub datagrams: Option<Arc<dyn TakeDatagrams>>,
+    /// Serves paired clusters.
+    pub pairings: Option<Arc<dyn super::pairing::PairingDesk>>,
 }
 
 /// An input from a peer.

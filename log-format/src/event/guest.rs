@@ -36,6 +36,8 @@ pub enum GuestAccess {
         /// The path inside the guest.
         path: String,
     },
+    /// Takes the whole server out as an archive: as it is now, or this snapshot of it.
+    Export(Option<PointId>),
 }
 
 impl GuestAccess {
@@ -47,6 +49,7 @@ impl GuestAccess {
             Self::Output => "output",
             Self::Download { .. } => "download",
             Self::Upload { .. } => "upload",
+            Self::Export(_) => "export",
         }
     }
 }
@@ -76,6 +79,7 @@ impl VpsEntered {
                 point.iter().for_each(|point| out.word("point", point));
             }
             GuestAccess::Upload { path } => out.string("path", path),
+            GuestAccess::Export(point) => point.iter().for_each(|point| out.word("point", point)),
         }
     }
 }

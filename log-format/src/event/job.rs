@@ -119,6 +119,13 @@ pub enum JobKind {
         /// The seconds that the server gets to shut down before it is killed.
         grace_seconds: u32,
     },
+    /// Make a virtual server from an archive that a user sends.
+    Import,
+    /// Make the pool at this path, which another cluster has used, one of this cluster.
+    AdoptPool(String),
+    /// Remove the expired backups from the repository of this dataset, and compare the others with
+    /// the log. The first such job of a dataset makes the repository if there is none.
+    Tidy(String),
 }
 
 /// What happens to a pool that exists.
@@ -149,6 +156,9 @@ impl JobKind {
             Self::Rollback { .. } => "rollback",
             Self::Restart => "restart",
             Self::Stop { .. } => "stop",
+            Self::Import => "import",
+            Self::AdoptPool(_) => "adopt_pool",
+            Self::Tidy(_) => "tidy_repository",
             Self::ChangePool(PoolChange::Grow(_)) => "grow_pool",
             Self::ChangePool(PoolChange::Remove) => "remove_pool",
         }
@@ -212,6 +222,12 @@ impl JobStarted {
         if let JobKind::Stop { grace_seconds } = work {
             out.word("grace_seconds", grace_seconds);
         }
+        if let JobKind::AdoptPool(path) = work {
+            out.string("path", path);
+        }
+        if let JobKind::Tidy(dataset) = work {
+            out.string("dataset", dataset);
+        }
         if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = work {
             out.string("label", label);
         }
@@ -264,6 +280,20 @@ named! {
         ChangePool = "change_pool",
         /// Wait until the server has no call, or until the job's deadline.
         AwaitIdle = "await_idle",
+        /// Make the volume from the archive that a user sends.
+        Receive = "receive",
+        /// Open the pool of another cluster.
+        AdoptPool = "adopt_pool",
+        /// Store the snapshot in the repository.
+        Upload = "upload",
+        /// Remove expired backups from the repository, and list the others.
+        Tidy = "tidy",
+        /// Send the snapshot to the site.
+        SendToSite = "send_to_site",
+        /// Fetch what the server has written at the site, while it still runs there.
+        Fetch = "fetch",
+        /// Have the site stop the server, and fetch its last changes.
+        LastFetch = "last_fetch",
     }
 }
 
@@ -306,6 +336,8 @@ pub enum Output {
     Unpacked(u64),
     /// The job's deadline came before a moment without a call.
     Overdue,
+    /// The backup is in the repository. The number is the size of its files in bytes.
+    Uploaded(u64),
 }
 
 /// A step is done.
@@ -333,7 +365,7 @@ impl JobStepDone {
             Output::Stopped(stop) => stop.list_fields(out),
             Output::Lapsed => out.word("lapsed", true),
             Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
-            Output::Unpacked(bytes) => out.word("bytes", bytes),
+            Output::Unpacked(bytes) | Output::Uploaded(bytes) => out.word("bytes", bytes),
             Output::Overdue => out.word("overdue", true),
         }
     }

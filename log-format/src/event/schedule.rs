@@ -19,6 +19,10 @@ pub enum SnapshotPurpose {
     Diverged,
     /// A user or a rollback has taken the snapshot, under this label.
     Labelled(String),
+    /// The site with this name has got the snapshot, which is the base of the next copy there.
+    SentToSite(String),
+    /// The snapshot is a recovery point of the source with this name, which is another cluster.
+    FromSite(String),
 }
 
 impl SnapshotPurpose {
@@ -30,6 +34,8 @@ impl SnapshotPurpose {
             Self::Base(_) => "base",
             Self::Diverged => "diverged",
             Self::Labelled(_) => "snapshot",
+            Self::SentToSite(_) => "sent_to_site",
+            Self::FromSite(_) => "from_site",
         }
     }
 }
@@ -137,6 +143,9 @@ pub enum Destination {
     Host(HostId, u16),
     /// Make backups in the dataset with this name.
     Dataset(String),
+    /// Replicate to the site with this name, and ask it to keep this many recovery points of each
+    /// server.
+    Site(String, u16),
 }
 
 /// Which virtual servers a schedule copies.
@@ -188,6 +197,10 @@ impl ScheduleDefined {
                 out.word("keep", keep);
             }
             Destination::Dataset(dataset) => out.string("dataset", dataset),
+            Destination::Site(site, keep) => {
+                out.string("site", site);
+                out.word("keep", keep);
+            }
         }
         match &schedule.selection {
             Selection::All => out.word("servers", "all"),

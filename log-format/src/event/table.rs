@@ -445,5 +445,25 @@ events! {
         0x0c30 JobDeadlineSet(JobDeadlineSet), schema 1, Control, level 11;
         /// A host is to be emptied of its servers, or to get them back.
         0x0c31 DrainSet(DrainSet), schema 1, Audit, level 11;
+        /// The backups of a dataset are in a restic repository.
+        0x0c32 RepositoryDefined(RepositoryDefined), schema 1, Audit, level 12;
+        /// The cluster's own state is in a repository.
+        0x0c33 StateBackedUp(StateBackedUp), schema 1, Control, level 12;
+        /// A new server has its volume already, in an adopted pool.
+        0x0c34 VpsAdopted(VpsAdopted), schema 1, Audit, level 12;
+        /// A site was invited, paired or changed.
+        0x0c35 SiteDefined(SiteDefined), schema 1, Audit, level 12;
+        /// A site was removed.
+        0x0c36 SiteRemoved(SiteRemoved), schema 1, Audit, level 12;
+        /// A site does not answer, or answers again.
+        0x0c37 SiteJudged(SiteJudged), schema 1, Control, level 12;
+        /// A source begins to send a recovery point.
+        0x0c38 SitePointExpected(SitePointExpected), schema 1, Control, level 12;
+        /// A source's recovery point has arrived.
+        0x0c39 SitePointReceived(SitePointReceived), schema 1, Control, level 12;
+        /// A source has another allowlist.
+        0x0c3a SiteAllowlistSet(SiteAllowlistSet), schema 1, Control, level 12;
+        /// A server was taken over by a site, or goes back to its source.
+        0x0c3b WhereaboutsSet(WhereaboutsSet), schema 1, Audit, level 12;
     }
 }

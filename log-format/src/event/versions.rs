@@ -2,14 +2,17 @@
 //! from the event's value. See docs/internals/versions.md.
 
 use super::spec_v1::SchemaOne;
-use super::{ComputeEvent, Event, JobKind, Kind, MailEvent, SnapshotPurpose, Source, Step, Topic, VpsSpec};
+use super::{
+    ComputeEvent, Destination, Event, GuestAccess, JobKind, Kind, MailEvent, SnapshotPurpose, Source, Step,
+    Topic, VpsSpec,
+};
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(11);
+pub const LEVEL: Level = Level::new(12);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -65,6 +68,12 @@ impl Event {
                 ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
                 ComputeEvent::JobStepDone(done) => Some(done.step.level()),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
+                ComputeEvent::ScheduleDefined(defined) => {
+                    matches!(defined.schedule.destination, Destination::Site(..)).then_some(Level::new(12))
+                }
+                ComputeEvent::VpsEntered(entered) => {
+                    matches!(entered.access, GuestAccess::Export(_)).then_some(Level::new(12))
+                }
                 _ => None,
             },
             Self::Mail(event) => match &**event {
@@ -117,6 +126,13 @@ impl Step {
             Self::Unpack | Self::ReplaceVolume | Self::RecoverVolume => 8,
             Self::ChangePool => 9,
             Self::AwaitIdle => 11,
+            Self::Receive
+            | Self::AdoptPool
+            | Self::Upload
+            | Self::Tidy
+            | Self::SendToSite
+            | Self::Fetch
+            | Self::LastFetch => 12,
         })
     }
 }
@@ -127,6 +143,7 @@ impl SnapshotPurpose {
         match self {
             Self::Replica(_) | Self::Backup(_) | Self::Base(_) | Self::Diverged => None,
             Self::Labelled(_) => Some(Level::new(8)),
+            Self::SentToSite(_) | Self::FromSite(_) => Some(Level::new(12)),
         }
     }
 }
@@ -151,6 +168,7 @@ impl JobKind {
             | Self::Restart => Some(Level::new(8)),
             Self::ChangePool(_) => Some(Level::new(9)),
             Self::Stop { .. } => Some(Level::new(11)),
+            Self::Import | Self::AdoptPool(_) | Self::Tidy(_) => Some(Level::new(12)),
         }
     }
 }

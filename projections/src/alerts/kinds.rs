@@ -63,6 +63,10 @@ kinds! {
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
     DrainStuck = "drain-stuck", Warning, Some(30), "Drain Stuck";
     RunFailed = "run-failed", Warning, Some(2), "Replication Failed";
+    SiteUnreachable = "site-unreachable", Warning, Some(30), "Site Not Answering";
+    SiteTookOver = "site-took-over", Warning, Some(0), "Servers Run at a Site";
+    SiteLate = "site-late", Warning, SET_UP, "Source Sends No Copies";
+    RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     LateCopy = "late-copy", Warning, Some(30), "Copy Late";
     NoCopy = "no-copy", Warning, SET_UP, "Server Without a Copy";

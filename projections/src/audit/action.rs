@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
-    PoolChange, SessionEnd, UserStatus, Value,
+    PoolChange, SessionEnd, UserStatus, Value, Whereabouts,
 };
 
 use crate::address::shown;
@@ -124,6 +124,13 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ScheduleDefined => ("schedule.define", SCHEDULE),
         Kind::FailoverSet => ("schedule.set-failover", SCHEDULE),
         Kind::DrainSet => ("host.drain", HOST),
+        Kind::RepositoryDefined => ("dataset.set-repository", &[("name", "dataset")]),
+        Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
+        Kind::SiteDefined => ("site.define", &[("site", "site")]),
+        Kind::SiteRemoved => ("site.remove", &[("site", "site")]),
+        Kind::WhereaboutsSet => ("site.takeover", &[("vps", "vps"), ("site", "site")]),
+        Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
+        Kind::SitePointExpected | Kind::SitePointReceived => return None,
         Kind::LeaseTermsSet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
@@ -199,6 +206,7 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::PacketsFiltered(filtered) => Some(&filtered.subject.partition),
         ComputeEvent::SnapshotRemoved(removed) => Some(&removed.subject.partition),
         ComputeEvent::QuotasSet(set) => Some(&set.partition),
+        ComputeEvent::WhereaboutsSet(set) => Some(&set.subject.partition),
         ComputeEvent::PointLost(lost) => Some(&lost.subject.partition),
         ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
         ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
@@ -223,7 +231,13 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::Rollback { .. } => "vps.rollback",
             JobKind::Restart => "vps.restart",
             JobKind::Stop { .. } => "vps.stop",
+            JobKind::Import => "vps.import",
+            JobKind::AdoptPool(_) => "pool.adopt",
+            JobKind::Tidy(_) => "dataset.tidy",
         });
+    }
+    if matches!(event, ComputeEvent::WhereaboutsSet(set) if set.whereabouts != Whereabouts::AtSite) {
+        return Some("site.failback");
     }
     if matches!(event, ComputeEvent::DrainSet(set) if !set.is_draining) {
         return Some("host.undrain");

@@ -144,8 +144,10 @@ const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'st
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
         SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/vps"),
-        SnapshotPurpose::Replica(_) | SnapshotPurpose::Base(_) | SnapshotPurpose::Diverged => {
-            ("Recovery Point", "recovery point", "/replication")
-        }
+        SnapshotPurpose::Replica(_)
+        | SnapshotPurpose::Base(_)
+        | SnapshotPurpose::Diverged
+        | SnapshotPurpose::SentToSite(_)
+        | SnapshotPurpose::FromSite(_) => ("Recovery Point", "recovery point", "/replication"),
     }
 }

@@ -4,5 +4,7 @@ pub mod firewall;
 pub mod isolation;
 pub mod lapses;
 pub mod leases;
+pub mod manifests;
 pub mod reconciler;
+pub mod remote;
 pub mod servers;

@@ -227,7 +227,11 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         Action::Transfer(transfer) => transfer.to_host != host,
         // A server that was taken over is unplugged before it gets time to stop.
         Action::Both(first, _) => matches!(first, EngineRequest::Stop(_, 1..)),
-        Action::Request(..) | Action::Probed(..) | Action::AwaitIdle(_) | Action::Report(_) => false,
+        Action::Request(..)
+        | Action::Probed(..)
+        | Action::AwaitIdle(_)
+        | Action::Report(_)
+        | Action::Remote(_) => false,
     }
 }
 

@@ -12,8 +12,8 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
 use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, GuestSetup, Needs, NicConfig, RunConfig, Running,
-    TransferRequest,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, Needs, NicConfig, RunConfig,
+    Running, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -53,6 +53,8 @@ pub enum Action {
     AwaitIdle(VpsId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
+    /// Carry out this job's step with a repository or a site, which needs their secrets.
+    Remote(JobId),
 }
 
 /// Something that a host has to do.
@@ -195,6 +197,9 @@ fn returning_transfer(compute: &Compute, job: &Job) -> Option<TransferRequest> {
 
 fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAction> {
     let step = job.step().filter(|_| compute.host_with_blocking_leftover(job).is_none())?;
+    if step != Step::Snapshot && compute.awaits_repository(job) {
+        return None;
+    }
     let name = ActionKey::Step(job.id, step, job.failures);
     if let JobKind::Takeover { to, is_forced, .. } = &job.work
         && to.host == host
@@ -231,7 +236,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Snapshot, JobKind::Copy { .. }) => {
             let probe =
                 EngineRequest::Probe(job.vps()?, run_config(compute, &vps()?.profile, &job.at.pool).card);
-            return Some(Action::Probed(probe, EngineRequest::Snapshot(own()?, job.point())));
+            return Some(Action::Probed(probe, EngineRequest::Snapshot(own()?, job.snapshot_point())));
         }
         (Step::Snapshot, _) | (Step::LastSnapshot, JobKind::Rollback { .. }) => {
             EngineRequest::Snapshot(fence(compute, job.reads()?)?, job.point())
@@ -256,7 +261,18 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }
         (Step::Wipe, _) => EngineRequest::Wipe(own()?),
-        (Step::MakeVolume, _) => return make_volume(job),
+        (Step::MakeVolume, _) if job.repository.is_none() => return make_volume(job),
+        (
+            Step::MakeVolume | Step::Upload | Step::Tidy | Step::SendToSite | Step::Fetch | Step::LastFetch,
+            _,
+        ) => {
+            return Some(Action::Remote(job.id));
+        }
+        (Step::Receive, _) => EngineRequest::Archive(ArchiveRequest::AwaitImport(own()?)),
+        (Step::AdoptPool, JobKind::AdoptPool(path)) => EngineRequest::Archive(ArchiveRequest::AdoptPool {
+            name: job.at.pool.clone(),
+            path: path.clone(),
+        }),
         (Step::Try, _) => {
             // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
             // settings.
@@ -276,7 +292,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             let point = if step == Step::ReplaceVolume { job.source_point()? } else { job.point() };
             EngineRequest::ReplaceVolume { fence: own()?, pool: job.at.pool.clone(), point }
         }
-        (Step::MakePool | Step::ChangePool | Step::Unpack, _) => return None,
+        (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _) => return None,
     };
     Some(Action::Request(order, None))
 }
@@ -299,11 +315,11 @@ fn start_request(compute: &Compute, vps: &Vps) -> EngineRequest {
     )
 }
 
-fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
+pub(super) fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
     Some(Fence { vps, epoch: compute.vps(vps)?.epoch })
 }
 
-const fn drill_copy_fence(job: &Job) -> Fence {
+pub(super) const fn drill_copy_fence(job: &Job) -> Fence {
     Fence { vps: job.drill_copy_id(), epoch: Epoch::new(1) }
 }
 
@@ -331,6 +347,9 @@ fn make_volume(job: &Job) -> Option<Action> {
         | JobKind::Snapshot { .. }
         | JobKind::Rollback { .. }
         | JobKind::Stop { .. }
+        | JobKind::Import
+        | JobKind::AdoptPool(_)
+        | JobKind::Tidy(_)
         | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
@@ -422,7 +441,15 @@ fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<Plann
             let uses = |job: &Job| {
                 let is_reading = matches!(
                     job.step(),
-                    Some(Step::Send | Step::SecondSend | Step::LastSend | Step::MakeVolume)
+                    Some(
+                        Step::Send
+                            | Step::SecondSend
+                            | Step::LastSend
+                            | Step::MakeVolume
+                            | Step::SendToSite
+                            | Step::Fetch
+                            | Step::LastFetch
+                    )
                 );
                 let is_rolled_back_to =
                     matches!(job.work, JobKind::Rollback { point: own, .. } if own == point);

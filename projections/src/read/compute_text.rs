@@ -3,7 +3,8 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Absence, BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome,
-    JobStarted, PoolChange, Resource, RunClaimed, Stop, Subject, VpsChanged, VpsEntered,
+    JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged,
+    VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
 
@@ -91,6 +92,52 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("{} is emptied, and takes no new servers.", host(set.host))
         }
         ComputeEvent::DrainSet(set) => format!("{} gets its servers back.", host(set.host)),
+        ComputeEvent::RepositoryDefined(defined) => {
+            format!(
+                "The backups of the dataset {} are in {}.",
+                named(&defined.dataset),
+                named(&defined.repository.location)
+            )
+        }
+        ComputeEvent::StateBackedUp(done) => {
+            format!("The cluster's state is backed up in {}.", named(&done.dataset))
+        }
+        ComputeEvent::VpsAdopted(adopted) => {
+            format!("{} was adopted with its data.", server_phrase(&adopted.subject))
+        }
+        ComputeEvent::SiteDefined(defined) => describe_site(&defined.site),
+        ComputeEvent::SiteRemoved(removed) => format!("The site {} was removed.", named(&removed.site)),
+        ComputeEvent::SiteJudged(judged) => match &judged.problem {
+            Some(problem) => {
+                format!("The site {} does not answer: {}.", named(&judged.site), named(&problem.detail))
+            }
+            None => format!("The site {} answers again.", named(&judged.site)),
+        },
+        ComputeEvent::SitePointExpected(expected) => {
+            format!("{} sends a recovery point to {}.", named(&expected.site), host(expected.place.host))
+        }
+        ComputeEvent::SitePointReceived(received) => {
+            format!(
+                "The recovery point {:.8} has arrived, in {}.",
+                received.point.to_string(),
+                bytes_in_words(received.bytes)
+            )
+        }
+        ComputeEvent::SiteAllowlistSet(set) => {
+            format!(
+                "The allowlist of {} has {}.",
+                named(&set.site),
+                counted(set.networks.len() as u64, "network")
+            )
+        }
+        ComputeEvent::WhereaboutsSet(set) => {
+            let what = match set.whereabouts {
+                Whereabouts::AtSite => "runs at the site",
+                Whereabouts::Returning(_) => "goes back to its source",
+                Whereabouts::AtSource => "is with its source",
+            };
+            format!("{} {what}, in the pairing with {}.", server_phrase(&set.subject), named(&set.site))
+        }
         ComputeEvent::OverbookingSet(set) => {
             format!("The servers of a host may have {} % of its memory.", set.memory_percent)
         }
@@ -254,6 +301,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
     }
 }
 
+fn describe_site(site: &Site) -> String {
+    let what = match (&site.role, site.pin) {
+        (SiteRole::Target(_), _) => "keeps copies of this cluster",
+        (SiteRole::Source(_), Some(_)) => "may send its copies here",
+        (SiteRole::Source(terms), None) if terms.invitation.is_some() => "is invited to send its copies here",
+        (SiteRole::Source(_), None) => "may send no more copies",
+    };
+    format!("The cluster {} {what}.", named(&site.name))
+}
+
 fn server_phrase(subject: &Subject) -> String {
     format!("The virtual server {}", named(&subject.name))
 }
@@ -289,6 +346,10 @@ fn describe_access(VpsEntered { subject, access }: &VpsEntered) -> String {
             format!("{} was copied out of the snapshot {:.8} of {name}.", named(path), point.to_string())
         }
         GuestAccess::Upload { path } => format!("A file or folder was copied to {} in {name}.", named(path)),
+        GuestAccess::Export(None) => format!("{name} was exported."),
+        GuestAccess::Export(Some(point)) => {
+            format!("The snapshot {:.8} of {name} was exported.", point.to_string())
+        }
     }
 }
 
@@ -320,6 +381,12 @@ fn describe_job_start(
         JobKind::Clone { .. } => format!("make the clone {name}"),
         JobKind::Restore { .. } => format!("restore {name}"),
         JobKind::Delete => format!("delete {name}"),
+        JobKind::Copy { keeper: SnapshotPurpose::SentToSite(site), .. } => {
+            format!("copy {name} to {}", named(site))
+        }
+        JobKind::Import => format!("import {name}"),
+        JobKind::AdoptPool(path) => format!("adopt {} as the pool {name} on {}", named(path), host(at.host)),
+        JobKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
         JobKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
         JobKind::Move { to } => format!("move {name} to {}", host(to.host)),
         JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),

@@ -109,6 +109,8 @@ impl Checks {
         let has_effect = match &job.work {
             Kind::MakePool { .. }
             | Kind::ChangePool(_)
+            | Kind::AdoptPool(_)
+            | Kind::Tidy(_)
             | Kind::Drill { .. }
             | Kind::AddImage { .. }
             | Kind::Stop { .. }
@@ -119,7 +121,7 @@ impl Checks {
                 let volume = job.vps().and_then(|vps| engines.get(&job.at.host)?.volumes.get(&vps));
                 job.cause.is_none() && volume.is_some_and(|volume| volume.epoch == job.epoch)
             }
-            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } => vps.is_some(),
+            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => vps.is_some(),
             Kind::Delete => vps.is_none(),
             Kind::Copy { to, .. } => job.vps().and_then(|vps| state.point(vps, job.point(), to)).is_some(),
             Kind::Move { to } | Kind::Takeover { to, .. } => vps.is_some_and(|vps| vps.place == *to),

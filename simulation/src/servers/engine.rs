@@ -216,6 +216,8 @@ impl Engine {
             | EngineRequest::DropSnapshot { .. }
             | EngineRequest::LeaseFrom(_)
             | EngineRequest::ShutDown
+            | EngineRequest::Archive(_)
+            | EngineRequest::Repository(..)
             | EngineRequest::Lease { .. } => Ok(()),
         }
     }
@@ -243,6 +245,8 @@ impl Engine {
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
             | EngineRequest::ShutDown
+            | EngineRequest::Archive(_)
+            | EngineRequest::Repository(..)
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),

@@ -105,7 +105,11 @@ impl Site {
                     self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
                 }
             },
-            Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
+            Action::Request(..)
+            | Action::StartLeased(_)
+            | Action::Both(..)
+            | Action::Probed(..)
+            | Action::Remote(_) => {
                 self.execute(host, flight, around.now).transpose().map(|answer| planned.report(answer))
             }
         };
@@ -127,7 +131,7 @@ impl Site {
                 second
             }
             Action::Request(request, _) | Action::StartLeased(request) => request,
-            Action::Transfer(_) | Action::AwaitIdle(_) | Action::Report(_) => {
+            Action::Transfer(_) | Action::AwaitIdle(_) | Action::Report(_) | Action::Remote(_) => {
                 return Err(problem(ProblemCode::Invalid));
             }
         };

@@ -4,9 +4,12 @@
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
 //! omitted while it has its default value, so that an older service keeps working.
 
+mod archives;
 mod figures;
 mod isolation;
 mod lease;
+mod manifest;
+mod repository;
 pub mod session;
 mod setup;
 mod vitals;
@@ -20,9 +23,14 @@ use log_format::event::{
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
+pub use self::archives::{ArchiveRequest, ArchiveSession, HeldCopy, Holding};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
+pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
+pub use self::repository::{
+    RepositoryAccess, RepositoryRequest, RepositorySecrets, RepositorySession, StoredBackup,
+};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
     Ask, Ending, EndingCause, Pause, PoolFault, PoolVitals, Question, Reply, ServerVitals, Vitals,
@@ -338,6 +346,10 @@ pub enum EngineRequest {
     /// Stops all servers for good if the machine is shutting down, and otherwise does nothing.
     /// Answered by [`EngineResponse::ShutDown`].
     ShutDown,
+    /// Writes manifests, adopts a pool, or waits for an import.
+    Archive(ArchiveRequest),
+    /// Works in a restic repository.
+    Repository(RepositoryAccess, RepositoryRequest),
 }
 
 impl EngineRequest {
@@ -473,6 +485,10 @@ pub enum EngineResponse {
         /// Whether the machine is shutting down, and no server runs or starts any more.
         has_stopped: bool,
     },
+    /// The servers of which a pool has data.
+    Holdings(Vec<Holding>),
+    /// The backups in a repository, the oldest first.
+    Backups(Vec<StoredBackup>),
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

@@ -13,6 +13,8 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{ImageId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
+use crate::{ArchiveSession, RepositoryAccess, RepositorySession};
+
 /// The bytes of a frame before its body.
 pub const HEAD_BYTES: usize = 5;
 /// The most bytes in the body of a frame.
@@ -87,6 +89,10 @@ pub enum SessionRequest {
     ImportImage(ImageId, String),
     /// Sends the SIP messages that the host's containers report, one [`SipReport`] in each frame.
     SipReports,
+    /// Sends or receives a server as an archive.
+    Archive(ArchiveSession),
+    /// Reads from a restic repository, or stores the state of the cluster there.
+    Repository(RepositoryAccess, RepositorySession),
 }
 
 impl SessionRequest {
@@ -97,6 +103,8 @@ impl SessionRequest {
             | Self::Output { vps, .. }
             | Self::Download(GuestPath { vps, .. }, _)
             | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
+            Self::Archive(session) => Some(session.vps()),
+            Self::Repository(_, session) => session.vps(),
             Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports => None,
         }
     }

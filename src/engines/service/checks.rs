@@ -56,8 +56,10 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
             Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
         }
-        // Pools validate their own names and locations; the other values are only numbers.
+        // Pools, archives and repositories validate their own values; the others are only numbers.
         EngineRequest::Version
+        | EngineRequest::Archive(_)
+        | EngineRequest::Repository(..)
         | EngineRequest::ShutDown
         | EngineRequest::Survey
         | EngineRequest::Observe

@@ -88,6 +88,10 @@ impl Service {
             }
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
+            EngineRequest::Archive(request) => self.execute_archive_request(request, context),
+            EngineRequest::Repository(access, request) => {
+                self.execute_in_repository(&access, request, context)
+            }
         }
     }
 

@@ -53,6 +53,10 @@ fn run(service: &Arc<Service>, request: SessionRequest, session: &Session) -> Re
         SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
         SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
+        SessionRequest::Archive(request) => service.serve_archive(request, session).map(done),
+        SessionRequest::Repository(access, request) => {
+            service.serve_repository(&access, request, session).map(done)
+        }
     }
 }
 

@@ -3,10 +3,12 @@
 
 use std::future::pending;
 use std::io;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use engine_protocol::TransferRequest;
-use log_format::event::Problem;
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::PointId;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 
@@ -21,6 +23,24 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The size of the buffer in which received bytes are forwarded to the engine service.
 const PIECE_BYTES: usize = 256 << 10;
 
+/// The terms on which a snapshot of another cluster is received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Admission {
+    /// The transfer as this host's engine service knows it. The sender's must name the same point.
+    pub request: TransferRequest,
+    /// The most bytes of the stream, with the problem of a longer one.
+    pub limit: Option<(u64, Problem)>,
+}
+
+/// What the receiver knows of a snapshot that has arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Arrival {
+    /// The length of the stream; 0: the pool had the snapshot already.
+    pub bytes: u64,
+    /// The snapshot on which the stream was based; `None`: it was a full one.
+    pub base: Option<PointId>,
+}
+
 /// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is
 /// accepted only if `admit` succeeds. Every problem is reported to the sender.
 pub async fn receive<F: Future<Output = Result<(), Problem>>>(
@@ -28,28 +48,65 @@ pub async fn receive<F: Future<Output = Result<(), Problem>>>(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     admit: impl FnOnce(&TransferRequest) -> F,
 ) -> Result<(), Problem> {
+    let admit = |request: TransferRequest| {
+        let admitted = admit(&request);
+        async { admitted.await.map(|()| Admission { request, limit: None }) }
+    };
+    receive_snapshot(client, stream, admit, |_| async { Ok(()) }).await.map(drop)
+}
+
+/// The same for a sender in another cluster, which chooses nothing. It hears of its success only
+/// once `keep` has succeeded.
+pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
+    client: &Client,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    admission: Admission,
+    keep: impl FnOnce(Arrival) -> K,
+) -> Result<Arrival, Problem> {
+    let admit = |offered: TransferRequest| async move {
+        let other =
+            || Problem::new(ProblemCode::Invalid, "another snapshot was announced than the one that came");
+        (offered.point == admission.request.point).then_some(admission).ok_or_else(other)
+    };
+    receive_snapshot(client, stream, admit, keep).await?.ok_or_else(|| connection_lost(frame::out_of_turn()))
+}
+
+/// Returns `None` if the sender has only measured the link.
+async fn receive_snapshot<A, K>(
+    client: &Client,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    admit: impl FnOnce(TransferRequest) -> A,
+    keep: impl FnOnce(Arrival) -> K,
+) -> Result<Option<Arrival>, Problem>
+where
+    A: Future<Output = Result<Admission, Problem>>,
+    K: Future<Output = Result<(), Problem>>,
+{
     let (mut input, mut output) = tokio::io::split(stream);
     let watchdog = Watchdog::default();
     let transfer = async {
-        let request = match frame::read(&mut input, &mut Vec::new()).await.map_err(connection_lost)? {
+        let offered = match frame::read(&mut input, &mut Vec::new()).await.map_err(connection_lost)? {
             Some(Message::Ship(request)) => request,
             Some(Message::Measure) => {
-                return noise::acknowledge_test_data(&mut input, &mut output).await.map_err(connection_lost);
+                let measured = noise::acknowledge_test_data(&mut input, &mut output).await;
+                return measured.map(|()| None).map_err(connection_lost);
             }
             Some(_) | None => return Err(connection_lost(frame::out_of_turn())),
         };
-        admit(&request).await?;
+        let Admission { request, limit } = admit(offered).await?;
         let mut service = local::open(client, Side::Target, &request).await?;
-        let (from_service, to_service) = service.split();
-        tokio::select! {
+        let ((from_service, to_service), base) = (service.split(), OnceLock::new());
+        let bytes = tokio::select! {
             biased;
-            result = forward_to_source(from_service, &mut output, &watchdog) => result,
-            error = forward_to_service(&mut input, to_service, &watchdog) => Err(connection_lost(error)),
-        }
+            result = forward_to_source(from_service, &mut output, &watchdog, limit) => result,
+            error = forward_to_service(&mut input, to_service, &watchdog, &base) => Err(connection_lost(error)),
+        }?;
+        let arrival = Arrival { bytes, base: base.get().copied().flatten() };
+        keep(arrival.clone()).await.map(|()| Some(arrival))
     };
     let result = watchdog.guard(client.copy_timeout, transfer).await;
     let farewell = async {
-        result.clone().map_or_else(Message::Failed, |()| Message::Committed).write(&mut output).await?;
+        result.clone().map_or_else(Message::Failed, |_| Message::Committed).write(&mut output).await?;
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
     // An error is ignored: a source that misses the last message repeats the transfer.
@@ -61,16 +118,24 @@ fn connection_lost(error: io::Error) -> Problem {
     local::connection_lost("the source", error)
 }
 
-/// Forwards the engine service's messages to the source, and returns the final one as the result.
+/// Forwards the engine service's messages to the source, and returns the length of the stream.
 async fn forward_to_source(
     mut service: ReadHalf<'_>,
     source: &mut (impl AsyncWrite + Unpin),
     watchdog: &Watchdog,
-) -> Result<(), Problem> {
-    let mut bytes = Vec::new();
+    limit: Option<(u64, Problem)>,
+) -> Result<u64, Problem> {
+    let (mut bytes, mut length) = (Vec::new(), 0);
     loop {
-        match frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)? {
-            Some(Message::Committed) => return Ok(()),
+        let message = frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)?;
+        if let Some(Message::Ack(offset)) = message {
+            length = offset;
+        }
+        if let Some((_, problem)) = limit.as_ref().filter(|(most, _)| *most < length) {
+            return Err(problem.clone());
+        }
+        match message {
+            Some(Message::Committed) => return Ok(length),
             Some(Message::Failed(problem)) => return Err(problem),
             Some(_) | None => frame::write(source, &bytes).await.map_err(connection_lost)?,
         }
@@ -78,13 +143,27 @@ async fn forward_to_source(
     }
 }
 
-/// Passes the source's bytes to the service, until the source closes the connection.
+/// Passes the source's bytes to the service, until the source closes the connection. Notes the base
+/// that the source's plan names.
 async fn forward_to_service(
     source: &mut (impl AsyncRead + Unpin),
     mut service: WriteHalf<'_>,
     watchdog: &Watchdog,
+    base: &OnceLock<Option<PointId>>,
 ) -> io::Error {
     let mut piece = Vec::with_capacity(PIECE_BYTES);
+    while base.get().is_none() {
+        match frame::read(source, &mut piece).await {
+            Ok(Some(Message::Busy)) => {}
+            Ok(Some(Message::Plan(plan))) => drop(base.set(plan.base.map(|(point, _)| point))),
+            Ok(_) => drop(base.set(None)),
+            Err(error) => return error,
+        }
+        if service.write_all(&piece).await.is_err() {
+            return pending().await;
+        }
+        watchdog.progress();
+    }
     loop {
         piece.clear();
         match source.read_buf(&mut piece).await {

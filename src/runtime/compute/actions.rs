@@ -51,6 +51,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
             planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
+        Action::Remote(job) => planned.report_step(engines.run_remote_step(*job).await),
         Action::AwaitIdle(vps) => {
             await_idle(engines, *vps).await;
             planned.report_step(Ok(Output::Done))

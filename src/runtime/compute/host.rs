@@ -5,15 +5,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use actuators::fetch::Outside;
 use api::ports::{Engines, GuestSession, Secrets, SubmitError};
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{EngineRequest, EngineResponse, Progress, Space, TransferRequest, Usage};
+use engine_protocol::{
+    ArchiveRequest, EngineRequest, EngineResponse, Holding, Progress, Space, TransferRequest, Usage,
+};
 use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{HostCapabilities, HostRole, Problem, ProblemCode, Rate, Transfer};
+use log_format::event::{HostCapabilities, HostRole, PoolRef, Problem, ProblemCode, Rate, Transfer};
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
 use projections::plan::reconciler::{Effect, Reconciler};
@@ -39,6 +42,8 @@ const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long another host may take to say what its raw stream is for.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a host may take to list what a pool holds.
+const HOLDINGS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most snapshots that this host receives at once. The sender of a further one tries again.
 const MAX_INCOMING_TRANSFERS: usize = 16;
 
@@ -51,6 +56,7 @@ enum PeerEngineRequest {
     Survey,
     Measure(HostId),
     Bridges,
+    Holdings(String),
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -58,6 +64,8 @@ pub(crate) struct EngineHost {
     pub(super) host: Arc<HostHandle>,
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
+    /// Where the servers of repositories may be.
+    pub(super) outside: Outside,
     lease_seconds: u32,
     pub(super) long_lease_seconds: u32,
     /// The sensors, which count the calls of servers. They start after this.
@@ -85,6 +93,7 @@ impl EngineHost {
             host,
             client: Client::at(config.engines.clone()),
             secrets,
+            outside: config.outside.clone(),
             lease_seconds: config.lease_seconds,
             long_lease_seconds: config.long_lease_seconds,
             sensors: OnceLock::new(),
@@ -269,7 +278,7 @@ impl EngineHost {
         let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
         let only_senses = self.is_sensor_only(from);
         Some(match question {
-            Ok(PeerEngineRequest::Measure(_)) if only_senses => {
+            Ok(PeerEngineRequest::Measure(_) | PeerEngineRequest::Holdings(_)) if only_senses => {
                 Err(Rejection::SensorOnly { host: from }.to_string())
             }
             Ok(question) => self.handle_request(question).await,
@@ -292,6 +301,9 @@ impl EngineHost {
                 self.host.confirm().await;
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }
+            PeerEngineRequest::Holdings(pool) => serde_json::to_vec(
+                &self.client.order(EngineRequest::Archive(ArchiveRequest::Holdings(pool))).await,
+            ),
             PeerEngineRequest::Measure(to) => {
                 let measuring = async { streams::measure(self.open_stream_to(to).await?).await };
                 serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
@@ -315,6 +327,21 @@ impl EngineHost {
             asking.await.map_err(|error| format!("{error:#}"))?
         };
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
+    }
+
+    pub(super) async fn holdings_of(&self, place: PoolRef) -> Result<Vec<Holding>, Problem> {
+        let asking = self.request_from_host(place.host, PeerEngineRequest::Holdings(place.pool));
+        let answer = timeout(HOLDINGS_TIMEOUT, asking)
+            .await
+            .unwrap_or_else(|_| Err("it does not answer in time".to_owned()));
+        let lost = |why| {
+            Problem::new(
+                ProblemCode::TargetUnreachable,
+                format!("host {}: {why}", self.host_name(place.host)),
+            )
+        };
+        let answer: Result<EngineResponse, Problem> = answer.map_err(lost)?;
+        Ok(if let EngineResponse::Holdings(holdings) = answer? { holdings } else { Vec::new() })
     }
 
     async fn fetch_live_data<T: DeserializeOwned>(

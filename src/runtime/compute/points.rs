@@ -32,7 +32,12 @@ impl BackgroundTask for LostSnapshotCheckTask {
         let this = self.0.local_host_id();
         let servers: BTreeSet<VpsId> = {
             let views = self.0.host.views();
-            views.compute.points().filter(|point| point.place.host == this).map(|point| point.vps).collect()
+            views
+                .compute
+                .points_in_pools()
+                .filter(|point| point.place.host == this)
+                .map(|point| point.vps)
+                .collect()
         };
         for vps in servers {
             self.0.report_lost_snapshots(vps).await;
@@ -103,7 +108,8 @@ impl EngineHost {
             let own = compute
                 .points_of(vps)
                 .iter()
-                .filter(|point| compute.has_level_5() && point.place.host == self.local_host_id());
+                .filter(|point| compute.has_level_5() && point.place.host == self.local_host_id())
+                .filter(|point| compute.repository_of(point).is_none());
             own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
         }
         for (pool, points) in named {

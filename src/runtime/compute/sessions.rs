@@ -41,7 +41,7 @@ const RESET_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl EngineHost {
     /// Opens a session for the cluster's own work.
-    pub(super) async fn open_session_at(
+    pub(crate) async fn open_session_at(
         &self,
         host: HostId,
         request: SessionRequest,
@@ -104,7 +104,9 @@ impl EngineHost {
         if self.is_sensor_only(from) {
             return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
         }
-        if request.vps().is_none() && !matches!(request, SessionRequest::ExportImage(..)) {
+        if request.vps().is_none()
+            && !matches!(request, SessionRequest::ExportImage(..) | SessionRequest::Repository(..))
+        {
             return Err(Problem::new(
                 ProblemCode::Invalid,
                 "only the engine service's own host may ask for that",

@@ -56,6 +56,7 @@ const HELD_UP: [(u32, &str); 9] = [
         "no server fails over by itself, a takeover waits for lease and grace period, a stop of Palisade takes no \
          long lease, and hosts cannot be drained",
     ),
+    (11, "there are no sites and no repositories, and no server is imported or adopted"),
 ];
 const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
 

@@ -149,6 +149,7 @@ impl ComputeView<'_> {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
             Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
+            Destination::Site(_, keep) => (None, Some(*keep), None),
             Destination::Dataset(name) => {
                 (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name.clone()))
             }

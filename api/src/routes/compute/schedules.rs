@@ -158,7 +158,7 @@ impl ScheduleBody {
         schedule.limit_mbps =
             self.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
         match (&mut schedule.destination, self.keep) {
-            (Destination::Host(_, keep), Some(new)) => *keep = new,
+            (Destination::Host(_, keep) | Destination::Site(_, keep), Some(new)) => *keep = new,
             (Destination::Dataset(_), Some(_)) => {
                 return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
             }

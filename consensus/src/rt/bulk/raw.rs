@@ -17,9 +17,15 @@ use crate::rt::proto::peer;
 /// Serves a stream to its end.
 pub type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Bytes to and from a member, under mutual TLS. Writes need a flush, and nothing has a time limit.
-/// Its descriptor is the TCP socket's.
+/// Bytes to and from a member or a paired cluster, under mutual TLS. Writes need a flush, and nothing
+/// has a time limit. Its descriptor is the TCP socket's.
 pub struct RawStream(pub(super) TlsStream<TcpStream>);
+
+impl RawStream {
+    pub(in crate::rt) const fn new(stream: TlsStream<TcpStream>) -> Self {
+        Self(stream)
+    }
+}
 
 /// A member waits for the answer whether its connection becomes a raw stream.
 pub struct StreamRequest(RawStream);

@@ -11,9 +11,9 @@ use rustls::server::{Acceptor, ClientHello};
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::client::TlsStream;
-use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
+use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsConnector};
 
 use super::datagrams::Seals;
 use super::link::{Link, Remote};
@@ -21,7 +21,7 @@ use super::places::Place;
 use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, is_another, serve, twins};
 use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use crate::rt::tls::IdentityError;
-use crate::rt::{self, tls};
+use crate::rt::{self, pairing, tls};
 
 /// Maximum time from the connection to the accepted greeting. A slow stranger occupies one place
 /// for that long.
@@ -116,9 +116,30 @@ impl Ended {
 
 /// Serves an incoming connection.
 pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAddr, place: Place) {
-    let greeting = async {
+    let hello = async {
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
-        let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await.map_err(Ended::Handshake)?;
+        LazyConfigAcceptor::new(Acceptor::default(), stream).await.map_err(Ended::Handshake)
+    };
+    let began = Instant::now();
+    let start = match before_stop(&shared, hello).await {
+        Ok(start) => start,
+        Err(ended) => return log(&ended, None),
+    };
+    let left = GREETING_TIME.saturating_sub(began.elapsed());
+    if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
+        return log(&serve::other_cluster(&shared, start, place, left).await, None);
+    }
+    accept_host(shared, start, (source, place), left).await;
+}
+
+/// Serves the connection of a host, or of one that wants to join. It must greet within `left`.
+async fn accept_host(
+    shared: Arc<Shared>,
+    start: StartHandshake<TcpStream>,
+    (source, place): (IpAddr, Place),
+    left: Duration,
+) {
+    let greeting = async {
         let tls = shared.tls();
         let purpose = Purpose::of(&start.client_hello());
         let config = match purpose {
@@ -143,7 +164,7 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
         let hello = greet(&shared, &mut stream, host).await?;
         Ok((stream, Guest::Peer(host, hello)))
     };
-    let greeted = before_stop(&shared, greeting).await;
+    let greeted = timeout(left, before_stop(&shared, greeting)).await.unwrap_or(Err(Ended::Mute));
     // A joining host keeps its place among the strangers.
     let _place = matches!(greeted, Ok((_, Guest::Stranger))).then_some(place);
     match greeted {
@@ -205,13 +226,16 @@ enum Purpose {
 
 impl Purpose {
     fn of(hello: &ClientHello<'_>) -> Self {
-        let offers = |wanted: &[u8]| hello.alpn().is_some_and(|mut offered| offered.any(|one| one == wanted));
-        match (offers(tls::JOIN_ALPN), offers(tls::RENEW_ALPN)) {
+        match (offers(hello, tls::JOIN_ALPN), offers(hello, tls::RENEW_ALPN)) {
             (true, _) => Self::Join,
             (false, true) => Self::Renew,
             (false, false) => Self::Peer,
         }
     }
+}
+
+fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
+    hello.alpn().is_some_and(|mut offered| offered.any(|one| one == wanted))
 }
 
 /// The client after the handshake.

@@ -1,4 +1,4 @@
-//! Serves connections other than raft's: bulk transfers, joins and renewals.
+//! Serves connections other than raft's: bulk transfers, joins, renewals and paired clusters.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -8,12 +8,14 @@ use log_format::ids::HostId;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tokio_rustls::StartHandshake;
 use tokio_rustls::server::TlsStream;
 
 use super::Shared;
 use super::connection::Ended;
+use super::places::Place;
 use crate::rt::frame::{self, Extra, Frame};
-use crate::rt::{bulk, join};
+use crate::rt::{bulk, join, pairing};
 
 /// A connection without a request for this long is closed.
 const IDLE_TIME: Duration = Duration::from_secs(60);
@@ -70,6 +72,28 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, so
         return Ended::NotOwnKey;
     };
     answer(&mut stream, desk.join(request)).await
+}
+
+/// Serves another cluster, whose handshake must end within `left`. One that is not paired yet keeps
+/// its place among the strangers.
+pub(super) async fn other_cluster(
+    shared: &Shared,
+    start: StartHandshake<TcpStream>,
+    place: Place,
+    left: Duration,
+) -> Ended {
+    let Some(desk) = &shared.services.pairings else { return Ended::Channel };
+    let serving = async {
+        let accepted = timeout(left, pairing::accept(&**desk, start)).await.map_err(|_| Ended::Mute)?;
+        let (visitor, stream) = accepted.map_err(Ended::Handshake)?;
+        let _place = (!desk.is_paired(visitor)).then_some(place);
+        Arc::clone(desk).serve(visitor, stream).await;
+        Ok(Ended::Served)
+    };
+    tokio::select! {
+        served = serving => served.unwrap_or_else(|ended| ended),
+        () = shared.stopped() => Ended::Stopped,
+    }
 }
 
 /// Answers one request of a member whose certificate may have expired.

@@ -26,7 +26,8 @@ impl Compute {
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
     pub fn point_booted_by(&self, job: &Job) -> Option<&Point> {
         let JobKind::Drill { point } = job.work else { return None };
-        self.point(job.vps()?, point, &job.at)
+        let is_booted = |own: &&Point| own.id == point && (own.place == job.at || job.repository.is_some());
+        self.points_of(job.vps()?).iter().find(is_booted)
     }
 }
 
@@ -99,7 +100,7 @@ impl Rules<'_> {
             if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
                 return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
             }
-            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_)))
+            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
         self.queue_mails(vec![Topic::Incident { ordinal }])

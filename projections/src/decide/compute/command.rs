@@ -2,17 +2,23 @@
 //! variants are only ever added at the end, and their fields never change:
 //! see docs/internals/versions.md.
 
+mod remote;
+
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
-    Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac, NetworkPolicy,
-    NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed,
-    Source, Step, StoreKind, VpsNetwork, VpsOption,
+    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, Destination, EngineKind,
+    FailoverPolicy, Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac,
+    NetworkPolicy, NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource,
+    Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
+
+pub use self::remote::{
+    FoundCopy, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
+};
 
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -395,6 +401,10 @@ pub enum ComputeCommand {
     Drain(HostId, u32),
     /// End the drain of a host, and move its servers back in the same way.
     Undrain(HostId, u32),
+    /// A command about archives, adopted pools, repositories or sites.
+    Remote(RemoteCommand),
+    /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
+    RemoteReport(RemoteReport),
 }
 
 impl ComputeCommand {
@@ -461,6 +471,7 @@ impl ComputeCommand {
                 | Self::CreateWithSetup(..)
                 | Self::Clone { .. }
                 | Self::CloneWith(_)
+                | Self::Remote(RemoteCommand::Import(..))
         )
     }
 
@@ -468,6 +479,13 @@ impl ComputeCommand {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each level")]
     pub fn level(&self) -> Level {
         match self {
+            Self::Remote(_)
+            | Self::RemoteReport(_)
+            | Self::Enter(_, GuestAccess::Export(_))
+            | Self::AddSchedule(Schedule { destination: Destination::Site(..), .. })
+            | Self::StartScheduleAt {
+                schedule: Schedule { destination: Destination::Site(..), .. }, ..
+            } => Level::new(12),
             Self::Report(
                 Report::Terms(..)
                 | Report::Waive(_)

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Point, PointKept,
-    PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step, VpsChanged, VpsMoved, VpsPowerSet,
-    VpsRemoved,
+    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, Point,
+    PointKept, PointMeasured, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step, VpsChanged,
+    VpsMoved, VpsPowerSet, VpsRemoved,
 };
 use log_format::ids::{Epoch, JobId, PointId, VpsId};
 
@@ -45,12 +45,14 @@ impl Rules<'_> {
             JobKind::Create { .. }
             | JobKind::Clone { .. }
             | JobKind::Restore { .. }
+            | JobKind::Import
             | JobKind::Drill { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
             JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
-            JobKind::AddImage { .. } => Privilege::StorageEdit,
+            JobKind::AddImage { .. } | JobKind::Tidy(_) => Privilege::StorageEdit,
             JobKind::MakePool { .. }
+            | JobKind::AdoptPool(_)
             | JobKind::ChangePool(_)
             | JobKind::Delete
             | JobKind::Restart
@@ -87,6 +89,8 @@ impl Rules<'_> {
                 }
             }
         }
+        self.end_failback(job, &ending, &mut events, &mut leftovers);
+        events.extend(self.remove_unopened_repository(job, &ending));
         self.record_image_of(job, &ending, &mut events, &mut leftovers);
         self.record_check_result(job, &ending, &mut events, &mut leftovers);
         events.extend(self.mark_for_removal(Some(job.id), leftovers));
@@ -105,6 +109,8 @@ impl Rules<'_> {
         match &job.work {
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
             | JobKind::Drill { .. }
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
@@ -114,7 +120,9 @@ impl Rules<'_> {
                 let (subject, grace_seconds) = (vps.subject(), *grace_seconds);
                 events.extend(vps.is_on.then(|| VpsPowerSet { subject, is_on: false, grace_seconds }.into()));
             }
-            JobKind::Create { .. } | JobKind::Clone { .. } => events.extend(name_all_endpoints(&vps.profile)),
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Import => {
+                events.extend(name_all_endpoints(&vps.profile))
+            }
             JobKind::Restore { of, .. } => {
                 events.extend(name_all_endpoints(&vps.profile));
                 events.extend(self.add_restored_to_schedules(vps, *of));
@@ -123,28 +131,15 @@ impl Rules<'_> {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 events.extend(self.pass_schedules_to_successor(vps));
                 events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
-                leftovers.extend(
-                    points.filter(|point| !matches!(point.keeper, SnapshotPurpose::Backup(_))).map(snapshot),
-                );
+                let stays = |point: &Point| {
+                    matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_))
+                };
+                leftovers.extend(points.filter(|point| !stays(point)).map(snapshot));
                 if job.step().is_some() {
                     leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
                 }
             }
-            JobKind::Copy { to, keeper, .. } => {
-                leftovers.extend(self.left_by_former_targets(vps, to, keeper));
-                let copies = [(to, keeper.clone()), (&job.at, SnapshotPurpose::Base(to.clone()))];
-                for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
-                    let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-                    let snapshot = job.result_of(Step::Snapshot);
-                    let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
-                    self.keep_point_and_prune(
-                        job,
-                        Point { vps: vps.id, id, place, keeper, taken_at, profile },
-                        events,
-                        leftovers,
-                    );
-                }
-            }
+            JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
             JobKind::Move { to } => {
                 events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
                 leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
@@ -158,10 +153,36 @@ impl Rules<'_> {
                 // Administrators stop a server to prepare its takeover, so a stopped one is started
                 // again.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
-                events
-                    .extend((!vps.is_on).then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
+                let is_started = !vps.is_on && self.compute.taken_over_by(vps.id).is_none();
+                events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
                 leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
             }
+        }
+    }
+
+    /// Records the points of a finished copy: at its target, and the base at its source.
+    fn keep_copy(
+        &self,
+        job: &Job,
+        (vps, to, keeper): (&Vps, &PoolRef, &SnapshotPurpose),
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        leftovers.extend(self.left_by_former_targets(vps, to, keeper));
+        let dataset = job.repository.as_ref().and_then(|name| self.compute.dataset(name));
+        let copies = [
+            (dataset.map_or(to, |dataset| &dataset.place), keeper.clone()),
+            (&job.at, SnapshotPurpose::Base(to.clone())),
+        ];
+        let snapshot = job.result_of(Step::Snapshot);
+        let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
+        for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
+            let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
+            let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
+            self.keep_point_and_prune(job, point, events, leftovers);
+        }
+        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
+            events.push(PointMeasured { point: job.point(), bytes: *bytes }.into());
         }
     }
 
@@ -195,6 +216,8 @@ impl Rules<'_> {
         match &job.work {
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
             | JobKind::Drill { .. }
             | JobKind::Delete
             | JobKind::AddImage { .. }
@@ -202,13 +225,13 @@ impl Rules<'_> {
             | JobKind::Rollback { .. }
             | JobKind::Stop { .. }
             | JobKind::Restart => {}
-            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } => {
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import => {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
             }
             // A job that ends in the log entry that starts it never reached a host, so nothing is
             // left.
-            JobKind::Copy { .. } if self.compute.job(job.id).is_none() => {}
+            JobKind::Copy { .. } if self.compute.job(job.id).is_none() || job.repository.is_some() => {}
             JobKind::Copy { to, .. } => {
                 let target = job.result_of(Step::Snapshot).map(|_| to);
                 let places = [&job.at].into_iter().chain(target);
@@ -245,13 +268,14 @@ impl Rules<'_> {
             (SnapshotPurpose::Base(_), ..) => {
                 self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
             }
+            (SnapshotPurpose::SentToSite(_), ..) => self.bases_displaced_by(&point),
             (_, _, Some(dataset)) => {
                 self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
             }
             (_, Some(Destination::Host(_, keep)), None) => {
                 self.points_not_kept(&all, &(0..usize::from(*keep)).collect())
             }
-            (_, Some(Destination::Dataset(_)) | None, None) => Vec::new(),
+            (_, Some(Destination::Dataset(_) | Destination::Site(..)) | None, None) => Vec::new(),
         });
         let checking = match check {
             Some(Ok(started)) => started,
@@ -301,6 +325,9 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
     let Some(vps) = job.reads() else { return Vec::new() };
     match &job.work {
         JobKind::Clone { .. } => vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
+        JobKind::Copy { .. } if job.repository.is_some() => {
+            vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.snapshot_point()))]
+        }
         JobKind::Move { to } => {
             let second = job.planned.as_ref().map(|_| job.second_point());
             let points = [job.point(), job.last_point()].into_iter().chain(second);
@@ -317,6 +344,9 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::MakePool { .. }
         | JobKind::ChangePool(_)
         | JobKind::AddImage { .. }
+        | JobKind::Import
+        | JobKind::AdoptPool(_)
+        | JobKind::Tidy(_)
         | JobKind::Restart
         | JobKind::Stop { .. }
         | JobKind::Create { .. }

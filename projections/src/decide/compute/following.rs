@@ -12,6 +12,12 @@ use super::state::{Compute, ScheduleState, Vps};
 impl Compute {
     /// Whether a schedule's next run copies this server.
     pub fn copies(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        if let Destination::Site(site, _) = &plan.schedule.destination {
+            // A server that this cluster runs for another one goes back to that one alone.
+            return plan.selects(vps)
+                && !self.is_at_site(vps.id, site)
+                && self.source_server(vps.id).is_none();
+        }
         plan.copies_to_destination(vps) || (plan.selects(vps) && self.copy_host(plan, vps).is_some())
     }
 
@@ -92,7 +98,11 @@ impl Rules<'_> {
                 point.place == vps.place && there.peek().is_some() && there.all(is_stand_in)
             }
             SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
-            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged | SnapshotPurpose::Labelled(_) => false,
+            SnapshotPurpose::Backup(_)
+            | SnapshotPurpose::Diverged
+            | SnapshotPurpose::Labelled(_)
+            | SnapshotPurpose::SentToSite(_)
+            | SnapshotPurpose::FromSite(_) => false,
         };
         points.iter().filter(is_needless).map(snapshot).collect()
     }

@@ -13,7 +13,9 @@ const LONGEST_PATH: usize = 4_095;
 impl Rules<'_> {
     /// The event that puts an access into the audit log. The API opens the session only after it.
     pub(super) fn enter(&self, id: VpsId, access: GuestAccess) -> Decided {
-        let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. } = access {
+        let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. }
+        | GuestAccess::Export(Some(point)) = access
+        {
             // A backup can be read after its server was deleted.
             let point = Some(self.point(point)?).filter(|point| point.vps == id);
             let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
@@ -24,7 +26,7 @@ impl Rules<'_> {
             self.refuse_if_busy(vps, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
             (vps.subject(), vps.profile.engine)
         };
-        if engine != EngineKind::Lxc {
+        if engine != EngineKind::Lxc && !matches!(access, GuestAccess::Export(_)) {
             let detail =
                 format!("{} is a virtual machine, and only containers can be entered; use SSH", subject.name);
             return Err(Refused::Conflict("not_a_container", detail));
@@ -46,7 +48,7 @@ fn check_access(access: &GuestAccess) -> Result<(), Refused> {
             check("command", program, "", "a program, such as ls").and_then(|()| check_user(user))
         }
         GuestAccess::Shell { user } => check_user(user),
-        GuestAccess::Output => Ok(()),
+        GuestAccess::Output | GuestAccess::Export(_) => Ok(()),
         GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
             check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
         }

@@ -61,6 +61,10 @@ pub struct Job {
     pub mac_held_by: Option<String>,
     /// When the job stops waiting for a moment without a call.
     pub deadline: Option<Timestamp>,
+    /// The dataset whose repository the job uses.
+    pub repository: Option<String>,
+    /// The site that the job copies to, or that has taken its server over.
+    pub site: Option<String>,
     /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }
@@ -146,6 +150,12 @@ impl Job {
         PointId::new(self.id.get())
     }
 
+    /// The id of the snapshot that the step [`Step::Snapshot`] takes. A backup in a repository has
+    /// another id than the snapshot that it is read from, which is removed afterwards.
+    pub fn snapshot_point(&self) -> PointId {
+        if self.repository.is_some() { self.last_point() } else { self.point() }
+    }
+
     /// The id of a move's second snapshot, which proves that incremental transfers work.
     pub fn second_point(&self) -> PointId {
         PointId::new(self.id.get().map(|byte| byte ^ 0x55))
@@ -166,9 +176,12 @@ impl Job {
         if let JobKind::Copy { run, .. } = self.work { Some(run) } else { None }
     }
 
-    /// Whether the job creates its virtual server: a create, a clone or a restore.
+    /// Whether the job creates its virtual server: a create, a clone, a restore or an import.
     pub const fn creates_server(&self) -> bool {
-        matches!(self.work, JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. })
+        matches!(
+            self.work,
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import
+        )
     }
 
     /// Whether the job is a move or a takeover, which give the server another host.

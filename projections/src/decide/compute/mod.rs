@@ -18,6 +18,7 @@ mod job;
 mod leases;
 mod moves;
 mod networks;
+mod newcomers;
 mod nics;
 mod options;
 mod placement;
@@ -27,12 +28,14 @@ mod protection;
 mod quotas;
 mod rate;
 mod reports;
+mod repositories;
 mod retention;
 mod rules;
 mod runs;
 mod schedules;
 mod servers;
 mod service;
+mod sites;
 mod slots;
 mod snapshots;
 mod state;
@@ -41,8 +44,9 @@ mod switch;
 mod values;
 
 pub use command::{
-    ComputeCommand, IdleWork, NetworkChange, NewClone, NewImage, NewVps, NicRequest, PolicyChange, Report,
-    SealedSetup, VpsChange,
+    ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewInvitation, NewVps, Newcomer,
+    NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, SealedSetup, SourceChange,
+    VpsChange,
 };
 pub use drain::{Drain, DrainState};
 pub use failover::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
@@ -55,8 +59,13 @@ pub use protection::ProtectionGap;
 pub(in crate::decide) use quotas::check_account_quotas;
 pub use quotas::{amount_in_words, default_quota};
 pub use rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
+pub use repositories::{RepositoryState, check_repository_location};
 pub(in crate::decide) use rules::decide;
 pub use service::MAX_RESTARTS_WHEN_SILENT;
+pub use sites::{
+    INVITATION_LASTS, MAX_OFFERS, SITE_FEED_SCHEME, ServerAtSite, SiteState, SourceServer, quota_in_words,
+    site_feed_name,
+};
 pub use slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};

@@ -186,7 +186,7 @@ impl Rules<'_> {
 
     /// Finds a network that the original server used, unless the name now belongs to a network of
     /// another partition.
-    fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
+    pub(super) fn former_network(&self, name: &str, partition: &str) -> Option<&VpsNetwork> {
         self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
     }
 

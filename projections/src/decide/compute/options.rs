@@ -75,7 +75,7 @@ impl Rules<'_> {
 
     /// Whether an option gives a server more of what it shares with its neighbours. Memory,
     /// processors and disk are bounded by the partition's quotas instead.
-    fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
+    pub(super) fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
         let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
         let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
         match option {

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     Dataset, Event, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured, PoolRef,
-    Problem, ProblemCode, SnapshotPurpose, Step, Subject,
+    Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -40,6 +40,8 @@ pub struct PointFacts {
     pub bytes: Option<u64>,
     /// The result of the snapshot's last test boot.
     pub check: Option<Check>,
+    /// When a source's recovery point arrived, and the bytes that it counts against the quota.
+    pub arrival: Option<(Timestamp, u64)>,
 }
 
 impl Compute {
@@ -88,13 +90,15 @@ impl Compute {
     /// The snapshots whose size this host has yet to measure.
     pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
         let is_wanted = |point: &&Point| match &point.keeper {
-            SnapshotPurpose::Base(_) => false,
+            SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
+            // The quota needs the size of the oldest one alone.
+            SnapshotPurpose::FromSite(_) => self.points_from_site(point.vps).next() == Some(point),
             SnapshotPurpose::Replica(job) => {
                 self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
             }
             SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged | SnapshotPurpose::Labelled(_) => true,
         };
-        let own = self.points().filter(move |point| point.place.host == host).filter(is_wanted);
+        let own = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
         own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
     }
 
@@ -108,10 +112,20 @@ impl Compute {
         let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
         self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
         self.points.entry(point.vps).or_default().push(point.clone());
+        if self.vps(point.vps).is_none() && matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+            self.remember_found(point);
+        }
         if let Some(vps) = self.servers.get_mut(&point.vps) {
             vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
             vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
         }
+    }
+
+    pub(super) fn apply_point_received(&mut self, received: &SitePointReceived) {
+        self.change_source_server(received.vps, |own| own.expected = None);
+        self.facts.entry(received.point).and_modify(|facts| {
+            (facts.arrival, facts.answered_sip) = (Some((received.at, received.bytes)), received.answers_sip);
+        });
     }
 
     pub(super) fn record_check(&mut self, checked: &PointChecked, at: Timestamp) {
@@ -144,7 +158,8 @@ impl Rules<'_> {
     /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
     pub(super) fn record_lost_points(&self, vps: VpsId, pool: &str, ids: &[PointId]) -> Vec<Event> {
         let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
-        let there = self.compute.points_of(vps).iter().filter(|point| point.place == place);
+        let is_there = |point: &&Point| point.place == place && self.compute.repository_of(point).is_none();
+        let there = self.compute.points_of(vps).iter().filter(is_there);
         let lost: Vec<&Point> =
             there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();

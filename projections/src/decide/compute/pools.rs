@@ -1,7 +1,7 @@
 //! The rules that make, grow and remove pools.
 
 use engine_protocol::bytes_in_words;
-use log_format::event::{JobKind, PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
+use log_format::event::{HostCapabilities, JobKind, PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
 
 use super::job::Job;
 use super::rules::{Decided, Rules};
@@ -39,33 +39,46 @@ impl Compute {
 impl Rules<'_> {
     pub(super) fn make_pool(&self, place: PoolRef, kind: StoreKind, site: PoolSite) -> Decided {
         self.rights.need(Privilege::StorageEdit)?;
-        check_name("name", &place.pool)?;
         match &site {
             PoolSite::Loop(bytes) => check_pool_size("loop", *bytes)?,
             PoolSite::Existing(path) => check_path("path", path)?,
             PoolSite::Default => {}
         }
-        let survey = self.survey_of_active_host(place.host)?;
+        let survey = self.check_new_pool(&place)?;
         if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
             return Err(self.host_not_ready_error(place.host, lack));
-        }
-        if self.compute.pool(&place).is_some() || self.compute.open_jobs().any(|job| job.at == place) {
-            return Err(Refused::Exists("pool", place.pool));
-        }
-        if MAX_POOLS <= survey.pools.len() {
-            return Err(Refused::Full("pools on this host", MAX_POOLS));
         }
         self.start(None, place, JobKind::MakePool { kind, site })
     }
 
-    pub(super) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
+    /// Checks that the caller may give a host this further pool. Returns what the host can do.
+    pub(super) fn check_new_pool(&self, place: &PoolRef) -> Result<&HostCapabilities, Refused> {
         self.rights.need(Privilege::StorageEdit)?;
+        check_name("name", &place.pool)?;
+        let survey = self.survey_of_active_host(place.host)?;
+        if self.compute.pool(place).is_some() || self.compute.open_jobs().any(|job| job.at == *place) {
+            return Err(Refused::Exists("pool", place.pool.clone()));
+        }
+        if MAX_POOLS <= survey.pools.len() {
+            return Err(Refused::Full("pools on this host", MAX_POOLS));
+        }
+        Ok(survey)
+    }
+
+    /// Refuses a pool that is not there, or whose host does not answer.
+    pub(super) fn need_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         self.survey_of_active_host(place.host)?;
-        if self.compute.pool(&place).is_none() || self.compute.is_being_removed(&place) {
+        if self.compute.pool(place).is_none() || self.compute.is_being_removed(place) {
             let host = self.host_name(place.host);
             let advice = format!("is no pool of host {host}; `palisade storage list` shows them");
             return Err(Refused::invalid("pool", &place.pool, advice));
         }
+        Ok(())
+    }
+
+    pub(super) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.need_pool(&place)?;
         match (change, self.compute.use_of_pool(&place)) {
             (PoolChange::Grow(bytes), _) => check_pool_size("to", bytes)?,
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),

@@ -77,6 +77,9 @@ impl ProtectionGap<'_> {
 impl Compute {
     /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
     pub fn protection_gap<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
+        if self.taken_over_by(vps.id).is_some() {
+            return None;
+        }
         let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
             self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
         };
@@ -86,7 +89,12 @@ impl Compute {
         let has_backup =
             self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
-            Some(job) => self.replicas(vps).next().is_none().then_some(ProtectionGap::NoRecoveryPoint(job)),
+            Some(job) => {
+                let is_sent = |point: &Point| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
+                let has_point =
+                    self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
+                (!has_point).then_some(ProtectionGap::NoRecoveryPoint(job))
+            }
             None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
@@ -178,6 +186,12 @@ impl Compute {
         self.servers.entry(id).and_modify(|vps| vps.history = history);
     }
 
+    /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
+    pub(super) fn remember_found(&mut self, point: &Point) {
+        let new = || Deleted { name: String::new(), jobs: Vec::new(), history: History::new(point.vps) };
+        self.deleted.entry(point.vps).or_insert_with(new).name.clone_from(&point.profile.name);
+    }
+
     /// Records a deleted server's name, history and schedules for a later restore. Call it before
     /// the server is removed from its schedules.
     pub(super) fn remember_deleted(&mut self, id: VpsId) {
@@ -190,7 +204,7 @@ impl Compute {
             self.servers.entry(successor).and_modify(|vps| vps.history.inherit_protection_from(history));
             jobs.clear();
         }
-        if self.points.contains_key(&id) {
+        if self.points.contains_key(&id) && self.source_server(id).is_none() {
             self.deleted.insert(id, Deleted { name, jobs, history });
         }
     }

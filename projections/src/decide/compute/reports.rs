@@ -51,7 +51,8 @@ impl Rules<'_> {
                 .open_jobs()
                 .find_map(|job| self.hand_over_or_end_stuck_job(job).or_else(|| self.end_overdue_wait(job)))
                 .or_else(|| self.advance_drains())
-                .or_else(|| self.advance_runs()),
+                .or_else(|| self.advance_runs())
+                .or_else(|| self.tidy_repository()),
         }
         .unwrap_or_default()
     }

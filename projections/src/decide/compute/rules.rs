@@ -8,7 +8,7 @@ use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
-use super::command::{ComputeCommand, NetworkChange, NewClone};
+use super::command::{ComputeCommand, NetworkChange, NewClone, RemoteCommand, RemoteReport};
 use super::schedules::ScheduleChange;
 use super::state::{Compute, Vps};
 use crate::decide::access::reach::allow;
@@ -39,7 +39,7 @@ pub(in crate::decide) fn decide(
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
-    let is_report = matches!(asked, ComputeCommand::Report(_));
+    let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
     let mut events = dispatch(&rules, asked)?;
     // A report tells what has happened, so no quota can refuse it.
     if !is_report {
@@ -55,6 +55,11 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Report(report) => {
             allow(rules.command.by.credential.is_none(), "only a host reports that")
                 .map(|()| rules.report(report))
+        }
+        ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
+        ComputeCommand::RemoteReport(report) => {
+            allow(rules.command.by.credential.is_none(), "only a host reports that")?;
+            dispatch_remote_report(rules, report)
         }
         ComputeCommand::MakePool { host, name, kind, site } => {
             rules.make_pool(PoolRef { host, pool: name }, kind, site)
@@ -120,6 +125,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
             .start_schedule_at(schedule, if is_new { ScheduleChange::New } else { ScheduleChange::Changed }),
         ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
             let change = if is_new { ScheduleChange::New } else { ScheduleChange::Changed };
+            Rules::check_failover_to_site(&schedule, failover)?;
             let set = rules.set_failover(&schedule, failover);
             let defined = match awaits_start_time {
                 true => rules.start_schedule_at(schedule, change)?,
@@ -134,6 +140,47 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Run(name) => rules.run_now(&name),
         ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
         ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
+    }
+}
+
+fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
+    match asked {
+        RemoteCommand::Import(new, host, pool) => rules.import(*new, host, pool.as_deref()),
+        RemoteCommand::AdoptPool(place, path) => rules.adopt_pool(place, path),
+        RemoteCommand::AdoptServer(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
+        RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),
+        RemoteCommand::AddRepository(dataset, repository) => rules.add_repository(dataset, repository),
+        RemoteCommand::ChangeRepository(dataset, repository) => rules.change_repository(dataset, repository),
+        RemoteCommand::Invite(new) => rules.invite(new),
+        RemoteCommand::AddSite(name, pairing) => rules.add_site(name, pairing),
+        RemoteCommand::ChangeSource(name, change) => rules.change_source(&name, change),
+        RemoteCommand::RemoveSite(name, with_points) => rules.remove_site(&name, with_points),
+        RemoteCommand::MapNetwork(site, theirs, own) => rules.map_network(&site, &theirs, own.as_deref()),
+        RemoteCommand::TakeOver(vps, point) => rules.take_over_from_source(vps, point),
+        RemoteCommand::FailBack(vps) => rules.fail_back_from_site(vps),
+    }
+}
+
+fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
+    match report {
+        RemoteReport::Found(dataset, found) => rules.record_found_backups(&dataset, found),
+        RemoteReport::Missing(dataset, missing) => rules.record_missing_backups(&dataset, &missing),
+        RemoteReport::StateBackedUp(dataset) => rules.record_state_backup(dataset),
+        RemoteReport::Paired { site, secret_hash, pin } => rules.record_pairing(&site, secret_hash, pin),
+        RemoteReport::Offered { site, copy, store, keep } => rules.expect_point(&site, &copy, (store, keep)),
+        RemoteReport::Received { site, copy, answers_sip, keep } => {
+            rules.keep_received_point(&site, *copy, (answers_sip, keep))
+        }
+        RemoteReport::Lists { site, file, counts, allowed } => {
+            rules.record_lists(&site, (file, counts), allowed)
+        }
+        RemoteReport::SnapshotWanted { site, vps, point, is_last } => {
+            rules.snapshot_for_source(&site, (vps, point), is_last)
+        }
+        RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
+        RemoteReport::SiteAnswered { site, told, taken_over } => {
+            rules.record_site_answer(&site, &told, taken_over)
+        }
     }
 }
 

@@ -28,6 +28,8 @@ const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
 /// The most copies that one host sends at once, and the most that it receives.
 const MAX_COPIES_PER_HOST: usize = 4;
+/// The most copies that go to one site at once, which is less than a site accepts.
+const MAX_COPIES_PER_SITE: usize = 4;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -39,7 +41,10 @@ impl Compute {
                 || (self.has_level_5() && plan.is_ahead_of_clock(now))
                 || self.awaiting_first_copy(plan).next().is_some()
         };
-        !self.open.is_empty() || self.plans().any(is_due) || self.has_queued_moves()
+        !self.open.is_empty()
+            || self.plans().any(is_due)
+            || self.has_queued_moves()
+            || self.untidy_dataset().is_some()
     }
 
     /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
@@ -162,6 +167,10 @@ impl Rules<'_> {
         let (destination, limit_mbps) = &run.settings;
         // Copies side by side would each use the whole of a limited rate.
         let waiting = (run.is_idle() || limit_mbps.is_none()).then_some(&run.waiting)?;
+        if let Destination::Site(site, _) = destination {
+            let open = self.compute.open_jobs().filter(|job| job.site.as_ref() == Some(site));
+            (open.count() < MAX_COPIES_PER_SITE).then_some(())?;
+        }
         let mut free = waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free);
         let (vps, (to, problem)) = free.find_map(|vps| {
             self.has_turn(|job| Some(job.at.host), vps.place.host).then_some(())?;
@@ -220,6 +229,13 @@ impl Rules<'_> {
             (Destination::Host(..), None) => {
                 (vps.place.clone(), missing("the server has left its pool".to_owned()))
             }
+            (Destination::Site(site, _), _) => {
+                let is_away = self.compute.is_at_site(vps.id, site);
+                (vps.place.clone(), missing(format!("the site {site} has taken it over")).filter(|_| is_away))
+            }
+            (Destination::Dataset(name), _) if self.compute.repository(name).is_some() => {
+                (vps.place.clone(), None)
+            }
             (Destination::Dataset(name), kind) => {
                 let place = self.compute.dataset(name)?.place.clone();
                 let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
@@ -243,6 +259,7 @@ impl Rules<'_> {
                 self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
             }
             Destination::Dataset(name) => format!("the dataset {name}"),
+            Destination::Site(name, _) => format!("the site {name}"),
         };
         let text = |text: &str| Text::new(text.as_bytes());
         let (server, to) = (text(&subject.name), text(&target));
@@ -276,5 +293,6 @@ fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpos
     match destination {
         Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
         Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),
+        Destination::Site(name, _) => SnapshotPurpose::SentToSite(name.clone()),
     }
 }

@@ -15,10 +15,10 @@ use crate::decide::access::reach::allow;
 use crate::decide::{Calendar, Refused};
 
 /// The most schedules of a cluster, and also the most datasets.
-const MAX_SCHEDULES: usize = 256;
+pub(super) const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
 /// of a dataset.
-const MAX_KEPT_POINTS: u32 = 64;
+pub(super) const MAX_KEPT_POINTS: u32 = 64;
 
 /// Whether a command adds its schedule or changes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -148,9 +148,22 @@ impl<'a> Rules<'a> {
             (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
                 check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
             }
+            (Destination::Site(site, keep), _)
+                if before.is_none_or(
+                    |before| matches!(before, Destination::Site(former, _) if former == site),
+                ) =>
+            {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
+                self.target_site(site).map(drop)
+            }
             (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
                 let advice = "is no dataset; `palisade backup dataset list` shows them";
-                self.compute.dataset(name).map(drop).ok_or_else(|| Refused::invalid("dataset", name, advice))
+                let is_opening = self.compute.repository(name).is_some_and(|state| !state.is_open);
+                self.compute
+                    .dataset(name)
+                    .filter(|_| !is_opening)
+                    .map(drop)
+                    .ok_or_else(|| Refused::invalid("dataset", name, advice))
             }
             _ => Err(Refused::Conflict("target_fixed", "a job keeps its target; add another job".to_owned())),
         }
@@ -184,20 +197,7 @@ impl<'a> Rules<'a> {
 
     pub(super) fn add_dataset(&self, dataset: Dataset) -> Decided {
         self.need_replication_privilege()?;
-        check_name("name", &dataset.name)?;
-        let Retention { last, daily, weekly, monthly } = dataset.retention;
-        for (field, count) in
-            [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
-        {
-            check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
-        }
-        let host = dataset.place.host;
-        self.survey_of_active_host(host)?;
-        if self.compute.pool(&dataset.place).is_none() || self.compute.is_being_removed(&dataset.place) {
-            let advice =
-                format!("is no pool of host {}; `palisade storage list` shows them", self.host_name(host));
-            return Err(Refused::invalid("pool", &dataset.place.pool, advice));
-        }
+        self.check_dataset(&dataset)?;
         if self.compute.dataset(&dataset.name).is_some() {
             return Err(Refused::Exists("dataset", dataset.name));
         }
@@ -205,6 +205,17 @@ impl<'a> Rules<'a> {
             return Err(Refused::Full("datasets", MAX_SCHEDULES));
         }
         Ok(vec![DatasetDefined { dataset }.into()])
+    }
+
+    pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
+        check_name("name", &dataset.name)?;
+        let Retention { last, daily, weekly, monthly } = dataset.retention;
+        for (field, count) in
+            [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
+        {
+            check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
+        }
+        self.need_pool(&dataset.place)
     }
 
     pub(super) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
@@ -217,6 +228,9 @@ impl<'a> Rules<'a> {
         };
         if self.compute.plans().any(uses) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));
+        }
+        if self.compute.repository(name).is_some() {
+            return self.remove_repository(name, with_backups);
         }
         let keeper = SnapshotPurpose::Backup(name.to_owned());
         let backups: Vec<_> = self.compute.points().filter(|point| point.keeper == keeper).collect();

@@ -27,9 +27,7 @@ impl<'a> Rules<'a> {
     pub(super) fn create(&self, new: NewVps, options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Decided {
         self.rights.need(Privilege::VpsEdit)?;
         self.check_new_name(&new.name)?;
-        let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
-        let usual = own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM);
-        let partition = new.partition.clone().unwrap_or_else(|| usual.to_owned());
+        let partition = new.partition.clone().unwrap_or_else(|| self.usual_partition().to_owned());
         self.check_partition(&partition)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine, &partition)?;
@@ -65,6 +63,12 @@ impl<'a> Rules<'a> {
             setup.map(|setup| GuestSetupSealed { job: self.new_job_id(), setup: setup.sealed }.into()),
         );
         Ok(events)
+    }
+
+    /// The partition of a new server for which the caller names none.
+    pub(super) fn usual_partition(&self) -> &'a str {
+        let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
+        own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM)
     }
 
     /// Returns the name or the path under which a new server's source is shown.
@@ -141,22 +145,28 @@ impl<'a> Rules<'a> {
         let mut profile = match card {
             Some(card) => VpsSpec {
                 name,
-                ..self.spec_with_copied_cards(&point.profile, &card, OldAddresses::KeptIfFree)?
+                ..self.spec_with_copied_cards(
+                    &self.compute.with_own_networks(point.profile.clone()),
+                    &card,
+                    OldAddresses::KeptIfFree,
+                )?
             },
             None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
         };
         let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
         profile.options = self.restored_options(&point.profile, present);
-        self.place_on(
-            point.place.host,
-            Needs { pool: Some(&point.place.pool), ..Needs::with_capacity(&profile) },
-        )?;
-        self.add_server(
-            profile,
-            point.place.clone(),
-            true,
-            JobKind::Restore { of: point.vps, point: point.id },
-        )
+        let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })
+    }
+
+    /// The pool in which a volume is made from a snapshot: the snapshot's own. Any host can fetch a
+    /// backup from a repository, so there the dataset's pool only comes first.
+    pub(super) fn place_for_copy_of(&self, point: &Point, needs: Needs<'_>) -> Result<PoolRef, Refused> {
+        let own = self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..needs });
+        match self.compute.repository_of(point) {
+            Some(_) => own.or_else(|_| self.place_near(point.place.host, needs)),
+            None => own,
+        }
     }
 
     /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
@@ -175,7 +185,7 @@ impl<'a> Rules<'a> {
         self.check_name_is_free(name)
     }
 
-    fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
+    pub(super) fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
         check_name("name", name)?;
         // A deleted server keeps its name for the restore, against callers who cannot restore it.
         let is_foreign = |id: &VpsId| {
@@ -195,10 +205,21 @@ impl<'a> Rules<'a> {
         VpsId::new(self.unique_bytes(b"vps"))
     }
 
-    fn add_server(&self, mut profile: VpsSpec, place: PoolRef, is_on: bool, work: JobKind) -> Decided {
+    pub(super) fn need_room_for_server(&self) -> Result<(), Refused> {
         if MAX_SERVERS <= self.compute.servers.len() {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
+        Ok(())
+    }
+
+    pub(super) fn add_server(
+        &self,
+        mut profile: VpsSpec,
+        place: PoolRef,
+        is_on: bool,
+        work: JobKind,
+    ) -> Decided {
+        self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject =
             Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
@@ -264,6 +285,9 @@ impl<'a> Rules<'a> {
     pub(super) fn set_power(&self, id: VpsId, is_on: bool, grace: Option<u32>) -> Decided {
         let vps = self.vps(id, Privilege::VpsOperate)?;
         let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
+        if is_on {
+            self.refuse_if_at_site(vps)?;
+        }
         let state = self.compute.state_of(vps);
         if state == VpsState::Deleting {
             self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
@@ -312,6 +336,9 @@ impl<'a> Rules<'a> {
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
             | JobKind::Stop { .. }
+            | JobKind::Import
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
             | JobKind::Restart => job.vps() == Some(vps),
         };
         self.compute.open_jobs().filter(uses_volume)

@@ -84,22 +84,28 @@ impl Rules<'_> {
                 refused
             }
         })?;
+        if self.compute.repository_of(point).is_some() {
+            let detail = "a backup in a repository replaces no data; restore it as a new server".to_owned();
+            return Err(Refused::Conflict("in_repository", detail));
+        }
         // The server's own pool may still hold the same snapshot as the base of its next copy.
         let from = &self.compute.point(vps.id, id, &vps.place).unwrap_or(point).place;
         self.need_active_host(vps.place.host)?;
         self.need_active_host(from.host)?;
-        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
-        let labels = self.compute.labels_of(vps.id);
-        let number =
-            labels.iter().filter_map(|label| label.strip_prefix("before-rollback-")?.parse::<u32>().ok());
-        let label = format!("before-rollback-{}", u64::from(number.max().unwrap_or(0)) + 1);
-        if labels.contains(&label.as_str()) {
-            return Err(Refused::Exists("snapshot", label));
-        }
+        let label = self.label_for_replaced_data(vps, "before-rollback-")?;
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         let work = JobKind::Rollback { point: id, from: from.clone(), label };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
         Ok(events)
+    }
+
+    /// The label for the snapshot that keeps the data which a job replaces: `prefix` and a number.
+    pub(super) fn label_for_replaced_data(&self, vps: &Vps, prefix: &str) -> Result<String, Refused> {
+        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
+        let labels = self.compute.labels_of(vps.id);
+        let number = labels.iter().filter_map(|label| label.strip_prefix(prefix)?.parse::<u32>().ok());
+        let label = format!("{prefix}{}", u64::from(number.max().unwrap_or(0)) + 1);
+        if labels.contains(&label.as_str()) { Err(Refused::Exists("snapshot", label)) } else { Ok(label) }
     }
 
     fn need_room_for_snapshot(&self, vps: &Vps, most: usize) -> Result<(), Refused> {

@@ -24,7 +24,9 @@ use super::job::{Job, Run};
 use super::leases::HostLeases;
 use super::points::PointFacts;
 use super::protection::{Deleted, History};
+use super::repositories::RepositoryState;
 use super::service::ServiceFacts;
+use super::sites::Sites;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -175,9 +177,9 @@ impl ScheduleState {
         2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning)).count()
     }
 
-    /// Whether the schedule replicates to a host, rather than making backups.
+    /// Whether the schedule replicates to a host or a site, rather than making backups.
     pub const fn is_replication(&self) -> bool {
-        matches!(self.schedule.destination, Destination::Host(..))
+        matches!(self.schedule.destination, Destination::Host(..) | Destination::Site(..))
     }
 
     /// Whether the schedule's selection includes this server.
@@ -191,6 +193,7 @@ impl ScheduleState {
             && match self.schedule.destination {
                 Destination::Host(host, _) => host != vps.place.host,
                 Destination::Dataset(_) => vps.profile.exclusion == BackupExclusion::Never,
+                Destination::Site(..) => true,
             }
     }
 
@@ -244,6 +247,9 @@ pub struct Compute {
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<PointId, PointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
+    /// The repositories of the datasets that have one, under the keys of `datasets`.
+    pub(super) repositories: BTreeMap<String, RepositoryState>,
+    pub(super) sites: Sites,
     pub(super) plans: BTreeMap<String, ScheduleState>,
     /// Addresses that servers no longer use. Phones still contact them, so they are not used as
     /// decoys.
@@ -280,6 +286,11 @@ impl Compute {
     /// and drains.
     pub fn has_level_11(&self) -> bool {
         Level::new(11) <= self.level
+    }
+
+    /// Whether all hosts can read the events of log format level 12: sites and repositories.
+    pub fn has_level_12(&self) -> bool {
+        Level::new(12) <= self.level
     }
 
     /// The hosts that have, or had, an engine service.
@@ -451,7 +462,8 @@ impl Compute {
         self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
     }
 
-    /// The ids of the keys that decrypt the root passwords of running jobs.
+    /// The ids of the keys that decrypt the root passwords of running jobs, and the secrets of
+    /// repositories and sites.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let key = |job: &Job| {
             if let JobKind::Create { password: Some(sealed), .. } = &job.work {
@@ -461,7 +473,9 @@ impl Compute {
             }
         };
         let of_setups = self.open_jobs().filter_map(|job| Some(job.setup.as_ref()?.key));
-        self.open_jobs().filter_map(key).chain(of_setups).collect()
+        let of_repositories = self.repositories.values().map(|state| state.repository.secrets.key);
+        let of_sites = self.sites().map(|state| state.site.key.key);
+        self.open_jobs().filter_map(key).chain(of_setups).chain(of_repositories).chain(of_sites).collect()
     }
 
     /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns
@@ -471,6 +485,10 @@ impl Compute {
             ("virtual servers", self.servers().any(|vps| vps.profile.partition == partition)),
             ("networks", self.networks().any(|network| network.partition == partition)),
             ("backups", self.points().any(|point| point.profile.partition == partition)),
+            (
+                "sites",
+                self.sites().filter_map(|state| state.site.terms()).any(|terms| terms.partition == partition),
+            ),
         ];
         uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
     }

@@ -4,7 +4,7 @@
 //! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
 //! step.
 
-use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, Step};
+use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
 
 use super::rules::Rules;
 
@@ -30,6 +30,9 @@ pub(super) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
         JobKind::Restart => &[Stop],
         JobKind::Stop { .. } => &[Step::AwaitIdle],
+        JobKind::Import => &[Step::Receive],
+        JobKind::AdoptPool(_) => &[Step::AdoptPool],
+        JobKind::Tidy(_) => &[Step::Tidy],
     }
 }
 
@@ -50,7 +53,11 @@ pub(super) fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
             Step::Start,
         ],
         JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
+        JobKind::Copy { keeper: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
         JobKind::MakePool { .. }
+        | JobKind::Import
+        | JobKind::AdoptPool(_)
+        | JobKind::Tidy(_)
         | JobKind::ChangePool(_)
         | JobKind::Create { .. }
         | JobKind::Restore { .. }
@@ -71,7 +78,9 @@ impl Rules<'_> {
     /// any host cannot read that event, the job keeps the default steps, so an upgrade delays no
     /// job.
     pub(super) fn job_planned_event(&self, JobStarted { job, work, at, .. }: &JobStarted) -> Option<Event> {
-        let steps = current_steps(work, at);
+        let is_upload =
+            matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
+        let steps = if is_upload { &[Step::Snapshot, Step::Upload] } else { current_steps(work, at) };
         let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
         (steps != default_steps(work, at) && planned.level() <= self.model.level()).then_some(planned)
     }

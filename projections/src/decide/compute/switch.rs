@@ -22,7 +22,9 @@ impl<'a> Rules<'a> {
         self.need_another_host(vps, to)?;
         self.need_active_host(vps.place.host)?;
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
-        let mut known = self.compute.points_of(id).iter().rev().map(|point| &point.place).chain(former);
+        let in_pools =
+            self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
+        let mut known = in_pools.rev().map(|point| &point.place).chain(former);
         let pool = known
             .find(|place| place.host == to && self.compute.pool(place).is_some())
             .map(|place| place.pool.as_str());
@@ -42,6 +44,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
         check_text("reason", &reason)?;
+        self.refuse_if_at_site(vps)?;
         if is_forced {
             self.rights.need(Privilege::VpsTakeoverForce)?;
         }
@@ -72,6 +75,9 @@ impl<'a> Rules<'a> {
             | JobKind::AddImage { .. }
             | JobKind::Create { .. }
             | JobKind::Restore { .. }
+            | JobKind::Import
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
             | JobKind::Delete
             | JobKind::Drill { .. } => false,
         };
@@ -118,8 +124,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn start_test_boot(&self, point: &Point) -> Decided {
-        let needs = Needs { pool: Some(&point.place.pool), nics: &[], ..Needs::of(&point.profile) };
-        let place = self.place_on(point.place.host, needs)?;
+        let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
     }
 

@@ -14,7 +14,7 @@ pub(super) const DEFAULT_MEMORY: u64 = 512 << 20;
 /// The least and the most memory of a server, in bytes. No init starts with less; no host has more.
 const MEMORY_BYTES_RANGE: (u64, u64) = (16 << 20, 16 << 40);
 /// The maximum length of a name, in bytes.
-const LONGEST_NAME: usize = 31;
+pub(super) const LONGEST_NAME: usize = 31;
 /// The maximum length of a path, in bytes.
 const LONGEST_PATH: usize = 255;
 

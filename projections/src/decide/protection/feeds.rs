@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::settings::check_range;
-use crate::decide::Rejection;
+use crate::decide::{Rejection, SITE_FEED_SCHEME};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::feeds::provider;
 use crate::url::{UrlError, WebUrl};
@@ -99,7 +99,9 @@ impl Feed {
             next_retry(*since, retry, tried.map_or(leads_since, |tried| tried.max(leads_since)))
         });
         let waits = [usual, after_failure, self.waits_until(), tried.map(|tried| tried.after(retry))];
-        (self.mode != RuleMode::Off).then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
+        let is_sent = self.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes());
+        (self.mode != RuleMode::Off && !is_sent)
+            .then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
     }
 
     /// Until when its provider has asked not to be asked.
@@ -186,6 +188,12 @@ impl Feeds {
 pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<Event>, Rejection> {
     let held = feeds.get(wished.feed());
     let judged = match (wished, held) {
+        // A feed that a source sends has no URL to check, and can still be switched on and off.
+        (FeedEvent::Subscribed(subscribed), Some(held))
+            if held.url == subscribed.url && held.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes()) =>
+        {
+            Some(FeedEvent::Subscribed(FeedSubscribed { lasts_seconds: held.lasts.as_secs(), ..subscribed }))
+        }
         (FeedEvent::Subscribed(subscribed), held) => {
             check(&subscribed)?;
             if held.is_none() && MAX_FEEDS <= feeds.0.len() {

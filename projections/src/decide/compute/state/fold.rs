@@ -65,6 +65,25 @@ impl Compute {
             }
             ComputeEvent::JobDeadlineSet(set) => self.apply_deadline(set, at),
             ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
+            ComputeEvent::RepositoryDefined(defined) => self.apply_repository_defined(defined),
+            ComputeEvent::StateBackedUp(done) => {
+                self.repositories.entry(done.dataset.clone()).and_modify(|state| state.state_at = Some(at));
+            }
+            ComputeEvent::VpsAdopted(adopted) => {
+                self.servers.entry(adopted.subject.id).and_modify(|vps| vps.epoch = adopted.epoch);
+            }
+            ComputeEvent::SiteDefined(defined) => self.apply_site_defined(&defined.site),
+            ComputeEvent::SiteRemoved(removed) => self.apply_site_removed(&removed.site),
+            ComputeEvent::SiteJudged(judged) => self.change_site(&judged.site, |state| {
+                let since = state.problem.as_ref().map_or(at, |(since, _)| *since);
+                state.problem = judged.problem.clone().map(|problem| (since, problem));
+            }),
+            ComputeEvent::SiteAllowlistSet(set) => {
+                self.change_site(&set.site, |state| state.allowlist.clone_from(&set.networks));
+            }
+            ComputeEvent::SitePointExpected(expected) => self.apply_point_expected(expected, at),
+            ComputeEvent::SitePointReceived(received) => self.apply_point_received(received),
+            ComputeEvent::WhereaboutsSet(set) => self.apply_whereabouts(set, at),
             ComputeEvent::NetworkDefined(defined) => {
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
@@ -100,10 +119,15 @@ impl Compute {
             }
             ComputeEvent::VpsAdded(added) => self.apply_vps_added(added, at),
             ComputeEvent::VpsChanged(changed) => self.apply_vps_changed(changed),
-            ComputeEvent::VpsPowerSet(set) => self.change_desired_state(set.subject.id, |vps| {
-                (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
-                vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
-            }),
+            ComputeEvent::VpsPowerSet(set) => {
+                self.change_source_server(set.subject.id, |own| {
+                    own.returning = own.returning.filter(|_| !set.is_on)
+                });
+                self.change_desired_state(set.subject.id, |vps| {
+                    (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
+                    vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
+                });
+            }
             ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
             ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
@@ -125,7 +149,7 @@ impl Compute {
                 }
             }
             ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
-            ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted),
+            ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
             ComputeEvent::LeftoverRemoved(removed) => drop(self.leftovers.remove(&removed.leftover)),
             ComputeEvent::PointKept(kept) => self.keep_point(&kept.point),
             ComputeEvent::PointLost(lost) => {
@@ -134,13 +158,19 @@ impl Compute {
                 });
             }
             ComputeEvent::PointMeasured(measured) => {
-                self.facts.entry(measured.point).and_modify(|facts| facts.bytes = Some(measured.bytes));
+                self.facts.entry(measured.point).and_modify(|facts| {
+                    facts.bytes = Some(measured.bytes);
+                    facts.arrival = facts.arrival.map(|(at, bytes)| (at, bytes.min(measured.bytes)));
+                });
             }
             ComputeEvent::PointChecked(checked) => self.record_check(checked, at),
             ComputeEvent::DatasetDefined(defined) => {
                 self.datasets.insert(defined.dataset.name.clone(), defined.dataset.clone());
             }
-            ComputeEvent::DatasetRemoved(removed) => drop(self.datasets.remove(&removed.name)),
+            ComputeEvent::DatasetRemoved(removed) => {
+                self.forget_repository(&removed.name);
+                self.datasets.remove(&removed.name);
+            }
             ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
@@ -223,7 +253,7 @@ impl Compute {
             id: *id,
             profile: profile.clone(),
             place: place.clone(),
-            epoch: Epoch::new(1),
+            epoch: self.source_server(*id).map_or(Epoch::new(1), |own| own.epoch),
             former_place: None,
             created_at: at,
             is_on: *is_on,
@@ -242,6 +272,7 @@ impl Compute {
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
+        self.deleted.remove(id);
         self.servers.insert(*id, vps);
     }
 
@@ -336,6 +367,7 @@ impl Compute {
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
         let gone = self.servers.remove(&id);
+        gone.iter().for_each(|vps| self.forget_server_in_sites(id, vps.epoch));
         self.retire_addresses(gone.iter().flat_map(|vps| vps.profile.addresses()).map(|own| own.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
@@ -352,6 +384,7 @@ impl Compute {
         self.count_failover(&job);
         self.note_copy_target(&job);
         self.note_attempt_in_drains(&job);
+        self.note_job_in_repository(&job);
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());
             run.jobs.push(job.id);
@@ -414,8 +447,11 @@ impl Compute {
             problem: None,
             mac_held_by: None,
             deadline: None,
+            repository: None,
+            site: None,
             end: None,
         };
+        let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };
         if job.has_own_epoch() { Job { epoch: job.epoch.next(), ..job } } else { job }
     }
 
@@ -423,6 +459,7 @@ impl Compute {
         let Some(job) = self.jobs.get_mut(id) else { return };
         job.end = Some((at, ending.clone()));
         let job = job.clone();
+        self.note_job_in_repository(&job);
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
         for forgotten in self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_JOBS)) {
@@ -434,7 +471,9 @@ impl Compute {
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
         }
-        if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending) {
+        if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
+            && *of != vps
+        {
             self.inherit_history(vps, *of);
         }
         if let (JobKind::Drill { .. }, JobOutcome::Completed, Some(vps)) =
@@ -463,10 +502,19 @@ impl Compute {
         plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
     }
 
-    fn apply_leftovers_noted(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted) {
+    fn apply_leftovers_noted(&mut self, LeftoversNoted { job, leftovers }: &LeftoversNoted, at: Timestamp) {
         for leftover in leftovers {
             if let LeftoverKind::Snapshot(id) = leftover.remains {
+                self.change_source_server(leftover.vps, |own| {
+                    own.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
+                });
+                let point = self.point(leftover.vps, id, &leftover.place).cloned();
+                let is_in_repository = self.expire(point.as_ref(), at);
+                point.iter().for_each(|point| self.pass_bytes_on(point));
                 self.forget_points(leftover.vps, |point| point.id == id && point.place == leftover.place);
+                if is_in_repository {
+                    continue;
+                }
             }
             self.leftovers.insert(leftover.clone(), *job);
         }

@@ -1,0 +1,91 @@
+//! Other clusters, repositories, and pools that the cluster does not know.
+
+use engine_protocol::{Holding, RepositoryAccess};
+use futures_util::future::BoxFuture;
+use log_format::event::{PoolRef, Problem, Rate, Sealed};
+use log_format::ids::{ClusterId, HostId, PairingId, PointId, VpsId};
+use log_format::time::Timestamp;
+use projections::decide::Pairing;
+use serde::{Deserialize, Serialize};
+
+/// The purpose for which the JSON of [`engine_protocol::RepositorySecrets`] is sealed.
+pub const REPOSITORY_SECRETS: &str = "password and keys of a repository";
+
+/// An invitation that is not in the log yet.
+#[derive(Debug)]
+pub struct DraftInvitation {
+    /// What the other cluster's administrator gets. It is a secret, and is shown once.
+    pub text: String,
+    /// The pairing.
+    pub id: PairingId,
+    /// This cluster's key for the pairing.
+    pub key: Sealed,
+    /// SHA-256 of the secret in the text.
+    pub secret_hash: [u8; 32],
+}
+
+/// What a site says that it keeps of this cluster. It is another cluster's word.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteInventory {
+    /// The most bytes that the copies may take.
+    pub quota_bytes: Option<u64>,
+    /// The bytes that count against the quota.
+    pub used_bytes: u64,
+    /// The recovery points, for each server the oldest first.
+    pub points: Vec<PointAtSite>,
+}
+
+/// A recovery point that a site keeps of this cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PointAtSite {
+    /// The server, by its id in this cluster.
+    pub vps: VpsId,
+    /// The server's name when the point was taken.
+    pub name: String,
+    /// The recovery point.
+    pub id: PointId,
+    /// When it was taken.
+    pub taken_at: Timestamp,
+    /// Before this time no newer point displaces it.
+    pub held_until: Timestamp,
+    /// Whether it passed its last drill; `None`: it had none.
+    pub has_passed: Option<bool>,
+}
+
+/// Reaches what lies outside the cluster's log. Every call has a time limit, and its errors are
+/// for people.
+pub trait Remotes: Send + Sync + 'static {
+    /// The id under which this cluster signs its manifests.
+    fn cluster(&self) -> ClusterId;
+
+    /// Makes the key and the text of an invitation. `id` is that of a source which is invited
+    /// again. `address` is where the source reaches `host`; `None`: that host's cluster address.
+    fn draft_invitation(
+        &self,
+        id: Option<PairingId>,
+        host: HostId,
+        address: Option<String>,
+    ) -> BoxFuture<'_, Result<DraftInvitation, Problem>>;
+
+    /// Uses an invitation up at its site. `id` is the pairing that it must be for, if a site is
+    /// paired again.
+    fn pair(&self, invitation: String, id: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>>;
+
+    /// Asks the site with this name for the recovery points that it keeps.
+    fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>>;
+
+    /// Asks the site with this name now which servers it runs, and records its answer.
+    fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>>;
+
+    /// Measures the link from this host to the site with this name.
+    fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>>;
+
+    /// Checks the address of a repository like every outside address.
+    fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>>;
+
+    /// Checks the address of a dataset's repository, and opens its secrets.
+    fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>>;
+
+    /// The servers of which a pool has data, whether the log knows them or not.
+    fn holdings(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>>;
+}

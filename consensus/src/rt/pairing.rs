@@ -1,0 +1,194 @@
+//! Connections between two paired clusters, on the cluster port of one of them.
+//!
+//! Each side has a key for this pairing alone, and knows the hash of the other's. No authority is
+//! involved, so neither key opens anything else in either cluster.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use log_format::ids::PairingId;
+use rustls::client::Resumption;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error as TlsError,
+    ServerConfig, SignatureScheme,
+};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use tokio::net::TcpStream;
+use tokio_rustls::{StartHandshake, TlsConnector};
+
+use super::bulk::{RawStream, Serving};
+use super::tls::{key_hash, no_tls12, without_memory};
+
+/// Leads only to the [`PairingDesk`].
+pub(super) const PAIRING_ALPN: &[u8] = b"palisade-site";
+/// What follows the pairing's id in the server name.
+const NAME_SUFFIX: &str = ".invalid";
+
+/// One side's key for a pairing, with a certificate that it has signed itself.
+#[derive(Clone)]
+pub struct PairingKey {
+    /// The certificate in DER.
+    pub certificate: Vec<u8>,
+    /// The key in PKCS #8.
+    pub key: Vec<u8>,
+}
+
+impl PairingKey {
+    /// The hash by which the other side knows this key.
+    pub fn pin(&self) -> Option<[u8; 32]> {
+        key_hash(&CertificateDer::from(self.certificate.as_slice())).ok()
+    }
+
+    fn parts(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+        (vec![self.certificate.clone().into()], PrivateKeyDer::Pkcs8(self.key.clone().into()))
+    }
+}
+
+/// A client that has proved its key, which may be any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Visitor {
+    /// The pairing that it has named.
+    pub pairing: PairingId,
+    /// The hash of its key.
+    pub pin: [u8; 32],
+}
+
+/// Serves other clusters.
+pub trait PairingDesk: Send + Sync + 'static {
+    /// This cluster's key for a pairing; `None`: there is no such pairing.
+    fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
+
+    /// Whether a visitor is the paired cluster. Any other one counts among the strangers.
+    fn is_paired(&self, visitor: Visitor) -> bool;
+
+    /// Serves a connection to its end.
+    fn serve(self: Arc<Self>, visitor: Visitor, stream: RawStream) -> Serving;
+}
+
+/// Connects to the cluster that has the key with the hash `pin`. It has no time limit.
+pub async fn connect(
+    address: SocketAddr,
+    pairing: PairingId,
+    key: &PairingKey,
+    pin: [u8; 32],
+) -> io::Result<RawStream> {
+    let (chain, key) = key.parts();
+    let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .map_err(io::Error::other)?
+        .dangerous()
+        .with_custom_certificate_verifier(KeyVerifier::of(Some(pin)))
+        .with_client_auth_cert(chain, key)
+        .map_err(io::Error::other)?;
+    config.resumption = Resumption::disabled();
+    config.alpn_protocols = vec![PAIRING_ALPN.to_vec()];
+    let name = ServerName::try_from(format!("{pairing}{NAME_SUFFIX}")).map_err(io::Error::other)?;
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(RawStream::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?.into()))
+}
+
+/// Finishes the handshake of a client that has asked for [`PAIRING_ALPN`].
+pub(super) async fn accept(
+    desk: &dyn PairingDesk,
+    start: StartHandshake<TcpStream>,
+) -> io::Result<(Visitor, RawStream)> {
+    let unknown = || io::Error::other("the client names no pairing of this cluster");
+    let pairing =
+        start.client_hello().server_name().and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
+    let pairing = pairing.ok_or_else(unknown)?;
+    let (chain, key) = desk.key(pairing).await.ok_or_else(unknown)?.parts();
+    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .map_err(io::Error::other)?
+        .with_client_cert_verifier(KeyVerifier::of(None))
+        .with_single_cert(chain, key)
+        .map_err(io::Error::other)?;
+    let stream = start.into_stream(Arc::new(without_memory(config, PAIRING_ALPN))).await?;
+    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).ok_or_else(unknown)?;
+    let pin = key_hash(shown).map_err(io::Error::other)?;
+    Ok((Visitor { pairing, pin }, RawStream::new(stream.into())))
+}
+
+/// Has the other side prove that it owns the key in its certificate, and reads nothing else there.
+#[derive(Debug)]
+struct KeyVerifier {
+    /// The hash that the key must have; `None`: the caller compares it after the handshake.
+    pin: Option<[u8; 32]>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl KeyVerifier {
+    fn of(pin: Option<[u8; 32]>) -> Arc<Self> {
+        Arc::new(Self { pin, algorithms: ring::default_provider().signature_verification_algorithms })
+    }
+
+    fn check(&self, shown: &CertificateDer<'_>) -> Result<(), TlsError> {
+        let is_right = key_hash(shown).is_ok_and(|hash| self.pin.is_none_or(|pin| pin == hash));
+        is_right.then_some(()).ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))
+    }
+}
+
+/// The methods that rustls wants of both kinds of verifiers.
+macro_rules! signature_checks {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            _message: &[u8],
+            _cert: &CertificateDer<'_>,
+            _dss: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, TlsError> {
+            Err(no_tls12())
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            cert: &CertificateDer<'_>,
+            dss: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, TlsError> {
+            verify_tls13_signature(message, cert, dss, &self.algorithms)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            self.algorithms.supported_schemes()
+        }
+    };
+}
+
+impl ServerCertVerifier for KeyVerifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        _intermediates: &[CertificateDer<'_>],
+        _server_name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        _now: UnixTime,
+    ) -> Result<ServerCertVerified, TlsError> {
+        self.check(end_entity).map(|()| ServerCertVerified::assertion())
+    }
+
+    signature_checks!();
+}
+
+impl ClientCertVerifier for KeyVerifier {
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        _intermediates: &[CertificateDer<'_>],
+        _now: UnixTime,
+    ) -> Result<ClientCertVerified, TlsError> {
+        self.check(end_entity).map(|()| ClientCertVerified::assertion())
+    }
+
+    signature_checks!();
+}

@@ -1,0 +1,222 @@
+//! Events about sites: other clusters that keep recovery points of this one, or whose recovery
+//! points this one keeps. See docs/internals/sites.md.
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, PoolRef, Problem, Sealed, Subject};
+use crate::ids::{HostId, PairingId, PointId, VpsId};
+use crate::time::Timestamp;
+
+/// Another cluster with which this one is paired.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Site {
+    /// The other cluster's name in this one.
+    pub name: String,
+    /// The pairing.
+    pub id: PairingId,
+    /// This cluster's key and certificate for the pairing, encrypted.
+    pub key: Sealed,
+    /// SHA-256 of the other cluster's public key; `None`: no cluster is paired now.
+    pub pin: Option<[u8; 32]>,
+    /// Which way the copies go.
+    pub role: SiteRole,
+}
+
+/// What another cluster is to this one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SiteRole {
+    /// It keeps copies of this cluster, and listens at this host and port.
+    Target(String),
+    /// It sends copies to this cluster.
+    Source(SourceTerms),
+}
+
+/// The terms on which a cluster keeps the copies of another one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceTerms {
+    /// The host that receives and holds the copies.
+    pub host: HostId,
+    /// The partition that owns the copies, and the servers that are taken over.
+    pub partition: String,
+    /// The most bytes that the copies may take; `None`: what the pools can spare.
+    pub quota_bytes: Option<u64>,
+    /// For so many days the first recovery point of each day stays, whatever the source asks.
+    pub keep_days: u16,
+    /// SHA-256 of the secret of an unused invitation, and the end of that invitation.
+    pub invitation: Option<([u8; 32], Timestamp)>,
+    /// Networks of the source, each with the network that stands for it here.
+    pub networks: Vec<(String, String)>,
+}
+
+impl Site {
+    /// The terms, if the other cluster sends its copies to this one.
+    pub const fn terms(&self) -> Option<&SourceTerms> {
+        if let SiteRole::Source(terms) = &self.role { Some(terms) } else { None }
+    }
+
+    /// Turns a server's id at the source into its id at the site, and back.
+    pub fn other_id(&self, vps: VpsId) -> VpsId {
+        let mixed = u128::from_be_bytes(vps.get()) ^ u128::from_be_bytes(self.id.get());
+        VpsId::new(mixed.to_be_bytes())
+    }
+}
+
+/// A site was invited, paired or changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteDefined {
+    /// The site's new settings.
+    pub site: Site,
+}
+
+impl SiteDefined {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site.name);
+        out.word("paired", self.site.pin.is_some());
+        match &self.site.role {
+            SiteRole::Target(address) => out.string("address", address),
+            SiteRole::Source(terms) => {
+                out.word("host", terms.host);
+                out.string("partition", &terms.partition);
+                out.list("quota_bytes", terms.quota_bytes.iter());
+                out.word("keep_days", terms.keep_days);
+                out.list("invited_until", terms.invitation.iter().map(|(_, until)| until));
+                let networks = terms.networks.iter().map(|(theirs, own)| format!("{theirs}/{own}"));
+                out.strings("networks", &Vec::from_iter(networks));
+            }
+        }
+    }
+}
+
+/// A site was removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteRemoved {
+    /// The site's name.
+    pub site: String,
+}
+
+impl SiteRemoved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site);
+    }
+}
+
+/// A site that keeps this cluster's copies does not answer, or answers again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteJudged {
+    /// The site's name.
+    pub site: String,
+    /// Why the site does not answer; `None`: it answers.
+    pub problem: Option<Problem>,
+}
+
+impl SiteJudged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site);
+        out.word("answers", self.problem.is_none());
+        self.problem.iter().for_each(|problem| problem.list_fields(out));
+    }
+}
+
+/// A source begins to send a recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SitePointExpected {
+    /// The source's name.
+    pub site: String,
+    /// The server, by its id in this cluster.
+    pub vps: VpsId,
+    /// The recovery point.
+    pub point: PointId,
+    /// The pool that receives it.
+    pub place: PoolRef,
+}
+
+impl SitePointExpected {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site);
+        out.word("id", self.vps);
+        out.word("point", self.point);
+        self.place.list_fields(out);
+    }
+}
+
+/// A source's recovery point has arrived whole. The same entry keeps it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SitePointReceived {
+    /// The server, by its id in this cluster.
+    pub vps: VpsId,
+    /// The recovery point.
+    pub point: PointId,
+    /// When it arrived, by this cluster's clock.
+    pub at: Timestamp,
+    /// The length of its stream.
+    pub bytes: u64,
+    /// Whether the server answered SIP when it was taken.
+    pub answers_sip: bool,
+}
+
+impl SitePointReceived {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("id", self.vps);
+        out.word("point", self.point);
+        out.word("at", self.at);
+        out.word("bytes", self.bytes);
+        out.word("answers_sip", self.answers_sip);
+    }
+}
+
+/// A source has another allowlist, which a takeover of its servers brings into force.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteAllowlistSet {
+    /// The source's name.
+    pub site: String,
+    /// The addresses and networks, at most [`Self::MAX`].
+    pub networks: Vec<IpNet>,
+}
+
+impl SiteAllowlistSet {
+    /// The most networks of one source. That many fill about a third of an event's maximum size.
+    pub const MAX: usize = 1_000;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site);
+        out.word("networks", self.networks.len());
+    }
+}
+
+/// Which of two paired clusters runs a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Whereabouts {
+    /// The site has taken the server over.
+    AtSite,
+    /// The server was stopped at the site, and goes back with this last snapshot.
+    Returning(PointId),
+    /// The source runs the server, and the site has only its recovery points.
+    AtSource,
+}
+
+/// A server was taken over by a site, or goes back to its source. Each cluster writes what it knows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WhereaboutsSet {
+    /// The other cluster's name.
+    pub site: String,
+    /// The server in this cluster.
+    pub subject: Subject,
+    /// Where the server is now.
+    pub whereabouts: Whereabouts,
+}
+
+impl WhereaboutsSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.string("site", &self.site);
+        match self.whereabouts {
+            Whereabouts::AtSite => out.word("is", "at_site"),
+            Whereabouts::AtSource => out.word("is", "at_source"),
+            Whereabouts::Returning(point) => {
+                out.word("is", "returning");
+                out.word("point", point);
+            }
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! The commands about what lies outside the cluster: archives, pools of other clusters,
+//! repositories and sites. Variants are only added at the end, and their fields never change.
+
+use ipnet::IpNet;
+use log_format::event::{
+    Dataset, Point, PoolRef, Problem, Repository, Sealed, SharedFile, StoreKind, VpsSpec,
+};
+use log_format::ids::{Epoch, HostId, PairingId, PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::NicRequest;
+
+/// A server that comes from outside the cluster, with what its new owner chooses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Newcomer {
+    /// The settings that it brings, unchecked.
+    pub spec: VpsSpec,
+    /// Its name; `None`: the one that it brings.
+    pub name: Option<String>,
+    /// Its partition; `None`: the one that it brings if the caller has that, or else the caller's.
+    pub partition: Option<String>,
+    /// Its primary network card; `None`: it gets no network.
+    pub card: Option<NicRequest>,
+    /// Whether it is started.
+    pub is_on: bool,
+}
+
+/// A snapshot that lies in an adopted pool, or a backup that lies in a repository.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundCopy {
+    /// Its server.
+    pub vps: VpsId,
+    /// Its id.
+    pub point: PointId,
+    /// When it was taken.
+    pub taken_at: Timestamp,
+    /// The label under which a user kept it.
+    pub label: Option<String>,
+    /// The settings of its server, unchecked.
+    pub spec: VpsSpec,
+    /// The size of its files, if that is known.
+    pub bytes: Option<u64>,
+}
+
+impl FoundCopy {
+    /// The most copies in one command; each takes up to two of a log entry's 1,024 events.
+    pub const MAX: usize = 100;
+}
+
+/// What an administrator sets for a cluster that sends its copies here. `None`: it stays as it is,
+/// or has its default.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct SourceChange {
+    /// The most bytes that the copies may take; 0: no quota.
+    pub quota_bytes: Option<u64>,
+    /// For how many days the first recovery point of each day stays.
+    pub keep_days: Option<u16>,
+}
+
+/// An invitation to another cluster to send its copies here.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewInvitation {
+    /// The other cluster's name in this one. A source of that name is invited again, and keeps its
+    /// recovery points.
+    pub name: String,
+    /// The pairing: that of the source with this name, if there is one.
+    pub id: PairingId,
+    /// This cluster's key for the pairing.
+    pub key: Sealed,
+    /// SHA-256 of the invitation's secret.
+    pub secret_hash: [u8; 32],
+    /// The host that receives the copies.
+    pub host: HostId,
+    /// The partition that owns the copies; `None`: `system`.
+    pub partition: Option<String>,
+    /// Quota and retention.
+    pub terms: SourceChange,
+}
+
+/// A site that has accepted this cluster's key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pairing {
+    /// The pairing.
+    pub id: PairingId,
+    /// This cluster's key for the pairing.
+    pub key: Sealed,
+    /// SHA-256 of the site's public key.
+    pub pin: [u8; 32],
+    /// The host and port at which the site listens.
+    pub address: String,
+}
+
+/// A user's command about archives, adopted pools, repositories or sites.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RemoteCommand {
+    /// Make a server from an archive that the caller sends next, on this host and in this pool.
+    Import(Box<Newcomer>, Option<HostId>, Option<String>),
+    /// Make the pool at this path one of the cluster, under this name.
+    AdoptPool(PoolRef, String),
+    /// Make a volume in a pool a server, with this id and epoch.
+    AdoptServer(PoolRef, VpsId, Epoch, Box<Newcomer>),
+    /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
+    AdoptPoints(PoolRef, Vec<FoundCopy>),
+    /// Add a dataset whose backups are in a repository.
+    AddRepository(Dataset, Repository),
+    /// Give such a dataset other settings or keys.
+    ChangeRepository(Dataset, Repository),
+    /// Invite another cluster to send its copies here.
+    Invite(NewInvitation),
+    /// Add a site under this name, or pair the site of this name again.
+    AddSite(String, Pairing),
+    /// Change the terms of a source.
+    ChangeSource(String, SourceChange),
+    /// End a pairing. The flag says whether a source's recovery points are removed too; if they
+    /// stay, so does the source's name.
+    RemoveSite(String, bool),
+    /// Say which network stands for a source's network with this name; `None`: none any more.
+    MapNetwork(String, String, Option<String>),
+    /// Run a source's server here, from this recovery point or else its newest one.
+    TakeOver(VpsId, Option<PointId>),
+    /// Fetch a server back from the site that has taken it over.
+    FailBack(VpsId),
+}
+
+/// What a host has learnt from a repository or from another cluster. Ids are this cluster's.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RemoteReport {
+    /// The repository of this dataset has these backups.
+    Found(String, Vec<FoundCopy>),
+    /// The repository of this dataset lacks these backups.
+    Missing(String, Vec<PointId>),
+    /// The cluster's state is in the repository of this dataset.
+    StateBackedUp(String),
+    /// A cluster with this key shows the secret with this hash.
+    Paired {
+        /// The name of the source.
+        site: String,
+        /// SHA-256 of the secret.
+        secret_hash: [u8; 32],
+        /// SHA-256 of the source's public key.
+        pin: [u8; 32],
+    },
+    /// A source offers a recovery point.
+    Offered {
+        /// The name of the source.
+        site: String,
+        /// The recovery point.
+        copy: Box<FoundCopy>,
+        /// The kind of store that it needs.
+        store: StoreKind,
+        /// How many of the server's newest points the source wants to stay.
+        keep: u16,
+    },
+    /// The offered recovery point has arrived whole.
+    Received {
+        /// The name of the source.
+        site: String,
+        /// The recovery point. Its size is the length of its stream.
+        copy: Box<FoundCopy>,
+        /// Whether its server answered SIP.
+        answers_sip: bool,
+        /// How many of the server's newest points the source wants to stay.
+        keep: u16,
+    },
+    /// A source has these blocks and this allowlist.
+    Lists {
+        /// The name of the source.
+        site: String,
+        /// The shared file with the blocked networks.
+        file: SharedFile,
+        /// The number of networks in that file, and of those that were left out.
+        counts: (u32, u32),
+        /// The allowlist.
+        allowed: Vec<IpNet>,
+    },
+    /// A source wants a snapshot of its server that runs here. It is repeated until the snapshot
+    /// is in the log.
+    SnapshotWanted {
+        /// The name of the source.
+        site: String,
+        /// The server.
+        vps: VpsId,
+        /// The id that the snapshot gets.
+        point: PointId,
+        /// Whether the server is stopped first.
+        is_last: bool,
+    },
+    /// A source tells of its failbacks. One server at most is removed at a time.
+    Failbacks {
+        /// The name of the source.
+        site: String,
+        /// The servers that it is fetching.
+        open: Vec<VpsId>,
+        /// The servers that it runs again, each with the last snapshot that it has fetched.
+        done: Vec<(VpsId, PointId)>,
+    },
+    /// A site has answered, or has not.
+    SiteAnswered {
+        /// The name of the site.
+        site: String,
+        /// The finished failbacks that the question named.
+        told: Vec<(VpsId, PointId)>,
+        /// The servers that the site has taken over, or why that is not known.
+        taken_over: Result<Vec<VpsId>, Problem>,
+    },
+}
+
+impl FoundCopy {
+    /// The same as a point of this cluster.
+    pub(in crate::decide::compute) fn into_point(
+        self,
+        place: PoolRef,
+        keeper: log_format::event::SnapshotPurpose,
+    ) -> Point {
+        Point { vps: self.vps, id: self.point, place, keeper, taken_at: self.taken_at, profile: self.spec }
+    }
+}

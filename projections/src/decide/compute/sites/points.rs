@@ -1,0 +1,260 @@
+//! The site's rules for the recovery points of a source: which it accepts, and which stay.
+//!
+//! The source may have been broken into. So the site counts by its own clock, and holds the *first*
+//! point of each hour and day: no later point can displace that one.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{
+    Event, Leftover, LeftoverKind, Point, PointKept, PoolRef, SitePointExpected, SitePointReceived,
+    SnapshotPurpose, SourceTerms, StoreKind, VpsSpec,
+};
+use log_format::ids::{JobId, PointId, VpsId};
+use log_format::time::Timestamp;
+
+use super::SourceServer;
+use crate::decide::Refused;
+use crate::decide::compute::command::FoundCopy;
+use crate::decide::compute::endings::{leftover_in, snapshot};
+use crate::decide::compute::newcomers::MAX_FOUND_POINTS;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::schedules::MAX_KEPT_POINTS;
+use crate::decide::compute::servers::MAX_SERVERS;
+use crate::decide::compute::state::Compute;
+
+/// The most recovery points of one source that are on their way, or lie unfinished in a pool.
+pub const MAX_OFFERS: usize = 8;
+const HOUR: Duration = Duration::from_secs(3_600);
+const DAY: Duration = Duration::from_secs(86_400);
+
+impl SourceServer {
+    /// What may lie in a pool of a recovery point that has not arrived whole.
+    pub(super) fn unfinished_point(&self, vps: VpsId) -> Option<Leftover> {
+        self.expected.as_ref().map(|(point, place)| leftover_in(place, vps, LeftoverKind::Snapshot(*point)))
+    }
+}
+
+/// Until when the site holds each of a server's points, given their arrivals from the oldest on.
+fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
+    let rules = [(HOUR, DAY * u32::from(0 < keep_days)), (DAY, DAY * u32::from(keep_days))];
+    let mut seen = BTreeSet::new();
+    let until = |at: &Timestamp| {
+        let period = |length: Duration| at.since(Timestamp::ZERO).as_secs() / length.as_secs();
+        let firsts = rules.into_iter().filter(|(length, _)| seen.insert((*length, period(*length))));
+        at.after(firsts.map(|(_, hold)| hold).max().unwrap_or_default())
+    };
+    arrivals.iter().map(until).collect()
+}
+
+impl Compute {
+    fn arrival_of(&self, point: &Point) -> (Timestamp, u64) {
+        self.facts(point).and_then(|facts| facts.arrival).unwrap_or((point.taken_at, 0))
+    }
+
+    /// The recovery points of a source's server, the oldest first, each with the time before which
+    /// the source cannot displace it.
+    pub fn held_points(&self, vps: VpsId, terms: &SourceTerms) -> Vec<(&Point, Timestamp)> {
+        let arrivals = Vec::from_iter(self.points_from_site(vps).map(|point| self.arrival_of(point).0));
+        self.points_from_site(vps).zip(holds(&arrivals, terms.keep_days)).collect()
+    }
+
+    /// The most bytes that a source's points can take: for each server all of its oldest point,
+    /// and the streams of the later ones.
+    pub fn bytes_of_source(&self, site: &str) -> u64 {
+        let of_server = |(vps, _)| {
+            self.points_from_site(vps).enumerate().map(|(place, point)| {
+                let whole = self.facts(point).and_then(|facts| facts.bytes).filter(|_| place == 0);
+                self.arrival_of(point).1.max(whole.unwrap_or(0))
+            })
+        };
+        self.servers_of_source(site).flat_map(of_server).fold(0, u64::saturating_add)
+    }
+
+    /// The bytes that a source's quota has left; `None`: it has no quota.
+    pub fn room_of_source(&self, site: &str) -> Option<u64> {
+        let quota = self.site(site)?.site.terms()?.quota_bytes?;
+        Some(quota.saturating_sub(self.bytes_of_source(site)))
+    }
+
+    /// Whether an id is that of a snapshot or a job of another server, or of an image.
+    pub(in crate::decide::compute) fn is_point_of_another(&self, id: PointId, vps: VpsId) -> bool {
+        let is_own = self.points_of(vps).iter().any(|point| point.id == id);
+        (self.facts.contains_key(&id) && !is_own)
+            || self.job(JobId::new(id.get())).is_some_and(|job| job.vps() != Some(vps))
+    }
+
+    /// Lets the point after a dropped one count the dropped stream too, since it may share all of
+    /// that data. Only a measured size of the oldest point ends that.
+    pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &Point) {
+        let mut later = self.points_from_site(dropped.vps).skip_while(|point| point.id != dropped.id).skip(1);
+        let Some(next) = later.next().map(|point| point.id) else { return };
+        drop(later);
+        let is_oldest = self.points_from_site(dropped.vps).next().is_some_and(|point| point.id == dropped.id);
+        let whole = self.facts(dropped).and_then(|facts| facts.bytes).filter(|_| is_oldest);
+        let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
+        if let Some(facts) = self.facts.get_mut(&next)
+            && let Some((_, own)) = &mut facts.arrival
+        {
+            *own = own.saturating_add(bytes).min(facts.bytes.unwrap_or(u64::MAX).max(*own));
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// Refuses a server that is not this source's, and one that runs here.
+    fn check_source_server(&self, site: &str, vps: VpsId, name: &str) -> Result<(), Refused> {
+        let is_known = self.compute.vps(vps).is_some()
+            || !self.compute.points_of(vps).is_empty()
+            || self.compute.job(JobId::new(vps.get())).is_some()
+            || self.compute.images().any(|added| added.image.id.snapshot().0 == vps);
+        match self.compute.source_server(vps) {
+            Some(own) if own.site != site => Err(Refused::Exists("virtual server", vps.to_string())),
+            None if is_known => Err(Refused::Exists("virtual server", vps.to_string())),
+            None if MAX_SERVERS <= self.compute.servers_of_source(site).count() => {
+                Err(Refused::Full("servers of one source", MAX_SERVERS))
+            }
+            Some(_) if self.compute.vps(vps).is_some() || self.has_volume_to_remove(vps) => {
+                let detail =
+                    format!("the site has taken {name} over, and takes no copy of it until its failback");
+                Err(Refused::Conflict("taken_over", detail))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    pub(super) fn has_volume_to_remove(&self, vps: VpsId) -> bool {
+        let mut left = self.compute.leftovers().map(|(leftover, _)| leftover);
+        left.any(|leftover| leftover.vps == vps && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
+    }
+
+    /// Accepts the offer of a recovery point, and chooses its pool.
+    pub(in crate::decide::compute) fn expect_point(
+        &self,
+        name: &str,
+        copy: &FoundCopy,
+        (store, keep): (StoreKind, u16),
+    ) -> Decided {
+        let (_, terms) = self.source(name)?;
+        let spec = self.checked_spec_of_source(&copy.spec, &terms.partition)?;
+        self.check_source_server(name, copy.vps, &spec.name)?;
+        if self.compute.is_point_of_another(copy.point, copy.vps) || store.engine() != spec.engine {
+            return Err(Refused::Exists("recovery point", copy.point.to_string()));
+        }
+        if self.compute.points_of(copy.vps).iter().any(|point| point.id == copy.point) {
+            return Ok(Vec::new());
+        }
+        let mut leftovers = self.surplus_of_source(copy.vps, terms, keep.max(1).into());
+        if leftovers.is_empty() {
+            self.need_room_for_point(name, terms, copy.vps)?;
+        }
+        let place = self.pool_for_source(terms, copy.vps, store)?;
+        let known = self.compute.source_server(copy.vps);
+        let is_expected = known.is_some_and(|own| own.expected == Some((copy.point, place.clone())));
+        leftovers.extend(known.filter(|_| !is_expected).and_then(|own| own.unfinished_point(copy.vps)));
+        let others = self
+            .compute
+            .servers_of_source(name)
+            .filter(|(id, own)| *id != copy.vps && own.expected.is_some());
+        let mut others = Vec::from_iter(others);
+        others.sort_by_key(|(_, own)| Reverse(own.offered_at));
+        leftovers
+            .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, own)| own.unfinished_point(id)));
+        let expected = SitePointExpected { site: name.to_owned(), vps: copy.vps, point: copy.point, place };
+        let mut events = self.mark_for_removal(None, leftovers);
+        events.extend((!is_expected).then(|| expected.into()));
+        Ok(events)
+    }
+
+    fn need_room_for_point(&self, name: &str, terms: &SourceTerms, vps: VpsId) -> Result<(), Refused> {
+        if MAX_FOUND_POINTS <= self.compute.points_of(vps).len() {
+            return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
+        }
+        match terms.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
+            Some(quota) => Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota))),
+            None => Ok(()),
+        }
+    }
+
+    /// The pool that has the server's newest point, so that only changes are sent, or else any.
+    fn pool_for_source(&self, terms: &SourceTerms, vps: VpsId, store: StoreKind) -> Result<PoolRef, Refused> {
+        let suits = |place: &&PoolRef| {
+            place.host == terms.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
+        };
+        if let Some(place) = self.compute.points_from_site(vps).rev().map(|point| &point.place).find(suits) {
+            return Ok(place.clone());
+        }
+        let pool = self
+            .compute
+            .pool_of(terms.host, store)
+            .map_err(|lack| self.host_not_ready_error(terms.host, &lack))?;
+        Ok(PoolRef { host: terms.host, pool: pool.name.clone() })
+    }
+
+    /// Keeps the expected recovery point, and drops those whose time is over.
+    pub(in crate::decide::compute) fn keep_received_point(
+        &self,
+        name: &str,
+        copy: FoundCopy,
+        (answers_sip, keep): (bool, u16),
+    ) -> Decided {
+        let (_, terms) = self.source(name)?;
+        if self.compute.points_from_site(copy.vps).any(|point| point.id == copy.point) {
+            return Ok(Vec::new());
+        }
+        let spec: VpsSpec = self.checked_spec_of_source(&copy.spec, &terms.partition)?;
+        self.check_source_server(name, copy.vps, &spec.name)?;
+        let expected = self.compute.source_server(copy.vps).and_then(|own| own.expected.clone());
+        let (_, place) = expected
+            .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.vps))
+            .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;
+        let (vps, at, bytes) = (copy.vps, self.now.clock, copy.bytes.unwrap_or(0));
+        // Transfers side by side have each had all the room that was left when they began.
+        if let Some(quota) = terms.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
+            return Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota)));
+        }
+        let received = SitePointReceived { vps, point: copy.point, at, bytes, answers_sip };
+        let copy = FoundCopy { spec, taken_at: copy.taken_at.min(at), ..copy };
+        let point = copy.into_point(place, SnapshotPurpose::FromSite(name.to_owned()));
+        let surplus = self.surplus_of_source(vps, terms, usize::from(keep.max(1)) - 1);
+        let kept: [Event; 2] = [PointKept { point }.into(), received.into()];
+        Ok(kept.into_iter().chain(self.mark_for_removal(None, surplus)).collect())
+    }
+
+    /// The points of a server that the site holds no longer, apart from the `newest` ones.
+    fn surplus_of_source(&self, vps: VpsId, terms: &SourceTerms, newest: usize) -> Vec<Leftover> {
+        let newest = newest.min(MAX_KEPT_POINTS as usize);
+        let older = self.compute.held_points(vps, terms).into_iter().rev().skip(newest);
+        let over =
+            older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_job(point));
+        over.map(|(point, _)| snapshot(point)).collect()
+    }
+}
+
+/// The error for a source that has used its quota up.
+pub fn quota_in_words(site: &str, quota: u64) -> String {
+    format!(
+        "the quota of {} at the site is used up; raise it there with `palisade site set {site} --quota SIZE`, or keep \
+         fewer points",
+        bytes_in_words(quota)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_point_of_an_hour_is_held_for_a_day_and_that_of_a_day_for_the_set_days() {
+        let start = Timestamp::parse("2027-01-04T22:10:00Z").unwrap();
+        let arrivals = [0, 1, 50, 51, 110].map(|minutes| start.after(Duration::from_secs(minutes * 60)));
+        let hours = |days| {
+            let held = holds(&arrivals, days).into_iter().zip(arrivals);
+            Vec::from_iter(held.map(|(until, at)| until.since(at).as_secs() / 3_600))
+        };
+        assert_eq!(hours(7), [168, 0, 24, 0, 168]);
+        assert_eq!(hours(0), [0; 5]);
+    }
+}

@@ -1,0 +1,284 @@
+//! The site's rules for running the servers of a source, and for giving them back.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use ipnet::IpNet;
+use log_format::event::{
+    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobStarted, Point,
+    Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceTerms, Subject, Text, VpsAdded,
+    VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
+};
+use log_format::ids::{JobId, PointId, RunId, VpsId};
+
+use crate::decide::compute::command::NicRequest;
+use crate::decide::compute::newcomers::MAX_FOUND_POINTS;
+use crate::decide::compute::nics::OldAddresses;
+use crate::decide::compute::placement::Needs;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+use crate::decide::compute::values::LONGEST_NAME;
+use crate::decide::{MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, Refused};
+
+/// What the URL of a feed begins with if a source sends its entries.
+pub const SITE_FEED_SCHEME: &str = "site:";
+/// The most servers that one log entry starts again after a failed failback.
+const MAX_RESTARTS_PER_ENTRY: usize = 256;
+
+/// The name of the feed that holds the blocks of a source.
+pub fn site_feed_name(site: &str) -> Text {
+    Text::new(format!("{:.MAX_FEED_NAME$}", format!("site-{site}")).as_bytes())
+}
+
+/// The address with the same host part in another range; `None` if the families differ.
+fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
+    match (address, range) {
+        (IpAddr::V4(old), IpNet::V4(range)) => {
+            Some(Ipv4Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits()).into())
+        }
+        (IpAddr::V6(old), IpNet::V6(range)) => {
+            Some(Ipv6Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits()).into())
+        }
+        (IpAddr::V4(_), IpNet::V6(_)) | (IpAddr::V6(_), IpNet::V4(_)) => None,
+    }
+}
+
+impl Compute {
+    /// The servers of a source that this cluster has taken over, and has not given back.
+    pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Vps> {
+        let here = self.servers_of_source(site).filter_map(|(id, _)| self.vps(id));
+        here.filter(|vps| !matches!(self.state_of(vps), VpsState::Creating | VpsState::Deleting))
+    }
+
+    /// The networks of a source's server for which none stands here.
+    pub fn unmapped_networks<'a>(&self, spec: &'a VpsSpec, terms: &SourceTerms) -> Vec<&'a str> {
+        let names = spec.addresses().map(|own| own.network.as_str());
+        let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, terms).is_none()));
+        unmapped.dedup();
+        unmapped
+    }
+
+    fn mapped_range(&self, theirs: &str, terms: &SourceTerms) -> Option<(&String, IpNet)> {
+        let (_, own) = terms.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
+        self.network(own).map(|network| (&network.name, network.range))
+    }
+
+    /// The settings that the source has last sent for a server. A snapshot for a failback has the
+    /// settings of this cluster instead.
+    pub fn spec_at_source(&self, point: &Point) -> VpsSpec {
+        let is_sent = |point: &&Point| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
+        let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.vps).rfind(is_sent));
+        sent.unwrap_or(point).profile.clone()
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn take_over_from_source(
+        &self,
+        id: VpsId,
+        point: Option<PointId>,
+    ) -> Decided {
+        self.rights.need(Privilege::VpsTakeover)?;
+        self.rights.need(Privilege::VpsTakeoverForce)?;
+        self.need_all_partitions()?;
+        let missing =
+            || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
+        let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
+        let (_, terms) = self.source(site)?;
+        let from = self.compute.points_from_site(id).rfind(|own| point.is_none_or(|wanted| own.id == wanted));
+        let from = from.ok_or_else(missing)?;
+        if self.compute.vps(id).is_some() || self.has_volume_to_remove(id) {
+            let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
+            return Err(Refused::Conflict("taken_over", detail));
+        }
+        let mut profile = self.spec_at_site(site, terms, &self.compute.spec_at_source(from))?;
+        let place =
+            self.place_on(from.place.host, Needs { pool: Some(&from.place.pool), ..Needs::of(&profile) })?;
+        self.need_room_for_server()?;
+        self.compute.add_limits_for_quotas(&mut profile);
+        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let whereabouts = Whereabouts::AtSite;
+        let mut events = vec![
+            WhereaboutsSet { site: site.clone(), subject: subject.clone(), whereabouts }.into(),
+            VpsAdded { vps: id, profile, place: place.clone(), is_on: true }.into(),
+        ];
+        events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: from.id })?);
+        events.extend(self.switch_lists(site, RuleMode::Enforce));
+        Ok(events)
+    }
+
+    /// The settings of a source's server here. An address keeps its host part if that is free, and
+    /// a card its MAC address. A name that is taken gets the source's name behind it.
+    fn spec_at_site(&self, site: &str, terms: &SourceTerms, theirs: &VpsSpec) -> Result<VpsSpec, Refused> {
+        if let Some(network) = self.compute.unmapped_networks(theirs, terms).first() {
+            let detail = format!(
+                "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
+            );
+            return Err(Refused::Conflict("network_missing", detail));
+        }
+        let mut old = VpsSpec { partition: terms.partition.clone(), ..theirs.clone() };
+        for own in old.nics.iter_mut().flat_map(|card| &mut card.addresses) {
+            if let Some((name, range)) = self.compute.mapped_range(&own.network, terms) {
+                (own.network, own.address) =
+                    (name.clone(), in_range(own.address, range).unwrap_or(own.address));
+            }
+        }
+        if self.check_name_is_free(&old.name).is_err() {
+            old.name = format!("{:.LONGEST_NAME$}", format!("{}-{site}", old.name));
+            self.check_name_is_free(&old.name)?;
+        }
+        match old.nics.is_empty() {
+            true => Ok(old),
+            false => self.spec_with_copied_cards(&old, &NicRequest::default(), OldAddresses::KeptIfFree),
+        }
+    }
+
+    /// Records the blocks of a source as a feed, which is off until a takeover, and its allowlist.
+    pub(in crate::decide::compute) fn record_lists(
+        &self,
+        site: &str,
+        (file, (entries, left_out)): (SharedFile, (u32, u32)),
+        mut allowed: Vec<IpNet>,
+    ) -> Decided {
+        self.source(site)?;
+        let feed = site_feed_name(site);
+        let mut events = Vec::new();
+        match self.model.feeds.get(&feed) {
+            Some(held) if held.url == feed_url(site) => {}
+            None if self.model.feeds.iter().count() < MAX_FEEDS => {
+                let is_serving = self.compute.taken_from(site).next().is_some();
+                events.push(subscription(
+                    site,
+                    if is_serving { RuleMode::Enforce } else { RuleMode::Off },
+                    self.actor(),
+                ));
+            }
+            None => return Err(Refused::Full("feeds", MAX_FEEDS)),
+            Some(_) => return Err(Refused::Exists("feed", feed.visible())),
+        }
+        events.push(Event::Feed(FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out })));
+        allowed.truncate(SiteAllowlistSet::MAX);
+        if self.compute.site(site).is_some_and(|state| state.allowlist != allowed) {
+            events.push(SiteAllowlistSet { site: site.to_owned(), networks: allowed }.into());
+        }
+        Ok(events)
+    }
+
+    fn switch_lists(&self, site: &str, mode: RuleMode) -> Option<Event> {
+        let held = self.model.feeds.get(&site_feed_name(site)).filter(|held| held.url == feed_url(site))?;
+        (held.mode != mode).then(|| subscription(site, mode, self.actor()))
+    }
+
+    pub(super) fn unsubscribe_lists(&self, site: &str) -> Option<Event> {
+        let feed = site_feed_name(site);
+        self.model.feeds.get(&feed).filter(|held| held.url == feed_url(site))?;
+        Some(Event::Feed(FeedEvent::Unsubscribed(FeedUnsubscribed { feed, by: self.actor() })))
+    }
+
+    /// Finds a server that this cluster runs for a source.
+    fn taken_server(&self, site: &'a str, id: VpsId) -> Option<&'a Vps> {
+        self.compute.taken_from(site).find(|vps| vps.id == id)
+    }
+
+    /// Does the next thing for a snapshot that a source wants for its failback: stops the server
+    /// if it is the last one, and then starts the job that takes it.
+    pub(in crate::decide::compute) fn snapshot_for_source(
+        &self,
+        name: &str,
+        (id, point): (VpsId, PointId),
+        is_last: bool,
+    ) -> Decided {
+        let (site, terms) = self.source(name)?;
+        let refuse = |detail: String| Err(Refused::Conflict("cannot_fail_back", detail));
+        let Some(vps) = self.taken_server(&site.name, id) else {
+            return refuse("the site does not have this server any more".to_owned());
+        };
+        let (server, job) = (&vps.profile.name, JobId::new(point.get()));
+        if vps.place.host != terms.host {
+            let host = self.host_name(terms.host);
+            return refuse(format!(
+                "{server} has moved at the site; run `palisade vps move {server} --to {host}` there"
+            ));
+        }
+        if self.compute.is_point_of_another(point, id) || MAX_FOUND_POINTS <= self.compute.points_of(id).len()
+        {
+            return Err(Refused::Exists("recovery point", point.to_string()));
+        }
+        let is_held = self.compute.source_server(id).is_some_and(|own| own.returning == Some(point));
+        match self.compute.job(job).map(|job| (job, job.end.as_ref().map(|(_, outcome)| outcome))) {
+            Some(_) if is_last && !is_held => refuse(format!("{server} was started again at the site")),
+            Some((_, Some(log_format::event::JobOutcome::Failed(problem)))) => {
+                refuse(format!("the site cannot take a snapshot of {server}: {problem}"))
+            }
+            Some(_) => Ok(Vec::new()),
+            None if is_last && !is_held => {
+                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
+                let stop = VpsPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
+                let whereabouts = Whereabouts::Returning(point);
+                Ok(vec![WhereaboutsSet { site: name.to_owned(), subject, whereabouts }.into(), stop.into()])
+            }
+            None if is_last && self.compute.state_of(vps) != VpsState::Stopped => Ok(Vec::new()),
+            None => {
+                self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+                let (at, keeper) = (vps.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
+                let work =
+                    JobKind::Copy { run: RunId::new(point.get()), to: at.clone(), keeper, limit_mbps: None };
+                Ok(vec![JobStarted { job, subject: Some(vps.subject()), at, work, by: self.actor() }.into()])
+            }
+        }
+    }
+
+    /// Removes one server that its source runs again, or else starts those again whose failback
+    /// has failed. A server is removed only while it is as its last snapshot, which stays.
+    pub(in crate::decide::compute) fn follow_failbacks(
+        &self,
+        name: &str,
+        open: &[VpsId],
+        done: &[(VpsId, PointId)],
+    ) -> Decided {
+        let (site, _) = self.source(name)?;
+        let stopped = || {
+            let taken = self.compute.taken_from(&site.name);
+            taken.filter_map(|vps| Some((vps, self.compute.source_server(vps.id)?.returning?)))
+        };
+        let set = |vps: &Vps, whereabouts| WhereaboutsSet {
+            site: name.to_owned(),
+            subject: vps.subject(),
+            whereabouts,
+        };
+        let is_back = |(vps, last): &(&Vps, PointId)| {
+            done.contains(&(vps.id, *last)) && self.compute.point(vps.id, *last, &vps.place).is_some()
+        };
+        if let Some((vps, _)) = stopped().find(is_back) {
+            let is_last = self.compute.taken_from(&site.name).count() == 1;
+            let lists = self.switch_lists(name, RuleMode::Off).filter(|_| is_last);
+            return Ok([
+                vec![set(vps, Whereabouts::AtSource).into()],
+                self.delete(vps.id)?,
+                Vec::from_iter(lists),
+            ]
+            .concat());
+        }
+        let given_up = stopped().filter(|(vps, _)| !open.contains(&vps.id)).take(MAX_RESTARTS_PER_ENTRY);
+        let started = given_up.flat_map(|(vps, _)| {
+            let start =
+                VpsPowerSet { subject: vps.subject(), is_on: true, grace_seconds: vps.profile.grace_seconds };
+            [set(vps, Whereabouts::AtSite).into(), start.into()]
+        });
+        Ok(started.collect())
+    }
+}
+
+fn feed_url(site: &str) -> Text {
+    Text::new(format!("{SITE_FEED_SCHEME}{site}").as_bytes())
+}
+
+fn subscription(site: &str, mode: RuleMode, by: Actor) -> Event {
+    let (feed, url) = (site_feed_name(site), feed_url(site));
+    Event::Feed(FeedEvent::Subscribed(FeedSubscribed {
+        feed,
+        url,
+        lasts_seconds: MAX_FEED_SECONDS,
+        mode,
+        by,
+    }))
+}

@@ -1,0 +1,116 @@
+//! The manifests that describe a server and its snapshots to another cluster.
+
+use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
+use ipnet::IpNet;
+use log_format::event::{JobKind, Nic, NicAddress, Output, Point, SnapshotPurpose, Step, VpsSpec};
+use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::{Compute, FoundCopy, Job, Vps};
+
+/// Writes the manifests of one cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct Manifests<'a> {
+    /// The cluster's servers and networks.
+    pub compute: &'a Compute,
+    /// The cluster's id.
+    pub cluster: ClusterId,
+}
+
+impl Manifests<'_> {
+    /// The manifest of a server's volume.
+    pub fn of_server(self, vps: &Vps) -> Manifest {
+        self.of_spec(vps.id, &vps.profile, vps.created_at)
+    }
+
+    /// The manifest of a snapshot, a recovery point or a backup.
+    pub fn of_point(self, point: &Point) -> Manifest {
+        Manifest {
+            point: Some(point.id),
+            label: if let SnapshotPurpose::Labelled(label) = &point.keeper {
+                Some(label.clone())
+            } else {
+                None
+            },
+            answers_sip: self.compute.facts(point).is_some_and(|facts| facts.answered_sip),
+            ..self.of_spec(point.vps, &point.profile, point.taken_at)
+        }
+    }
+
+    /// The manifest of the snapshot that a job has taken and is copying.
+    pub fn of_copy(self, job: &Job) -> Option<Manifest> {
+        let (vps, taken) = (self.compute.vps(job.vps()?)?, job.result_of(Step::Snapshot)?);
+        Some(Manifest {
+            point: Some(job.point()),
+            answers_sip: taken.output == Output::Tried(true),
+            ..self.of_spec(vps.id, &vps.profile, taken.at)
+        })
+    }
+
+    /// The manifests of the volumes on a host, each with its pool and its server's epoch.
+    pub fn of_volumes_on(self, host: HostId) -> impl Iterator<Item = (String, Epoch, Manifest)> {
+        let own = self.compute.servers().filter(move |vps| vps.place.host == host);
+        own.map(move |vps| (vps.place.pool.clone(), vps.epoch, self.of_server(vps)))
+    }
+
+    /// The manifests of the copies that are on their way to a host, each with its pool. So a copy
+    /// describes itself before it counts as made.
+    pub fn of_copies_to(self, host: HostId) -> impl Iterator<Item = (String, Manifest)> {
+        self.compute.open_jobs().filter_map(move |job| {
+            let JobKind::Copy { to, .. } = &job.work else { return None };
+            let is_here = to.host == host && job.repository.is_none();
+            Some((to.pool.clone(), is_here.then(|| self.of_copy(job))??))
+        })
+    }
+
+    fn of_spec(self, id: VpsId, spec: &VpsSpec, taken_at: Timestamp) -> Manifest {
+        let address = |own: &NicAddress| {
+            let network =
+                self.compute.network(&own.network).filter(|network| network.range.contains(&own.address));
+            let with_prefix =
+                network.and_then(|network| IpNet::new(own.address, network.range.prefix_len()).ok());
+            ManifestAddress {
+                network: own.network.clone(),
+                address: with_prefix.unwrap_or_else(|| own.address.into()),
+                gateway: network.map(|network| network.gateway),
+            }
+        };
+        let card = |nic: &Nic| ManifestCard {
+            number: nic.number,
+            mac: nic.mac,
+            addresses: nic.addresses.iter().map(address).collect(),
+        };
+        Manifest {
+            format: Manifest::FORMAT,
+            name: spec.name.clone(),
+            id,
+            point: None,
+            taken_at,
+            cluster: self.cluster,
+            label: None,
+            answers_sip: false,
+            partition: spec.partition.clone(),
+            engine: spec.engine,
+            origin: spec.origin.clone(),
+            memory_bytes: spec.memory_bytes,
+            may_emulate: spec.may_emulate,
+            grace_seconds: spec.grace_seconds,
+            cards: spec.nics.iter().map(card).collect(),
+            exclusion: spec.exclusion,
+            rules: spec.rules.clone(),
+            options: spec.options.clone(),
+        }
+    }
+}
+
+/// The copy that a manifest describes; `None` if it describes a volume.
+pub fn found_copy(manifest: &Manifest, bytes: Option<u64>) -> Option<FoundCopy> {
+    Some(FoundCopy {
+        vps: manifest.id,
+        point: manifest.point?,
+        taken_at: manifest.taken_at,
+        label: manifest.label.clone(),
+        spec: manifest.spec(),
+        bytes,
+    })
+}

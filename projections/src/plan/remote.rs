@@ -1,0 +1,104 @@
+//! What a host does for a step that needs a repository or a site.
+
+use engine_protocol::{Manifest, RepositoryRequest, TransferRequest};
+use log_format::event::{Destination, JobKind, Step, StoreKind};
+use log_format::ids::PointId;
+
+use super::manifests::Manifests;
+use super::servers::{drill_copy_fence, fence};
+use crate::decide::{Compute, Job};
+
+/// The work of one step outside the cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RemoteStep {
+    /// A request to the repository of the dataset with this name.
+    InRepository(String, RepositoryRequest),
+    /// A copy to a site.
+    Send {
+        /// The site's name.
+        site: String,
+        /// The transfer, as the own engine service knows it.
+        transfer: TransferRequest,
+        /// The description of the snapshot.
+        manifest: Box<Manifest>,
+        /// The kind of store that holds the snapshot.
+        store: StoreKind,
+        /// How many of the server's newest points the site is asked to keep.
+        keep: u16,
+    },
+    /// A copy from a site that runs the server.
+    Fetch {
+        /// The site's name.
+        site: String,
+        /// The transfer, as the own engine service knows it.
+        transfer: TransferRequest,
+        /// Whether the site stops the server first.
+        is_last: bool,
+    },
+}
+
+/// The work of a job's current step; `None` if that needs neither a repository nor a site.
+pub fn remote_step(manifests: Manifests<'_>, job: &Job) -> Option<RemoteStep> {
+    let (compute, step) = (manifests.compute, job.step()?);
+    if let Some(dataset) = &job.repository {
+        return repository_request(manifests, job)
+            .map(|request| RemoteStep::InRepository(dataset.clone(), request));
+    }
+    let site = job.site.clone()?;
+    if step == Step::SendToSite {
+        let run = job.run().and_then(|run| compute.run(run)).map(|(_, run)| &run.settings.0);
+        let Some(Destination::Site(_, keep)) = run else { return None };
+        let base = compute.last_sent_to(&site, job.vps()?).filter(|base| base.place == job.at);
+        return Some(RemoteStep::Send {
+            transfer: transfer(compute, job, job.point(), base.map(|base| base.id))?,
+            manifest: Box::new(manifests.of_copy(job)?),
+            store: compute.pool(&job.at)?.kind,
+            keep: *keep,
+            site,
+        });
+    }
+    let is_last = step == Step::LastFetch;
+    let point = if is_last { job.source_point()? } else { job.second_point() };
+    let transfer = TransferRequest { is_return: true, ..transfer(compute, job, point, None)? };
+    (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch { site, transfer, is_last })
+}
+
+const fn limit_of(job: &Job) -> Option<u32> {
+    if let JobKind::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None }
+}
+
+fn transfer(compute: &Compute, job: &Job, point: PointId, base: Option<PointId>) -> Option<TransferRequest> {
+    Some(TransferRequest {
+        job: job.id,
+        fence: fence(compute, job.vps()?)?,
+        point,
+        from_pool: job.at.pool.clone(),
+        to_host: job.at.host,
+        to_pool: job.at.pool.clone(),
+        expected_base: base,
+        limit_mbps: limit_of(job),
+        is_return: false,
+    })
+}
+
+fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryRequest> {
+    let (compute, step, pool) = (manifests.compute, job.step()?, job.at.pool.clone());
+    if step == Step::Tidy {
+        let state = compute.repository(job.repository.as_ref()?)?;
+        let expired = state.expired.keys().copied().collect();
+        Some(RepositoryRequest::Tidy { expired, may_create: !state.is_open })
+    } else if step == Step::Upload {
+        let manifest = Box::new(manifests.of_copy(job)?);
+        Some(RepositoryRequest::Upload {
+            pool,
+            snapshot: job.snapshot_point(),
+            manifest,
+            limit_mbps: limit_of(job),
+        })
+    } else {
+        let is_drill = matches!(job.work, JobKind::Drill { .. });
+        let fence = if is_drill { drill_copy_fence(job) } else { fence(compute, job.vps()?)? };
+        let point = job.source_point().filter(|_| step == Step::MakeVolume)?;
+        Some(RepositoryRequest::Restore { fence, pool, point })
+    }
+}

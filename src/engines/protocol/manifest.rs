@@ -1,0 +1,181 @@
+//! The description that lies beside the data of a server: in a pool, an archive or a repository.
+//!
+//! People read its JSON, and later versions must read it too. So ids, times and addresses are text,
+//! members are only added, and unknown ones are ignored.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, VpsOption, VpsSpec};
+use log_format::ids::{ClusterId, PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// What another cluster needs to run a server from its data. It may come from anyone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// The version of this form: [`Manifest::FORMAT`].
+    pub format: u32,
+    /// The server's name.
+    pub name: String,
+    /// The server's id in the cluster that made the copy.
+    #[serde(with = "text")]
+    pub id: VpsId,
+    /// The snapshot; `None`: the server's volume, or an export of it.
+    #[serde(with = "text")]
+    pub point: Option<PointId>,
+    /// When the snapshot was taken. For a volume: when the server was added.
+    #[serde(with = "text")]
+    pub taken_at: Timestamp,
+    /// The cluster that made the copy.
+    #[serde(with = "text")]
+    pub cluster: ClusterId,
+    /// The label under which a user keeps the snapshot.
+    pub label: Option<String>,
+    /// Whether the server answered SIP when the snapshot was taken.
+    pub answers_sip: bool,
+    /// The partition that owns the server.
+    pub partition: String,
+    /// Whether the server is a container or a virtual machine.
+    #[serde(with = "text")]
+    pub engine: EngineKind,
+    /// The template or image from which the server was first made.
+    pub origin: String,
+    /// The server's memory, in bytes.
+    pub memory_bytes: u64,
+    /// Whether `qemu` may emulate the processor.
+    pub may_emulate: bool,
+    /// The seconds that the server gets to shut down.
+    pub grace_seconds: u32,
+    /// The server's network cards.
+    pub cards: Vec<ManifestCard>,
+    /// When backup jobs leave the server out.
+    #[serde(with = "text")]
+    pub exclusion: BackupExclusion,
+    /// The server's overrides of the cluster's protection rules.
+    pub rules: OwnRules,
+    /// The options that differ from their default.
+    pub options: Vec<VpsOption>,
+}
+
+/// A network card in a [`Manifest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ManifestCard {
+    /// The N in the card's name `ethN`.
+    pub number: u8,
+    /// The card's MAC address.
+    #[serde(with = "text")]
+    pub mac: Mac,
+    /// The card's addresses.
+    pub addresses: Vec<ManifestAddress>,
+}
+
+/// An address in a [`Manifest`], with what is needed to make its network again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ManifestAddress {
+    /// The network's name.
+    pub network: String,
+    /// The address, with the prefix of its network.
+    pub address: IpNet,
+    /// The network's gateway; `None`: the network was removed.
+    pub gateway: Option<IpAddr>,
+}
+
+impl Manifest {
+    /// The form that this version writes. It reads no later one.
+    pub const FORMAT: u32 = 1;
+    /// The name of the file in an archive, where it is the first entry, and in a repository.
+    pub const FILE: &str = "manifest.json";
+    /// The most bytes of its JSON. The largest server needs a quarter of that.
+    pub const MAX_BYTES: usize = 64 << 10;
+
+    /// The settings that it describes, unchecked.
+    pub fn spec(&self) -> VpsSpec {
+        let address =
+            |own: &ManifestAddress| NicAddress { network: own.network.clone(), address: own.address.addr() };
+        let nic = |card: &ManifestCard| Nic {
+            number: card.number,
+            mac: card.mac,
+            addresses: card.addresses.iter().map(address).collect(),
+        };
+        VpsSpec {
+            name: self.name.clone(),
+            partition: self.partition.clone(),
+            engine: self.engine,
+            origin: self.origin.clone(),
+            memory_bytes: self.memory_bytes,
+            may_emulate: self.may_emulate,
+            grace_seconds: self.grace_seconds,
+            nics: self.cards.iter().map(nic).collect(),
+            exclusion: self.exclusion,
+            rules: self.rules.clone(),
+            options: self.options.clone(),
+        }
+    }
+}
+
+/// Writes and reads values as the text that people see elsewhere.
+mod text {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::{BackupExclusion, ClusterId, EngineKind, Mac, PointId, Timestamp, VpsId};
+
+    pub(super) trait AsText: Sized {
+        const EXAMPLE: &str;
+
+        fn to_text(&self) -> Option<String>;
+
+        fn from_text(text: Option<&str>) -> Option<Self>;
+    }
+
+    macro_rules! as_text {
+        ($( $type:ty, $example:literal, $write:expr, $read:expr; )+) => {$(
+            impl AsText for $type {
+                const EXAMPLE: &str = $example;
+
+                fn to_text(&self) -> Option<String> {
+                    Some($write(*self).to_string())
+                }
+
+                fn from_text(text: Option<&str>) -> Option<Self> {
+                    text.and_then($read)
+                }
+            }
+        )+};
+    }
+
+    as_text! {
+        VpsId, "32 hexadecimal digits", std::convert::identity, VpsId::parse;
+        PointId, "32 hexadecimal digits", std::convert::identity, PointId::parse;
+        ClusterId, "32 hexadecimal digits", std::convert::identity, ClusterId::parse;
+        Timestamp, "a time such as 2027-01-31T02:30:00Z", std::convert::identity, Timestamp::parse;
+        Mac, "a MAC address such as 02:00:00:00:00:01", std::convert::identity, |text| text.parse().ok();
+        EngineKind, "lxc or qemu", EngineKind::name, EngineKind::from_name;
+        BackupExclusion, "never, next or always", BackupExclusion::name, BackupExclusion::from_name;
+    }
+
+    impl<T: AsText> AsText for Option<T> {
+        const EXAMPLE: &str = T::EXAMPLE;
+
+        fn to_text(&self) -> Option<String> {
+            self.as_ref().and_then(T::to_text)
+        }
+
+        fn from_text(text: Option<&str>) -> Option<Self> {
+            text.map_or(Some(None), |text| T::from_text(Some(text)).map(Some))
+        }
+    }
+
+    pub(super) fn serialize<T: AsText, S: Serializer>(value: &T, out: S) -> Result<S::Ok, S::Error> {
+        value.to_text().serialize(out)
+    }
+
+    pub(super) fn deserialize<'de, T: AsText, D: Deserializer<'de>>(input: D) -> Result<T, D::Error> {
+        let text = Option::<String>::deserialize(input)?;
+        T::from_text(text.as_deref()).ok_or_else(|| {
+            let shown: String = text.unwrap_or_default().chars().take(64).collect();
+            D::Error::custom(format!("{shown:?} is not {}", T::EXAMPLE))
+        })
+    }
+}

@@ -1,0 +1,96 @@
+//! Requests about a restic repository.
+
+use log_format::ids::{PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::session::GuestPath;
+use crate::{Fence, Manifest, Password};
+
+/// The secrets of a repository. The log has their JSON sealed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RepositorySecrets {
+    /// The password that encrypts the repository.
+    pub password: Password,
+    /// Names and values of variables, such as `AWS_ACCESS_KEY_ID`.
+    pub variables: Vec<(String, Password)>,
+}
+
+/// Where a repository is, and what opens it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RepositoryAccess {
+    /// The repository as restic names it: a folder, or `s3:…`, `sftp:…` or `rest:…`.
+    pub location: String,
+    /// Its password and keys.
+    pub secrets: RepositorySecrets,
+}
+
+/// What the service does in a repository.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum RepositoryRequest {
+    /// Removes these backups and the data that only they need, and lists the others. Answered by
+    /// [`crate::EngineResponse::Backups`]. No other request of the cluster uses the repository
+    /// meanwhile.
+    Tidy {
+        /// The backups to remove; those that are gone already are no error.
+        expired: Vec<PointId>,
+        /// Whether the repository is made if there is none.
+        may_create: bool,
+    },
+    /// Stores a snapshot as the backup that the manifest names, unless the repository has that
+    /// backup. Answered by [`crate::EngineResponse::Bytes`] with the size of its files.
+    Upload {
+        /// The pool that holds the snapshot.
+        pool: String,
+        /// The snapshot, which belongs to the manifest's server. Its id is not the backup's.
+        snapshot: PointId,
+        /// The description of the backup.
+        manifest: Box<Manifest>,
+        /// The rate limit in Mbit/s, if any.
+        limit_mbps: Option<u32>,
+    },
+    /// Makes a server's volume from a backup, as [`crate::EngineRequest::MakeVolume`] does from a
+    /// snapshot.
+    Restore {
+        /// The new server and its epoch.
+        fence: Fence,
+        /// The pool of the new volume.
+        pool: String,
+        /// The backup.
+        point: PointId,
+    },
+}
+
+/// A session with a repository. Its pool lends the room for what has to be fetched first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum RepositorySession {
+    /// Sends a file or a folder of a backup, as [`crate::session::SessionRequest::Download`] does.
+    Download(String, GuestPath, PointId),
+    /// Sends the backup that the manifest names, as [`crate::ArchiveSession::Export`] does.
+    Export(String, Box<Manifest>),
+    /// Receives the state of the cluster, and stores it once it is whole.
+    StoreState,
+}
+
+impl RepositorySession {
+    /// The virtual server whose backup is read.
+    pub const fn vps(&self) -> Option<VpsId> {
+        match self {
+            Self::Download(_, file, _) => Some(file.vps),
+            Self::Export(_, manifest) => Some(manifest.id),
+            Self::StoreState => None,
+        }
+    }
+}
+
+/// A backup in a repository.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredBackup {
+    /// Its description, which names its id.
+    pub manifest: Manifest,
+    /// The size of its files, if the repository says it.
+    pub bytes: Option<u64>,
+}

@@ -1,0 +1,98 @@
+//! Keeps a manifest beside each volume and snapshot in this host's pools.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine_protocol::{ArchiveRequest, EngineRequest, Manifest};
+use log_format::ids::{Epoch, PointId, VpsId};
+use projections::plan::manifests::Manifests;
+
+use super::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// The most manifests in one request, whose line has a limit.
+const MAX_MANIFESTS_AT_ONCE: usize = 16;
+/// How often all manifests are sent again, in case one was lost.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+
+/// What the engine service has been given.
+#[derive(Default, Clone)]
+struct Written {
+    volumes: BTreeMap<VpsId, (String, Epoch, Manifest)>,
+    /// The manifest of a snapshot never changes.
+    points: BTreeSet<(PointId, String)>,
+}
+
+pub(crate) struct ManifestTask {
+    engines: Arc<EngineHost>,
+    written: Written,
+    /// The revision of the cluster's state that `written` is for.
+    revision: Option<u64>,
+    /// The monotonic time at which `written` was last empty.
+    begun_at: Duration,
+}
+
+impl ManifestTask {
+    pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, written: Written::default(), revision: None, begun_at: Duration::ZERO }
+    }
+
+    /// What the pools should hold, and the manifests that they lack for it.
+    fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
+        let (host, mut wanted, mut lacking) = (self.engines.local_host_id(), Written::default(), Vec::new());
+        let mut is_new = |point, pool: &String| {
+            let key = (point, pool.clone());
+            !self.written.points.contains(&key) & wanted.points.insert(key)
+        };
+        for point in manifests.compute.points_in_pools().filter(|point| point.place.host == host) {
+            lacking.extend(
+                is_new(point.id, &point.place.pool)
+                    .then(|| (point.place.pool.clone(), manifests.of_point(point))),
+            );
+        }
+        let coming = manifests.of_copies_to(host);
+        lacking.extend(
+            coming.filter(|(pool, manifest)| manifest.point.is_some_and(|point| is_new(point, pool))),
+        );
+        for volume in manifests.of_volumes_on(host) {
+            if self.written.volumes.get(&volume.2.id) != Some(&volume) {
+                lacking.push((volume.0.clone(), volume.2.clone()));
+            }
+            wanted.volumes.insert(volume.2.id, volume);
+        }
+        (wanted, lacking)
+    }
+}
+
+impl BackgroundTask for ManifestTask {
+    const NAME: &'static str = "manifests";
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (host, next) = (&self.engines.host, Next::OnLogOrAfter(REPEAT_INTERVAL));
+        let now = host.clocks.now().monotonic;
+        if self.begun_at + REPEAT_INTERVAL <= now {
+            (self.written, self.revision, self.begun_at) = (Written::default(), None, now);
+        }
+        let (revision, (wanted, lacking)) = {
+            let compute = &host.views().compute;
+            // A service that does not answer has an alert of its own.
+            if self.revision == Some(compute.revision()) || compute.survey_of(host.identity.host).is_err() {
+                return TaskOutcome::ok(next);
+            }
+            (compute.revision(), self.plan(Manifests { compute, cluster: host.identity.cluster }))
+        };
+        let mut failure = None;
+        for some in lacking.chunks(MAX_MANIFESTS_AT_ONCE) {
+            let request = EngineRequest::Archive(ArchiveRequest::Describe(some.to_vec()));
+            failure = self.engines.query(request).await.err().or(failure);
+        }
+        if let Some(problem) = failure {
+            return TaskOutcome::failed(Next::After(RETRY_DELAY), problem.detail);
+        }
+        (self.written, self.revision) = (wanted, Some(revision));
+        TaskOutcome::ok(next)
+    }
+}

@@ -1,0 +1,98 @@
+//! The way to everything outside the cluster's log, for the API and for the steps of jobs.
+
+use api::ports::{DraftInvitation, Remotes, SiteInventory, SubmitError};
+use engine_protocol::{Holding, RepositoryAccess};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::event::{Output, PoolRef, Problem, ProblemCode, Rate};
+use log_format::ids::{ClusterId, HostId, JobId, PairingId};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport};
+use projections::plan::manifests::Manifests;
+use projections::plan::remote::{RemoteStep, remote_step};
+
+use super::host::EngineHost;
+
+impl EngineHost {
+    /// Submits what this host has learnt, and returns once its own views have the result.
+    pub(crate) async fn report_remote(&self, report: RemoteReport) -> Result<(), Problem> {
+        let body = CommandBody::compute(ComputeCommand::RemoteReport(report));
+        let unavailable = || Problem::new(ProblemCode::TargetUnreachable, "the cluster has no leader now");
+        match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
+            Ok(_) => self.host.confirm().await.map(drop).ok_or_else(unavailable),
+            Err(SubmitError::Rejected(refusal)) => {
+                let code = if refusal.code == "quota_exceeded" {
+                    ProblemCode::NoSpace
+                } else {
+                    ProblemCode::Invalid
+                };
+                Err(Problem::new(code, refusal.detail))
+            }
+            Err(SubmitError::NoLeader { .. } | SubmitError::Busy | SubmitError::Unknown) => {
+                Err(unavailable())
+            }
+        }
+    }
+
+    /// Carries out the current step of a job that needs a repository or a site.
+    pub(super) async fn run_remote_step(&self, job: JobId) -> Result<Output, Problem> {
+        let step = {
+            let compute = &self.host.views().compute;
+            let manifests = Manifests { compute, cluster: self.host.identity.cluster };
+            compute.job(job).and_then(|job| remote_step(manifests, job))
+        };
+        match step.ok_or_else(|| Problem::new(ProblemCode::Missing, "its server, pool or target is gone"))? {
+            RemoteStep::InRepository(dataset, request) => {
+                self.work_in_repository(job, dataset, request).await
+            }
+            RemoteStep::Send { site, transfer, manifest, store, keep } => {
+                self.send_to_site(&site, &transfer, (manifest, store, keep)).await.map(Output::Sent)
+            }
+            RemoteStep::Fetch { site, transfer, is_last } => {
+                self.fetch_from_site(&site, transfer, is_last).await.map(Output::Sent)
+            }
+        }
+    }
+}
+
+impl Remotes for EngineHost {
+    fn cluster(&self) -> ClusterId {
+        self.host.identity.cluster
+    }
+
+    fn draft_invitation(
+        &self,
+        id: Option<PairingId>,
+        host: HostId,
+        address: Option<String>,
+    ) -> BoxFuture<'_, Result<DraftInvitation, Problem>> {
+        self.new_invitation(id, host, address).boxed()
+    }
+
+    fn pair(&self, invitation: String, id: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
+        async move { self.use_invitation(&invitation, id).await }.boxed()
+    }
+
+    fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
+        async move { self.points_at_site(&site).await }.boxed()
+    }
+
+    fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>> {
+        async move { self.follow_site(&site).await }.boxed()
+    }
+
+    fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
+        async move { self.measure_link_to_site(&site).await }.boxed()
+    }
+
+    fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>> {
+        async move { self.check_address_of(&location).await }.boxed()
+    }
+
+    fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
+        async move { self.access_to(&dataset).await }.boxed()
+    }
+
+    fn holdings(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>> {
+        self.holdings_of(place).boxed()
+    }
+}

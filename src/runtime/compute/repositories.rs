@@ -1,0 +1,129 @@
+//! Carries out the steps of jobs in a restic repository, and checks its address.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use actuators::fetch::Fetcher;
+use api::ports::REPOSITORY_SECRETS;
+use engine_protocol::{EngineRequest, EngineResponse, RepositoryAccess, RepositoryRequest, StoredBackup};
+use log_format::event::{Output, Problem, ProblemCode};
+use log_format::ids::JobId;
+use projections::decide::{FoundCopy, RemoteReport};
+use projections::plan::manifests::found_copy;
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+
+/// How long the name of a repository's server may take to resolve.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The server in the address of a repository, and whether the way there is encrypted. `None`: the
+/// repository is a folder.
+fn server_of(location: &str) -> Option<(&str, bool)> {
+    let (scheme, rest) = location.split_once(':').filter(|_| !location.starts_with('/'))?;
+    let is_encrypted = !rest.to_ascii_lowercase().starts_with("http://");
+    let is_url = rest.split('/').next().is_some_and(|start| start.is_empty() || start.ends_with(':'));
+    let rest = rest
+        .split_once("//")
+        .filter(|_| is_url && (scheme != "sftp" || rest.starts_with("//")))
+        .map_or(rest, |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    let host = match host.strip_prefix('[') {
+        Some(inside) => inside.split(']').next(),
+        None => host.split(':').next(),
+    };
+    Some((host.unwrap_or_default(), is_encrypted))
+}
+
+impl EngineHost {
+    /// Refuses a repository whose server only this host can reach, unless the configuration allows it.
+    pub(super) async fn check_address_of(&self, location: &str) -> Result<(), Problem> {
+        let Some((server, is_encrypted)) = server_of(location) else { return Ok(()) };
+        let fetcher = Fetcher::new(self.outside.clone(), self.host.hosts_addresses());
+        let refused = |code, why: &dyn std::fmt::Display| {
+            Problem::new(code, format!("the repository {location}: {why}"))
+        };
+        match timeout(RESOLVE_TIMEOUT, fetcher.check_server(server, is_encrypted)).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(reason @ actuators::fetch::Reason::Name(_))) => {
+                Err(refused(ProblemCode::TargetUnreachable, &reason))
+            }
+            Ok(Err(reason)) => Err(refused(ProblemCode::Invalid, &reason)),
+            Err(_) => Err(refused(ProblemCode::TargetUnreachable, &"its name does not resolve in time")),
+        }
+    }
+
+    pub(super) async fn access_to(&self, dataset: &str) -> Result<RepositoryAccess, Problem> {
+        let repository = self.host.views().compute.repository(dataset).map(|state| state.repository.clone());
+        let gone = || Problem::new(ProblemCode::Missing, format!("the dataset {dataset} has no repository"));
+        let repository = repository.ok_or_else(gone)?;
+        self.check_address_of(&repository.location).await?;
+        let opened = self.secrets.open(repository.secrets, REPOSITORY_SECRETS.to_owned()).await;
+        let json = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
+        let unreadable =
+            |_| Problem::new(ProblemCode::Invalid, "this host cannot read the keys of the repository");
+        Ok(RepositoryAccess {
+            location: repository.location,
+            secrets: serde_json::from_slice(&json).map_err(unreadable)?,
+        })
+    }
+
+    pub(super) async fn work_in_repository(
+        &self,
+        job: JobId,
+        dataset: String,
+        request: RepositoryRequest,
+    ) -> Result<Output, Problem> {
+        let order = EngineRequest::Repository(self.access_to(&dataset).await?, request);
+        let report = |progress| _ = self.progress().insert(job, progress);
+        let answer = self.client.order_with_progress(order, report).await?;
+        if let EngineResponse::Backups(stored) = &answer {
+            self.report_backups(dataset, stored).await?;
+        }
+        Ok(if let EngineResponse::Bytes(bytes) = answer { Output::Uploaded(bytes) } else { Output::Done })
+    }
+
+    /// Tells the cluster how a repository differs from the log. No upload runs meanwhile.
+    async fn report_backups(&self, dataset: String, stored: &[StoredBackup]) -> Result<(), Problem> {
+        let known: BTreeSet<_> = {
+            let compute = &self.host.views().compute;
+            let own = compute.points().filter(|point| compute.repository_of(point) == Some(&dataset));
+            own.map(|point| point.id).collect()
+        };
+        let found =
+            Vec::from_iter(stored.iter().filter_map(|backup| found_copy(&backup.manifest, backup.bytes)));
+        let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
+        let new = Vec::from_iter(found.into_iter().filter(|copy| !known.contains(&copy.point)));
+        for some in new.chunks(FoundCopy::MAX) {
+            self.report_remote(RemoteReport::Found(dataset.clone(), some.to_vec())).await?;
+        }
+        for some in Vec::from_iter(known.difference(&there).copied()).chunks(FoundCopy::MAX) {
+            self.report_remote(RemoteReport::Missing(dataset.clone(), some.to_vec())).await?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_server_is_found_in_every_form_of_a_repository() {
+        let forms = [
+            ("/srv/a:b", None),
+            ("s3:s3.example.net/bucket", Some(("s3.example.net", true))),
+            ("s3:https://s3.example.net:9000/bucket//x", Some(("s3.example.net", true))),
+            ("s3:HTTP://192.0.2.1/bucket", Some(("192.0.2.1", false))),
+            ("s3:192.0.2.1/a//example.net", Some(("192.0.2.1", true))),
+            ("rest:https://ada@[2001:db8::1]:8000/pbx", Some(("2001:db8::1", true))),
+            ("sftp:ada@example.net:/srv/restic", Some(("example.net", true))),
+            ("sftp:192.0.2.1://example.net", Some(("192.0.2.1", true))),
+            ("sftp://ada@example.net:2222//srv/restic", Some(("example.net", true))),
+        ];
+        for (location, expected) in forms {
+            assert_eq!(server_of(location), expected, "{location}");
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The connections between a source and its site. docs/internals/sites.md has the protocol.
+
+mod desk;
+mod invitation;
+mod source;
+mod task;
+mod wire;
+
+pub(crate) use self::desk::SiteDesk;
+pub(crate) use self::task::SiteTask;

@@ -1,0 +1,388 @@
+//! The site's end of a pairing. The source may have been broken into, so the site's own log
+//! decides everything, and every id that the source names is turned into one of its own.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api::ports::{PointAtSite, SiteInventory};
+use consensus::rt::bulk::{RawStream, Serving};
+use consensus::rt::pairing::{PairingDesk, PairingKey, Visitor};
+use engine_protocol::session::Frame;
+use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, TransferRequest};
+use engines::streams::{self, Admission, Arrival};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use ipnet::IpNet;
+use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
+use log_format::ids::{JobId, PairingId, PointId, VpsId};
+use projections::decide::{FoundCopy, MAX_GRACE, MAX_OFFERS, RemoteReport, quota_in_words, site_feed_name};
+use projections::feeds::{self, Named};
+use projections::plan::manifests::found_copy;
+use sha2::{Digest, Sha256};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::task::LISTS_INTERVAL;
+use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
+use crate::runtime::compute::host::EngineHost;
+use crate::shared_files::SharedFiles;
+
+/// The most connections of one source at once: its transfers, and a few questions.
+const MAX_CONNECTIONS: usize = MAX_OFFERS + 4;
+/// The most bytes of a request, and its time, from a cluster that is not paired.
+const MAX_STRANGER_BYTES: usize = 1 << 10;
+const STRANGER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a paired cluster may take for its request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a server may take to stop and to get its snapshot.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(MAX_GRACE as u64 + 300);
+/// How often the log is read while a snapshot is awaited, and how often the source hears of it.
+const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// The most failbacks that one request names.
+const MAX_FAILBACKS: usize = 3_000;
+
+/// Serves the clusters that send their copies here.
+pub(crate) struct SiteDesk {
+    engines: Arc<EngineHost>,
+    files: Arc<SharedFiles>,
+    /// The places for the connections of each source.
+    places: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
+}
+
+impl PairingDesk for SiteDesk {
+    fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
+        let is_open =
+            |site: &Site| site.pin.is_some() || site.terms().is_some_and(|terms| terms.invitation.is_some());
+        let sealed = self.source(pairing).filter(is_open).map(|site| site.key);
+        async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
+    }
+
+    fn is_paired(&self, visitor: Visitor) -> bool {
+        self.source(visitor.pairing).is_some_and(|site| site.pin == Some(visitor.pin))
+    }
+
+    fn serve(self: Arc<Self>, visitor: Visitor, mut stream: RawStream) -> Serving {
+        Box::pin(async move {
+            let Some(site) = self.source(visitor.pairing) else { return };
+            let served = if site.pin == Some(visitor.pin) {
+                tokio::select! {
+                    served = self.serve_source(&site, &mut stream) => served,
+                    () = self.until_unpaired(visitor) => Err(Problem::new(ProblemCode::Invalid, "the pairing has ended")),
+                }
+            } else {
+                let serving = timeout(STRANGER_TIMEOUT, self.serve_stranger(&site, visitor, &mut stream));
+                serving.await.unwrap_or_else(|_| Err(lost("the request took too long")))
+            };
+            match served {
+                Ok(Sequel::Nothing) => {}
+                Ok(sequel) => tokio::select! {
+                    () = self.transfer(&site, sequel, stream) => {}
+                    () = self.until_unpaired(visitor) => {}
+                },
+                Err(problem) => {
+                    tracing::info!(site = site.name, %problem, "refused a request of another cluster");
+                    drop(wire::send_frame(&mut stream, Frame::Failed(problem)).await);
+                }
+            }
+        })
+    }
+}
+
+/// What follows the answer on a connection. It holds the connection's place.
+enum Sequel {
+    Nothing,
+    Receive(Box<Offer>, Place),
+    Send(TransferRequest, Place),
+    Measure(Place),
+}
+
+type Place = tokio::sync::OwnedSemaphorePermit;
+
+/// A recovery point that the log expects.
+struct Offer {
+    admission: Admission,
+    copy: FoundCopy,
+    answers_sip: bool,
+    keep: u16,
+}
+
+impl SiteDesk {
+    pub(crate) fn new(engines: Arc<EngineHost>, files: Arc<SharedFiles>) -> Self {
+        Self { engines, files, places: Mutex::default() }
+    }
+
+    fn source(&self, pairing: PairingId) -> Option<Site> {
+        self.engines.host.views().compute.source_with(pairing).cloned()
+    }
+
+    async fn until_unpaired(&self, visitor: Visitor) {
+        while self.is_paired(visitor) {
+            sleep(KEEP_ALIVE_INTERVAL).await;
+        }
+    }
+
+    fn take_place(&self, site: &Site) -> Result<Place, Problem> {
+        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
+        places.retain(|_, own| 1 < Arc::strong_count(own));
+        let own = places.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+        Arc::clone(own).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
+    }
+
+    async fn serve_stranger(
+        &self,
+        site: &Site,
+        visitor: Visitor,
+        stream: &mut RawStream,
+    ) -> Result<Sequel, Problem> {
+        let SiteRequest::Pair(secret) = wire::read(stream, MAX_STRANGER_BYTES).await?? else {
+            return Err(Problem::new(ProblemCode::Invalid, "it is not paired with this cluster"));
+        };
+        let (secret_hash, pin) = (Sha256::digest(secret).into(), visitor.pin);
+        self.engines
+            .report_remote(RemoteReport::Paired { site: site.name.clone(), secret_hash, pin })
+            .await?;
+        wire::send(stream, &()).await.map(|()| Sequel::Nothing)
+    }
+
+    async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<Sequel, Problem> {
+        let place = self.take_place(site)?;
+        let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
+        let request = reading.await.map_err(|_| lost("the request took too long"))???;
+        let sequel = match request {
+            SiteRequest::Pair(_) => Sequel::Nothing,
+            SiteRequest::Status { open, done } => {
+                return answer(stream, &self.status(site, &open, &done).await?).await;
+            }
+            SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
+            SiteRequest::Lists { blocked, allowed } => {
+                return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
+            }
+            SiteRequest::Copy { manifest, store, keep } => {
+                Sequel::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), place)
+            }
+            SiteRequest::Return { vps, point, is_last } => Sequel::Send(
+                self.take_snapshot(site, (site.other_id(vps), point), is_last, stream).await?,
+                place,
+            ),
+            SiteRequest::Measure => Sequel::Measure(place),
+        };
+        wire::send(stream, &()).await.map(|()| sequel)
+    }
+
+    async fn transfer(&self, site: &Site, sequel: Sequel, stream: RawStream) {
+        let client = &self.engines.client;
+        let result = match sequel {
+            Sequel::Nothing => Ok(()),
+            Sequel::Receive(offer, _place) => {
+                let keep = |arrival| self.keep_point(site, &offer, arrival);
+                streams::receive_admitted(client, stream, offer.admission.clone(), keep).await.map(drop)
+            }
+            Sequel::Send(request, _place) => streams::send(client, stream, &request, |_| {}).await.map(drop),
+            Sequel::Measure(_place) => {
+                let refuse =
+                    |_: &_| async { Err(Problem::new(ProblemCode::Invalid, "no snapshot was offered")) };
+                streams::receive(client, stream, refuse).await
+            }
+        };
+        if let Err(problem) = result {
+            tracing::info!(site = site.name, %problem, "a transfer with another cluster ended early");
+        }
+    }
+
+    /// Acts on the source's failbacks, and lists the servers that still run here.
+    async fn status(
+        &self,
+        site: &Site,
+        open: &[VpsId],
+        done: &[(VpsId, PointId)],
+    ) -> Result<Vec<VpsId>, Problem> {
+        let host = &self.engines.host;
+        host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
+        let open = Vec::from_iter(open.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
+        let done =
+            Vec::from_iter(done.iter().take(MAX_FAILBACKS).map(|(id, last)| (site.other_id(*id), *last)));
+        let has_work = || {
+            let compute = &host.views().compute;
+            let mut stopped = compute.taken_from(&site.name).filter(|vps| !open.contains(&vps.id));
+            stopped.any(|vps| compute.source_server(vps.id).is_some_and(|own| own.returning.is_some()))
+        };
+        for _ in (0..=done.len()).take_while(|_| has_work()) {
+            let (open, done) = (open.clone(), done.clone());
+            self.engines
+                .report_remote(RemoteReport::Failbacks { site: site.name.clone(), open, done })
+                .await?;
+        }
+        Ok(host.views().compute.taken_from(&site.name).map(|vps| site.other_id(vps.id)).collect())
+    }
+
+    fn inventory(&self, site: &Site) -> Option<SiteInventory> {
+        let (compute, terms) = (&self.engines.host.views().compute, site.terms()?);
+        let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, terms));
+        let points = held.map(|(point, held_until)| PointAtSite {
+            vps: site.other_id(point.vps),
+            name: point.profile.name.clone(),
+            id: point.id,
+            taken_at: point.taken_at,
+            held_until,
+            has_passed: compute.check_of(point).map(|check| check.problem.is_none()),
+        });
+        let used_bytes = compute.bytes_of_source(&site.name);
+        Some(SiteInventory { quota_bytes: terms.quota_bytes, used_bytes, points: points.collect() })
+    }
+
+    /// Keeps the source's lists. Returns `false` if its last ones came only a moment ago.
+    async fn keep_lists(
+        &self,
+        site: &Site,
+        blocked: String,
+        mut allowed: Vec<IpNet>,
+    ) -> Result<bool, Problem> {
+        let host = &self.engines.host;
+        let is_early = {
+            let views = host.views();
+            let last = views.feeds.get(&site_feed_name(&site.name)).and_then(|feed| feed.file);
+            last.is_some_and(|file| {
+                views.log_time(host.clocks.now().wall).since(file.at) < LISTS_INTERVAL / 2
+            })
+        };
+        if is_early {
+            return Ok(false);
+        }
+        let (files, spared) = (Arc::clone(&self.files), host.hosts_addresses());
+        let storing = tokio::task::spawn_blocking(move || {
+            let spared = Vec::from_iter(spared.into_iter().map(IpNet::from));
+            let (named, left_out) = match feeds::read(blocked.as_bytes(), &spared) {
+                Ok(read) => (read.named, read.left_out),
+                Err(_) => (Named::of(std::iter::empty()), blocked.lines().count()),
+            };
+            let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+            let file = files.put(named.write().as_bytes()).map_err(lost)?;
+            Ok::<_, Problem>((file, (count(named.len()), count(left_out))))
+        });
+        let (file, counts) = storing.await.map_err(lost)??;
+        allowed.truncate(SiteAllowlistSet::MAX);
+        let lists = RemoteReport::Lists { site: site.name.clone(), file, counts, allowed };
+        self.engines.report_remote(lists).await.map(|()| true)
+    }
+
+    /// Refuses a transfer at another host than the one that holds the source's copies.
+    fn need_own_host(&self, site: &Site) -> Result<(), Problem> {
+        let holder =
+            site.terms().map(|terms| terms.host).filter(|host| *host != self.engines.local_host_id());
+        holder.map_or(Ok(()), |host| {
+            let detail = format!(
+                "the address leads to another host than {}, which keeps the copies",
+                self.engines.host_name(host)
+            );
+            Err(Problem::new(ProblemCode::Invalid, detail))
+        })
+    }
+
+    async fn admit(
+        &self,
+        site: &Site,
+        manifest: &Manifest,
+        store: StoreKind,
+        keep: u16,
+    ) -> Result<Offer, Problem> {
+        self.need_own_host(site)?;
+        let invalid = |detail: &str| Problem::new(ProblemCode::Invalid, detail);
+        let is_usable = manifest.format <= Manifest::FORMAT
+            && serde_json::to_vec(manifest).is_ok_and(|json| json.len() <= Manifest::MAX_BYTES);
+        let copy = found_copy(manifest, None).filter(|_| is_usable);
+        let copy =
+            copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
+        let copy = FoundCopy { vps: site.other_id(copy.vps), ..copy };
+        self.engines.report_lost_snapshots(copy.vps).await;
+        let offered =
+            RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
+        self.engines.report_remote(offered).await?;
+        let compute = &self.engines.host.views().compute;
+        let own = compute.source_server(copy.vps).ok_or_else(|| invalid("it has not recorded the offer"))?;
+        let kept =
+            compute.points_from_site(copy.vps).find(|point| point.id == copy.point).map(|point| &point.place);
+        let expected =
+            own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, place)| place);
+        let place =
+            kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
+        let quota = site.terms().and_then(|terms| terms.quota_bytes);
+        let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
+            (room, Problem::new(ProblemCode::NoSpace, quota_in_words(&site.name, quota)))
+        });
+        let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, place);
+        Ok(Offer { admission: Admission { request, limit }, copy, answers_sip: manifest.answers_sip, keep })
+    }
+
+    async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {
+        let (vps, point, pool) = (offer.copy.vps, offer.copy.point, offer.admission.request.to_pool.clone());
+        let is_kept = self.engines.host.views().compute.points_from_site(vps).any(|own| own.id == point);
+        let mut bytes = arrival.bytes;
+        // An earlier attempt has left the snapshot in the pool, and it must count all the same.
+        if bytes == 0
+            && !is_kept
+            && let EngineResponse::Bytes(whole) =
+                self.engines.client.order(EngineRequest::Measure { vps, pool, point }).await?
+        {
+            bytes = whole;
+        }
+        let copy = Box::new(FoundCopy { bytes: Some(bytes), ..offer.copy.clone() });
+        let (site, answers_sip, keep) = (site.name.clone(), offer.answers_sip, offer.keep);
+        self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
+    }
+
+    /// Has the cluster take a snapshot of a server that it runs, and returns the transfer of it.
+    async fn take_snapshot(
+        &self,
+        site: &Site,
+        (vps, point): (VpsId, PointId),
+        is_last: bool,
+        stream: &mut RawStream,
+    ) -> Result<TransferRequest, Problem> {
+        self.need_own_host(site)?;
+        let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), vps, point, is_last };
+        let (began, mut told, mut asked) = (Instant::now(), Instant::now(), None);
+        while began.elapsed() < SNAPSHOT_TIMEOUT {
+            let revision = Some(self.engines.host.views().compute.revision());
+            if std::mem::replace(&mut asked, revision) != revision {
+                self.engines.report_remote(wanted.clone()).await?;
+            }
+            {
+                let compute = &self.engines.host.views().compute;
+                let own = compute.vps(vps).filter(|own| compute.point(vps, point, &own.place).is_some());
+                if let Some(own) = own {
+                    return Ok(transfer_of(Fence { vps, epoch: own.epoch }, point, &own.place));
+                }
+            }
+            if KEEP_ALIVE_INTERVAL <= told.elapsed() {
+                told = Instant::now();
+                wire::send_frame(stream, Frame::Data(Vec::new())).await?;
+            }
+            sleep(LOOK_INTERVAL).await;
+        }
+        Err(Problem::new(
+            ProblemCode::EngineFailed,
+            "the server has not stopped there, or has got no snapshot",
+        ))
+    }
+}
+
+async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Result<Sequel, Problem> {
+    wire::send(stream, message).await.map(|()| Sequel::Nothing)
+}
+
+/// A transfer into this pool or out of it, as this host's engine service knows it.
+fn transfer_of(fence: Fence, point: PointId, place: &PoolRef) -> TransferRequest {
+    TransferRequest {
+        job: JobId::new(point.get()),
+        fence,
+        point,
+        from_pool: place.pool.clone(),
+        to_host: place.host,
+        to_pool: place.pool.clone(),
+        expected_base: None,
+        limit_mbps: None,
+        is_return: false,
+    }
+}

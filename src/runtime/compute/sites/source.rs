@@ -1,0 +1,192 @@
+//! The source's end of a pairing. It opens every connection.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use api::ports::SiteInventory;
+use consensus::rt::bulk::RawStream;
+use consensus::rt::pairing::{self, PairingKey};
+use engine_protocol::{Manifest, TransferRequest};
+use engines::streams::{self, Admission};
+use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, StoreKind, Transfer};
+use log_format::ids::{PairingId, VpsId};
+use projections::decide::RemoteReport;
+use serde::de::DeserializeOwned;
+use tokio::time::{Instant, timeout};
+
+use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
+use crate::runtime::compute::host::EngineHost;
+
+/// How long one address of a site may take to connect, with the handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+/// The most addresses of a site's name that are tried.
+const MAX_ADDRESSES: usize = 3;
+/// How long a request without a transfer may take.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest name that DNS allows.
+const MAX_HOST_BYTES: usize = 253;
+
+/// Splits `HOST:PORT`; an IPv6 address stands in brackets.
+pub(super) fn split_address(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = address.rsplit_once(':')?;
+    let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let host = inside.filter(|_| address.parse::<SocketAddr>().is_ok()).or(is_name.then_some(host))?;
+    (1..=MAX_HOST_BYTES - 8)
+        .contains(&host.len())
+        .then_some((host, port.parse().ok().filter(|port| *port != 0)?))
+}
+
+/// A site, and what it takes to connect to it.
+pub(super) struct Target {
+    pub(super) name: String,
+    pub(super) address: String,
+    pub(super) id: PairingId,
+    pub(super) own: PairingKey,
+    pub(super) pin: [u8; 32],
+}
+
+impl Target {
+    async fn connect(&self) -> Result<RawStream, Problem> {
+        let (host, port) = split_address(&self.address).ok_or_else(|| lost("its address is none"))?;
+        let resolving = timeout(CONNECT_TIMEOUT, actuators::resolver::resolve(host)).await;
+        let addresses = resolving.map_err(|_| lost("its name does not resolve"))?.map_err(lost)?;
+        let mut result = Err(lost("its name has no address"));
+        for address in addresses.into_iter().take(MAX_ADDRESSES) {
+            let connecting = pairing::connect((address, port).into(), self.id, &self.own, self.pin);
+            result = match timeout(CONNECT_TIMEOUT, connecting).await {
+                Ok(Ok(stream)) => return Ok(stream),
+                Ok(Err(error)) if is_refused_handshake(&error) => Err(lost(
+                    "it does not accept this pairing. It may have ended it, or made a newer invitation; \
+                     `palisade site invite` there and `palisade site add` here pair them again",
+                )),
+                Ok(Err(error)) => Err(lost(format!("{}: {error}", self.address))),
+                Err(_) => Err(lost(format!("{} does not answer", self.address))),
+            };
+        }
+        result
+    }
+
+    /// Sends a request on a new connection, and returns that connection with the answer.
+    async fn open<T: DeserializeOwned>(&self, request: &SiteRequest) -> Result<(RawStream, T), Problem> {
+        let exchange = async {
+            let mut stream = self.connect().await?;
+            wire::send(&mut stream, request).await?;
+            let answer = wire::read(&mut stream, MAX_MESSAGE_BYTES).await?;
+            Ok::<_, Problem>((stream, answer))
+        };
+        let said = |what: &str, problem: Problem| {
+            Problem::new(problem.code, format!("the site {} {what}: {problem}", self.name))
+        };
+        let (stream, answer) = exchange.await.map_err(|problem| said("is unreachable", problem))?;
+        Ok((stream, answer.map_err(|problem| said("refuses", problem))?))
+    }
+
+    pub(super) async fn ask<T: DeserializeOwned>(&self, request: &SiteRequest) -> Result<T, Problem> {
+        let late = |_| lost(format!("the site {} does not answer in time", self.name));
+        timeout(REQUEST_TIMEOUT, self.open(request)).await.map_err(late)?.map(|(_, answer)| answer)
+    }
+
+    /// Puts the site's name into the error of a transfer, which knows only a source and a target.
+    fn named(&self, other: &str, problem: Problem) -> Problem {
+        let detail = problem.detail.strip_prefix(other).map(|rest| format!("the site {}{rest}", self.name));
+        Problem::new(problem.code, detail.unwrap_or(problem.detail))
+    }
+}
+
+/// Whether a site has answered, but has no key for the pairing or another one.
+fn is_refused_handshake(error: &std::io::Error) -> bool {
+    matches!(error.kind(), std::io::ErrorKind::UnexpectedEof | std::io::ErrorKind::InvalidData)
+}
+
+impl EngineHost {
+    pub(super) async fn target(&self, name: &str) -> Result<Target, Problem> {
+        let site = self.host.views().compute.site(name).map(|state| state.site.clone());
+        let known = site.and_then(|site| match site.role {
+            SiteRole::Target(address) => Some((address, site.id, site.key, site.pin?)),
+            SiteRole::Source(_) => None,
+        });
+        let unknown =
+            || Problem::new(ProblemCode::Missing, format!("no site {name} keeps copies of this cluster"));
+        let (address, id, key, pin) = known.ok_or_else(unknown)?;
+        Ok(Target { name: name.to_owned(), address, id, own: self.open_pairing_key(key).await?, pin })
+    }
+
+    pub(in crate::runtime::compute) async fn send_to_site(
+        &self,
+        site: &str,
+        transfer: &TransferRequest,
+        (manifest, store, keep): (Box<Manifest>, StoreKind, u16),
+    ) -> Result<Transfer, Problem> {
+        let target = self.target(site).await?;
+        if !self.host.views().compute.returned_from(site).is_empty() {
+            // The site takes no copy of a server until it has heard of its failback.
+            self.follow_site(site).await?;
+        }
+        let offer = SiteRequest::Copy { manifest, store, keep };
+        let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
+        let report = |progress| _ = self.progress().insert(transfer.job, progress);
+        let sent = streams::ship(&self.client, connect, transfer, report).await;
+        sent.map_err(|problem| target.named("the target", problem))
+    }
+
+    pub(in crate::runtime::compute) async fn fetch_from_site(
+        &self,
+        site: &str,
+        request: TransferRequest,
+        is_last: bool,
+    ) -> Result<Transfer, Problem> {
+        let target = self.target(site).await?;
+        let wanted = SiteRequest::Return { vps: request.fence.vps, point: request.point, is_last };
+        let (stream, ()) = target.open(&wanted).await?;
+        let (began, admission) = (Instant::now(), Admission { request, limit: None });
+        let arrival = streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
+        let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
+        let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        // Only a sender can tell what has held a transfer back.
+        let rate = Rate { bytes: arrival.bytes, millis, busy_millis: 0, limiter: Limiter::TooLittleData };
+        Ok(Transfer { base: arrival.base, fallback: None, resumed_from: 0, rate })
+    }
+
+    /// Tells a site of the failbacks, and records which servers it runs, or that it does not answer.
+    pub(in crate::runtime::compute) async fn follow_site(&self, site: &str) -> Result<(), Problem> {
+        let (open, done) = {
+            let compute = &self.host.views().compute;
+            (compute.failbacks_from(site), compute.returned_from(site))
+        };
+        let question = SiteRequest::Status { open, done: done.clone() };
+        let taken_over = async { self.target(site).await?.ask::<Vec<VpsId>>(&question).await }.await;
+        let problem = taken_over.as_ref().err().cloned();
+        let (taken_over, is_news) = {
+            let compute = &self.host.views().compute;
+            let own =
+                taken_over.map(|all| Vec::from_iter(all.into_iter().filter(|id| compute.vps(*id).is_some())));
+            let is_quiet = own == Ok(Vec::new())
+                && done.is_empty()
+                && compute.site(site).is_some_and(|state| state.problem.is_none())
+                && compute.servers().all(|vps| compute.taken_over_by(vps.id).is_none());
+            (own, !is_quiet)
+        };
+        if is_news {
+            self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), told: done, taken_over })
+                .await?;
+        }
+        problem.map_or(Ok(()), Err)
+    }
+
+    pub(in crate::runtime::compute) async fn points_at_site(
+        &self,
+        site: &str,
+    ) -> Result<SiteInventory, Problem> {
+        self.target(site).await?.ask(&SiteRequest::Points).await
+    }
+
+    pub(in crate::runtime::compute) async fn measure_link_to_site(
+        &self,
+        site: &str,
+    ) -> Result<Rate, Problem> {
+        let target = self.target(site).await?;
+        let (stream, ()) = target.open(&SiteRequest::Measure).await?;
+        streams::measure(stream).await.map_err(|problem| target.named("the target", problem))
+    }
+}

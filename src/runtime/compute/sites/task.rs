@@ -1,0 +1,98 @@
+//! The leader of a source keeps in touch with its sites.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::RunsOn;
+use futures_util::future::join_all;
+use log_format::event::{Problem, Scope, SiteAllowlistSet};
+use log_format::ids::PairingId;
+use sha2::{Digest, Sha256};
+
+use super::wire::SiteRequest;
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// How often a site is asked which servers it runs. So long a server may run on both sides once
+/// they can reach each other again.
+const STATUS_INTERVAL: Duration = Duration::from_secs(5);
+/// The shortest time between two sendings of the lists, since each is an entry in the site's log.
+pub(super) const LISTS_INTERVAL: Duration = Duration::from_secs(30);
+/// The time after which unchanged lists are sent again.
+const LISTS_REPEAT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
+/// The most blocked networks that a site gets.
+const MAX_BLOCKS: usize = 300_000;
+
+/// The lists that a site has last been offered.
+#[derive(Clone, Copy)]
+struct Sent {
+    /// The monotonic time.
+    at: Duration,
+    /// The hash of the lists, and when the site accepted them.
+    accepted: Option<([u8; 32], Duration)>,
+}
+
+pub(crate) struct SiteTask {
+    engines: Arc<EngineHost>,
+    sent: BTreeMap<PairingId, Sent>,
+}
+
+impl SiteTask {
+    pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
+        Self { engines, sent: BTreeMap::new() }
+    }
+
+    /// The blocks of whole addresses and networks, and the allowlist.
+    fn lists(&self) -> SiteRequest {
+        let host = &self.engines.host;
+        let views = host.views();
+        let now = views.log_time(host.clocks.now().wall);
+        let rows = views
+            .denylist
+            .rows(now)
+            .filter(|row| !matches!(row.scope, Scope::AddressPort(_)))
+            .take(MAX_BLOCKS);
+        let blocked = rows.map(|row| format!("{}\n", row.network())).collect();
+        let allowed = views.denylist.allowed(now).map(|(network, _)| network).take(SiteAllowlistSet::MAX);
+        SiteRequest::Lists { blocked, allowed: allowed.collect() }
+    }
+
+    /// Asks a site, and sends it the lists if they are due. A site that does not answer has an
+    /// alert of its own, so only refused lists are a problem here.
+    async fn visit(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
+        let now = self.engines.host.clocks.now().monotonic;
+        let answers = self.engines.follow_site(name).await.is_ok();
+        if !answers || before.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
+            return (before, None);
+        }
+        let lists = self.lists();
+        let hash = Sha256::digest(serde_json::to_vec(&lists).unwrap_or_default()).into();
+        let is_known =
+            |(known, at): &([u8; 32], Duration)| *known == hash && now < *at + LISTS_REPEAT_INTERVAL;
+        if let Some(accepted) = before.and_then(|sent| sent.accepted).filter(is_known) {
+            return (Some(Sent { at: now, accepted: Some(accepted) }), None);
+        }
+        let sent = async { self.engines.target(name).await?.ask::<bool>(&lists).await }.await;
+        (Some(Sent { at: now, accepted: (sent == Ok(true)).then_some((hash, now)) }), sent.err())
+    }
+}
+
+impl BackgroundTask for SiteTask {
+    const NAME: &'static str = "sites";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let targets: Vec<(PairingId, String)> = {
+            let compute = &self.engines.host.views().compute;
+            let sites = compute.sites().map(|state| &state.site).filter(|site| site.terms().is_none());
+            sites.map(|site| (site.id, site.name.clone())).collect()
+        };
+        let visits = targets.iter().map(|(id, name)| self.visit(name, self.sent.get(id).copied()));
+        let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
+        self.sent = targets.iter().zip(sent).filter_map(|((id, _), sent)| Some((*id, sent?))).collect();
+        let next = if targets.is_empty() { Next::OnLog } else { Next::After(STATUS_INTERVAL) };
+        let problem = problems.into_iter().flatten().next();
+        problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
+    }
+}
