@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
 /// What waits for the upgrade of a host of each level. Add a row with each new level.
-const HELD_UP: [(u32, &str); 9] = [
+const HELD_UP: [(u32, &str); 10] = [
     (2, "mail cannot be set up, and no licence can be applied"),
     (3, "no host can have virtual servers"),
     (
