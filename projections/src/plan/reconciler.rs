@@ -17,7 +17,7 @@ use super::leases::{Leases, Situation};
 use super::servers::{Action, ActionKey, PlannedAction, may_start, planned_actions};
 use crate::decide::Report;
 
-/// How often the engine service is asked which servers run, while the log does not change.
+/// How often the engine service is asked which servers run, while nothing suggests a change.
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The delay before the same start, stop or removal is tried again, so that a server that exits at
 /// once does not fill the log.
@@ -70,8 +70,11 @@ pub struct Reconciler {
     pub leases: Leases,
     /// It has at most one entry for each action that is planned, or was a moment ago.
     actions: BTreeMap<ActionKey, (PlannedAction, Stage)>,
-    /// The revision of the state, and the time, when the engine service was last asked.
+    /// The revision of the state that was last planned for, and when the engine service was last
+    /// asked.
     observed: Option<(u64, Duration)>,
+    /// The engine service's last answer, unless an action may have outdated it.
+    running: Option<Vec<Running>>,
     is_observing: bool,
     /// Whether the process stops, and so begins no further action.
     is_stopping: bool,
@@ -80,8 +83,16 @@ pub struct Reconciler {
 impl Reconciler {
     /// The reconciler of a process that starts now.
     pub fn new(host: HostId, now: Duration) -> Self {
-        let (leases, actions) = (Leases::new(host), BTreeMap::new());
-        Self { host, started: now, leases, actions, observed: None, is_observing: false, is_stopping: false }
+        Self {
+            host,
+            started: now,
+            leases: Leases::new(host),
+            actions: BTreeMap::new(),
+            observed: None,
+            running: None,
+            is_observing: false,
+            is_stopping: false,
+        }
     }
 
     /// Does what is due. Call it when the state has changed, after each result, and at
@@ -89,9 +100,7 @@ impl Reconciler {
     pub fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
         if !self.is_stopping && at.compute.host(self.host).is_some() {
             self.observe_if_due(at, effects);
-            for name in Vec::from_iter(self.actions.keys().cloned()) {
-                self.advance_action(&name, at, effects);
-            }
+            self.advance_actions(at, effects);
         }
         self.leases.advance(at, effects);
     }
@@ -134,14 +143,39 @@ impl Reconciler {
                 *stage = Stage::Rests(at.now + rest);
             }
         }
+        if let Some((asked, wanted)) = self.plan_from_last_answer(at) {
+            self.observed = Some((at.compute.revision(), asked));
+            return self.follow_plan(at, wanted, effects);
+        }
         (self.observed, self.is_observing) = (Some((at.compute.revision(), at.now)), true);
         effects.push(Effect::Observe);
     }
 
+    /// The planned actions and the time of the last question, if a new answer is not needed: no
+    /// server is to be started or stopped. An answer costs a look at every server, and a run
+    /// changes the state several times for each of them.
+    fn plan_from_last_answer(&self, at: Situation<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
+        let (_, asked) = self.observed.filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
+        let wanted = planned_actions(at.compute, self.host, Some(self.running.as_deref()?));
+        let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
+        (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked, wanted))
+    }
+
+    /// Whether no action can have started or stopped a server since the last question.
+    fn only_copies(&self) -> bool {
+        self.actions
+            .values()
+            .all(|(planned, stage)| matches!(stage, Stage::Rests(_)) || is_part_of_copy(&planned.action))
+    }
+
     /// The engine service runs these servers; `None`: it does not answer.
     pub fn observed(&mut self, at: Situation<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
+        self.running = running.filter(|_| self.only_copies()).map(<[Running]>::to_vec);
         self.is_observing = false;
-        let wanted = planned_actions(at.compute, self.host, running);
+        self.follow_plan(at, planned_actions(at.compute, self.host, running), effects);
+    }
+
+    fn follow_plan(&mut self, at: Situation<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
         let by_name = BTreeMap::from_iter(wanted.iter().map(|planned| (&planned.name, planned)));
         self.actions.retain(|name, (known, stage)| {
             let (wanted, is_power) = (by_name.get(name), matches!(name, ActionKey::Power(_)));
@@ -180,25 +214,27 @@ impl Reconciler {
         is_cheap(new) || self.actions.values().filter(counts).count() < MAX_ACTIONS_PER_KIND
     }
 
-    fn advance_action(&mut self, name: &ActionKey, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    fn advance_actions(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
         let is_alone = self.started + STARTUP_QUORUM_WAIT <= at.now;
-        let Some((planned, stage)) = self.actions.get_mut(name) else { return };
-        if matches!(stage, Stage::Waits(until) if *until <= at.now) {
-            *stage = Stage::AwaitsRenewal(at.now);
-        }
-        let Stage::AwaitsRenewal(since) = *stage else { return };
-        let renewal = if needs_renewal(&planned.action, self.host) {
-            self.leases.renewal_since(since)
-        } else {
-            Some(Ok(()))
-        };
-        let Some(renewal) = renewal else { return };
-        match action_after_renewal(planned, renewal, at, is_alone) {
-            Some(action) => {
-                (planned.action, *stage) = (action, Stage::Runs);
-                effects.push(Effect::Run(Box::new(planned.clone())));
+        for (planned, stage) in self.actions.values_mut() {
+            if matches!(stage, Stage::Waits(until) if *until <= at.now) {
+                *stage = Stage::AwaitsRenewal(at.now);
             }
-            None => *stage = Stage::Rests(at.now + SHORT_RETRY_DELAY),
+            let Stage::AwaitsRenewal(since) = *stage else { continue };
+            let renewal = if needs_renewal(&planned.action, self.host) {
+                self.leases.renewal_since(since)
+            } else {
+                Some(Ok(()))
+            };
+            let Some(renewal) = renewal else { continue };
+            match action_after_renewal(planned, renewal, at, is_alone) {
+                Some(action) => {
+                    self.running.take_if(|_| !is_part_of_copy(&action));
+                    (planned.action, *stage) = (action, Stage::Runs);
+                    effects.push(Effect::Run(Box::new(planned.clone())));
+                }
+                None => *stage = Stage::Rests(at.now + SHORT_RETRY_DELAY),
+            }
         }
     }
 
@@ -214,6 +250,14 @@ impl Reconciler {
         };
         *stage = Stage::Ended(if rests_long { RETRY_DELAY } else { SHORT_RETRY_DELAY });
     }
+}
+
+/// Whether an action is a part of a copy, and so neither starts nor stops a server.
+const fn is_part_of_copy(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::Probed(..) | Action::Transfer(_) | Action::Request(EngineRequest::DropSnapshot { .. }, _)
+    )
 }
 
 /// Whether an action must follow a renewal of the leases.

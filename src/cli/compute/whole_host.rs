@@ -1,5 +1,7 @@
 //! `palisade vps takeover --all-of` and `vps failback --all-of`: a task for each server of a host.
 
+use std::time::Duration;
+
 use anyhow::anyhow;
 use api::compute::{HostTasksStarted, SkippedVps, VpsTask};
 use serde::Deserialize;
@@ -13,6 +15,11 @@ use crate::cli::{Failure, Host};
 
 /// The tasks at work come first in this list. A task beyond its end is fetched by itself.
 const TASK_LIST: &str = "/vps-tasks?per=200";
+/// The codes with which a failback is refused while a host that has just started is not heard yet.
+const NOT_BACK_YET: [&str; 2] = ["host_inactive", "host_not_ready"];
+/// How often such a failback is asked for again, and the pause before that.
+const FAILBACK_REPEATS: u32 = 30;
+const FAILBACK_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Deserialize)]
 struct TaskPage {
@@ -22,8 +29,9 @@ struct TaskPage {
 /// Runs the `verb`, takeover or failback, for the servers of the host `of`.
 pub(super) fn run(host: &Host, of: &str, verb: &str, form: Value, wait: Wait) -> Result<(), Failure> {
     let path = format!("{}/{verb}", resource_path("hosts", of));
-    let HostTasksStarted { mut tasks, skipped } = parse_response(&send(host, "POST", &path, form)?)?;
     let (of, is_takeover) = (plain(of), verb == "takeover");
+    let repeats = if is_takeover || wait.no_wait { 0 } else { FAILBACK_REPEATS };
+    let HostTasksStarted { mut tasks, skipped } = start(host, &path, &form, repeats)?;
     if tasks.is_empty() && skipped.is_empty() {
         println!(
             "{}",
@@ -55,8 +63,34 @@ pub(super) fn run(host: &Host, of: &str, verb: &str, form: Value, wait: Wait) ->
     if failed.is_empty() {
         Ok(())
     } else {
-        Err(anyhow!("the {verb} has failed for {}", failed.join(", ")).into())
+        let again = format!("; run it again once `palisade cluster status` shows {of} as active");
+        let again = if !is_takeover && skipped.iter().any(is_not_back_yet) { again.as_str() } else { "" };
+        Err(anyhow!("the {verb} has failed for {}{again}", failed.join(", ")).into())
     }
+}
+
+fn is_not_back_yet(vps: &SkippedVps) -> bool {
+    NOT_BACK_YET.contains(&vps.code.as_str())
+}
+
+/// Starts the tasks. While a host is not back yet, the request is repeated up to `repeats` times.
+#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
+fn start(host: &Host, path: &str, form: &Value, repeats: u32) -> Result<HostTasksStarted, Failure> {
+    let request = || parse_response::<HostTasksStarted>(&send(host, "POST", path, form.clone())?);
+    let (mut all, mut notes) = (request()?, Notes::default());
+    for _ in 0..repeats {
+        let Some(early) = all.skipped.iter().find(|vps| is_not_back_yet(vps)) else { break };
+        let cause = plain(early.detail.split("; ").next().unwrap_or_default());
+        let seconds = (FAILBACK_PAUSE * repeats).as_secs();
+        notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
+        std::thread::sleep(FAILBACK_PAUSE);
+        let HostTasksStarted { mut tasks, skipped } = request()?;
+        // A move that is at work is in each answer.
+        tasks.retain(|task| all.tasks.iter().all(|known| known.id != task.id));
+        all.tasks.extend(tasks);
+        all.skipped = skipped;
+    }
+    Ok(all)
 }
 
 /// Replaces each task with its state at its end.

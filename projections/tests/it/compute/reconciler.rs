@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use FailoverMode::{Forced, Manual};
-use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
+use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, Running};
 use projections::plan::leases::Situation;
 use projections::plan::reconciler::{Effect, Reconciler};
 
@@ -172,6 +172,31 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
     assert_eq!(process.begun(&cluster), []);
     assert_eq!(process.round(&mut cluster).unwrap().renewed, [(cluster.pbx, 60)]);
     assert!(matches!(process.begun(&cluster)[0], Action::Transfer(_)));
+}
+
+#[test]
+fn a_copy_needs_no_new_list_of_running_servers() {
+    let mut cluster = Cluster::protected(Manual);
+    let mut process = Process::settled(&mut cluster);
+    let Condition::Running(mac) = cluster.vps("pbx").condition.0 else { panic!() };
+    let running = [Running { vps: cluster.pbx, mac, is_impaired: false }];
+    for _ in 0..2 {
+        process.effects.clear();
+        process.reconciler.observed(process.at(&cluster), Some(&running), &mut process.effects);
+        process.advance(&cluster, 0);
+    }
+    cluster.grant(ComputeCommand::Run("geo".to_owned()));
+    cluster.due();
+    assert!(matches!(process.begun(&cluster)[..], [Action::Probed(..)]));
+    assert!(!process.effects.contains(&Effect::Observe));
+    cluster.work_until(None);
+
+    cluster.take_over(false);
+    cluster.work_until(Some(Step::Stop));
+    assert!(matches!(process.begun(&cluster)[..], [Action::Request(EngineRequest::Stop(..), _)]));
+    cluster.work_until(None);
+    assert_eq!(process.begun(&cluster), []);
+    assert!(process.effects.contains(&Effect::Observe), "a stop outdates the list");
 }
 
 #[test]
