@@ -9,7 +9,7 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, MAX_LINE, Reply, Request, SOCKET_BYTES, ShortPath};
+use crate::wire::{self, MAX_LINE, MAX_REPLY, Reply, Request, SOCKET_BYTES, ShortPath};
 
 /// The state directory of a host that was installed from the Debian package.
 const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
@@ -128,7 +128,7 @@ impl Client {
         stream.write_all(&line).await?;
         loop {
             line.clear();
-            if (&mut stream).take(MAX_LINE).read_until(b'\n', &mut line).await? == 0 {
+            if (&mut stream).take(MAX_REPLY).read_until(b'\n', &mut line).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             match serde_json::from_slice(&line)? {

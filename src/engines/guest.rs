@@ -17,12 +17,13 @@ use log_format::event::Problem;
 
 use self::config_files::{ConfigFiles, Entry};
 use self::managed::ManagedFiles;
+pub(crate) use self::managed::RECORD_FILE;
 use crate::engine::VolumeSource;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::IoContext;
 use crate::records;
 
-const HOST_NAME_FILE: &str = "etc/hostname";
+pub(crate) const HOST_NAME_FILE: &str = "etc/hostname";
 
 /// Writes what a new server gets only once, such as its machine id and SSH keys. `draft` already
 /// holds the container's files.

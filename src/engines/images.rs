@@ -3,6 +3,7 @@
 //! An image or a large template is unpacked once for each pool, as a [`Base`]. A server's draft is
 //! a snapshot of the result, and [`fill`] adds what belongs to that one server.
 
+pub(crate) mod archive;
 mod attributes;
 pub(crate) mod catalogue;
 mod compression;

@@ -9,7 +9,7 @@
 mod boot;
 mod copy;
 pub(crate) mod events;
-mod image;
+pub(crate) mod image;
 mod qmp;
 pub(crate) mod throttle;
 

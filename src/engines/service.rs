@@ -57,6 +57,7 @@ use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use self::archives::Imports;
 use self::busiest::Busiest;
 use self::counters::DiskCounts;
 use self::deadlines::Deadlines;
@@ -125,6 +126,7 @@ pub(crate) struct Service {
     nat: Nat,
     filters: Filters,
     sessions: OpenSessions,
+    imports: Imports,
     activity: Mutex<Activity>,
 }
 
@@ -172,9 +174,11 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         busiest: Busiest::default(),
         shares: Shares::default(),
         sessions: OpenSessions::default(),
+        imports: Imports::default(),
         activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
     });
     service.wipe_temporary_drafts();
+    service.remove_archive_leftovers();
     service.sweep_image_caches();
     service.clean_up_leftovers()?;
     service.take_first_vitals();

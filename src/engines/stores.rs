@@ -14,6 +14,7 @@ mod context;
 mod files;
 mod inbox;
 mod locks;
+pub(crate) mod manifests;
 mod pools;
 pub(crate) mod program;
 mod qcow2;
@@ -22,11 +23,13 @@ pub mod shares;
 mod tree;
 mod zfs;
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, Write};
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
 
 use self::shares::Quota;
 use crate::problem::invalid;
@@ -35,9 +38,10 @@ pub(crate) use btrfs::{has_subvolumes, is_on_btrfs};
 pub use contents::Content;
 pub(crate) use context::CANCELLED;
 pub use context::CallContext;
-pub(crate) use files::failed;
+pub(crate) use files::{failed, modified_at};
 pub use inbox::Inbox;
 pub use pools::Pools;
+pub(crate) use qcow2::convert as convert_disk;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
 /// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain and
@@ -112,6 +116,15 @@ pub trait Incoming: BufRead {
 pub trait VolumeStore: Send + Sync {
     /// The kind of store.
     fn kind(&self) -> StoreKind;
+
+    /// The pool's top folder, in which it keeps its manifests.
+    fn home(&self) -> PathBuf;
+
+    /// The servers and images of which the pool may have a volume or a snapshot.
+    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem>;
+
+    /// When a snapshot was taken in this pool, or arrived in it.
+    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem>;
 
     /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
@@ -198,7 +211,7 @@ pub trait VolumeStore: Send + Sync {
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
     fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
         self.inbox().close(vps, point)?;
-        self.remove_snapshot(vps, point)
+        self.remove_snapshot(vps, point).inspect(|()| manifests::remove(&self.home(), vps, Some(point)))
     }
 
     /// The disk space that the volume uses. Counting may take long on a busy disk.

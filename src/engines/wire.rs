@@ -15,6 +15,8 @@ use crate::streams::Side;
 
 /// Maximum bytes of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
+/// Maximum bytes of a reply. The longest lists the manifests of a pool or a repository.
+pub(crate) const MAX_REPLY: u64 = 256 << 20;
 /// The buffer size of a socket between a host process and its service, if the system allows it.
 pub(crate) const SOCKET_BYTES: usize = 1 << 20;
 

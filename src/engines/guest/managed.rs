@@ -14,7 +14,7 @@ use crate::problem::IoContext;
 use crate::records;
 
 /// The name of the record's file in a volume.
-const RECORD_FILE: &str = "written.json";
+pub(crate) const RECORD_FILE: &str = "written.json";
 /// The most lines of /etc/hosts that a record lists: three old ones and three new ones.
 const MAX_HOST_LINES: usize = 6;
 

@@ -10,6 +10,7 @@ use std::path::Path;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
 use rustix::io::Errno;
 
+use super::layer::Role;
 use super::tar::bad_data;
 use crate::engine::{FIRST_ID, IDS};
 use crate::guest::accounts::Accounts;
@@ -32,6 +33,7 @@ const TAG_OWNING_GROUP: u16 = 0x04;
 const TAG_NAMED_GROUP: u16 = 0x08;
 const TAG_MASK: u16 = 0x10;
 const TAG_OTHERS: u16 = 0x20;
+const PERMISSIONS: [(char, u16); 3] = [('r', 4), ('w', 2), ('x', 1)];
 
 pub(super) fn is_acl(name: &str) -> bool {
     [ACCESS_ACL, DEFAULT_ACL].contains(&name)
@@ -44,9 +46,9 @@ fn is_kept(name: &str) -> bool {
 /// Sets an image's attribute on a file. Call it after the file's owner and contents are final,
 /// since changing either removes a capability. Returns false if the pool cannot store the
 /// attribute.
-pub(super) fn set(path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
+pub(super) fn set(path: &Path, name: &str, value: &[u8], role: Role) -> io::Result<bool> {
     let value = match name {
-        CAPABILITY => capability_for_container(value)?,
+        CAPABILITY => capability_for_container(value, role)?,
         _ if is_acl(name) => map_acl_ids(value, |id| (id < IDS).then(|| FIRST_ID + id))?,
         _ if is_kept(name) => value.to_vec(),
         _ => return Ok(true),
@@ -78,14 +80,30 @@ pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8
         value.shrink_to_fit();
         if is_acl(name) {
             value = map_acl_ids(&value, |id| id.checked_sub(first_id))?;
+        } else if name == CAPABILITY {
+            value = capability_as_inside(value, first_id);
         }
         Ok((name.to_owned(), value))
     };
     String::from_utf8_lossy(&names).split('\0').filter(|name| is_kept(name)).map(read_one).collect()
 }
 
+/// A capability as the container sees it. One of the container's own root names no root there.
+fn capability_as_inside(value: Vec<u8>, first_id: u32) -> Vec<u8> {
+    let (&[flags, _, _, CAPABILITY_REVISION, ref sets @ .., a, b, c, d], 24) =
+        (value.as_slice(), value.len())
+    else {
+        return value;
+    };
+    match u32::from_le_bytes([a, b, c, d]).checked_sub(first_id) {
+        Some(0) => [&[flags, 0, 0, 2], sets].concat(),
+        Some(root) => [&[flags, 0, 0, CAPABILITY_REVISION], sets, &root.to_le_bytes()].concat(),
+        None => value,
+    }
+}
+
 /// Rewrites a capability of any revision so that it holds in containers, and never on the host.
-fn capability_for_container(value: &[u8]) -> io::Result<Vec<u8>> {
+fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     let (flags, sets) = match (value, value.len()) {
         ([flags, _, _, 1, sets @ ..], 12) | ([flags, _, _, 2, sets @ ..], 20) => (*flags, sets),
         ([flags, _, _, 3, sets @ .., _, _, _, _], 24) => (*flags, sets),
@@ -94,7 +112,11 @@ fn capability_for_container(value: &[u8]) -> io::Result<Vec<u8>> {
     let mut rewritten = [&[flags, 0, 0, CAPABILITY_REVISION], sets].concat();
     // Revision 1 of the attribute has only the first 32 capabilities, so pad it with zeros.
     rewritten.resize(20, 0);
-    rewritten.extend(FIRST_ID.to_le_bytes());
+    // Any user of a server can set capabilities for a user namespace of their own. Those must not
+    // come to hold in the whole container.
+    let named = value.get(20..).and_then(|root| root.try_into().ok()).map(u32::from_le_bytes);
+    let root = named.filter(|root| role == Role::Server && *root < IDS).unwrap_or(0);
+    rewritten.extend((FIRST_ID + root).to_le_bytes());
     Ok(rewritten)
 }
 
@@ -113,6 +135,29 @@ fn map_acl_ids(acl: &[u8], map: impl Fn(u32) -> Option<u32>) -> io::Result<Vec<u
         mapped.extend(id.to_le_bytes());
     }
     Ok(mapped)
+}
+
+/// The ACLs among these attributes as text with numeric ids, which is what `tar --acls` reads.
+pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static str, String)> {
+    let rule = |&[tag_low, tag_high, permissions, _, a, b, c, d]: &[u8; 8]| {
+        let id = u32::from_le_bytes([a, b, c, d]);
+        let holder = match u16::from_le_bytes([tag_low, tag_high]) {
+            TAG_OWNER => "user:".to_owned(),
+            TAG_NAMED_USER => format!("user:{id}"),
+            TAG_OWNING_GROUP => "group:".to_owned(),
+            TAG_NAMED_GROUP => format!("group:{id}"),
+            TAG_MASK => "mask:".to_owned(),
+            _ => "other:".to_owned(),
+        };
+        let letters =
+            PERMISSIONS.map(|(letter, bit)| if u16::from(permissions) & bit == 0 { '-' } else { letter });
+        format!("{holder}:{}\n", String::from_iter(letters))
+    };
+    let text = |name| {
+        let (_, value) = attributes.iter().find(|(own, _)| own == name)?;
+        Some((name, value.strip_prefix(&ACL_VERSION)?.as_chunks().0.iter().map(rule).collect()))
+    };
+    [ACCESS_ACL, DEFAULT_ACL].into_iter().filter_map(text).collect()
 }
 
 /// Converts an ACL such as `user::rwx,group:adm:r-x,…` into the value of its attribute.
@@ -147,6 +192,6 @@ fn parse_rule(line: &str, accounts: &Accounts) -> Option<(u16, u32, u16)> {
         ("other", _) => (TAG_OTHERS, u32::MAX),
         _ => return None,
     };
-    let bits = [('r', 4), ('w', 2), ('x', 1)].into_iter().filter(|(letter, _)| letters.contains(*letter));
+    let bits = PERMISSIONS.into_iter().filter(|(letter, _)| letters.contains(*letter));
     Some((tag, id, bits.map(|(_, bit)| bit).sum()))
 }

@@ -113,13 +113,14 @@ fn through_xz<T>(
 }
 
 /// A decompressor whose own errors say that the archive is damaged.
-struct Decoder<R>(R);
+pub(super) struct Decoder<R>(pub(super) R);
 
 impl<R: Read> Read for Decoder<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer).map_err(|error| {
-            let is_from_source =
-                error.raw_os_error().is_some() || error.get_ref().is_some_and(|inner| inner.is::<Problem>());
+            let is_from_source = error.raw_os_error().is_some()
+                || error.kind() == io::ErrorKind::ConnectionAborted
+                || error.get_ref().is_some_and(|inner| inner.is::<Problem>());
             if is_from_source || error.kind() == io::ErrorKind::UnexpectedEof {
                 return error;
             }

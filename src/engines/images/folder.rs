@@ -8,8 +8,9 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use log_format::event::Problem;
 use rustix::fs::{Mode, OFlags, SeekFrom, seek};
@@ -17,9 +18,9 @@ use rustix::io::Errno;
 
 use super::layer::MAX_DEPTH;
 use super::root::Access;
-use super::tar::{Entry, Extent, Kind, Writer, bad_data};
+use super::tar::{Entry, Extent, Kind, MAX_EXTENTS, Writer, bad_data};
 use super::{attributes, image_problem};
-use crate::engine::IDS;
+use crate::engine::{FIRST_ID, IDS};
 use crate::problem::{invalid, quoted};
 use crate::records;
 use crate::stores::CallContext;
@@ -28,8 +29,10 @@ use crate::stores::CallContext;
 const MAX_HARD_LINK_PATH_BYTES: usize = 128 << 20;
 /// The most files with several names that a measurement counts only once.
 const MAX_HARD_LINKED_FILES: usize = 1 << 20;
-/// The most extents that are written for one file. Its later holes are written as zeros.
-const MAX_EXTENTS: usize = 16 << 10;
+/// The file system type that `statfs` returns for FUSE.
+const FUSE_MAGIC: u32 = 0x6573_5546;
+/// A file on FUSE is searched for holes in blocks of this size.
+const HOLE_BYTES: usize = 64 << 10;
 /// Top folders such as /proc, which count as empty if the kernel's file systems are mounted on
 /// them.
 const KERNEL_FOLDERS: [&str; 4] = ["dev", "proc", "run", "sys"];
@@ -54,8 +57,33 @@ pub(super) fn pack(
 ) -> Result<(), Problem> {
     let owner = rustix::fs::fstat(top).map_err(|error| image_problem("read the image", error.into()))?.st_uid;
     let first_id = if owner < IDS { 0 } else { owner };
+    walk(top, Path::new(""), context, &mut packer(archive, Path::new(""), first_id))
+}
+
+/// Writes a container's root folder and everything below it into an archive, under this name.
+pub(super) fn pack_root(
+    top: &OwnedFd,
+    name: &Path,
+    archive: &mut Writer<impl Write>,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let (path, place) = (Path::new(""), &records::path_of(top).join("."));
+    let metadata = &fs::metadata(place).map_err(|error| unreadable(path, error))?;
+    // The guest may have given its root folder to any of its users.
+    let mut visit = packer(archive, name, if metadata.uid() < IDS { 0 } else { FIRST_ID });
+    visit(&Found { path, place, metadata }).map_err(|error| unreadable(path, error))?;
+    walk(top, path, context, &mut visit)
+}
+
+/// A visitor that adds each file to an archive, below `prefix`.
+fn packer(
+    archive: &mut Writer<impl Write>,
+    prefix: &Path,
+    first_id: u32,
+) -> impl FnMut(&Found<'_>) -> io::Result<()> {
     let (mut first_names, mut linked_bytes) = (BTreeMap::<_, PathBuf>::new(), 0);
-    walk(top, Path::new(""), context, &mut |&Found { path, place, metadata }| {
+    move |&Found { path, place, metadata }| {
+        let path = prefix.join(path);
         let (file_type, inode) = (metadata.file_type(), (metadata.dev(), metadata.ino()));
         let mut contents = None;
         let kind = if let Some(first_name) = first_names.get(&inode) {
@@ -77,23 +105,29 @@ pub(super) fn pack(
             if linked_bytes > MAX_HARD_LINK_PATH_BYTES {
                 return Err(bad_data("the folder has too many hard links"));
             }
-            first_names.insert(inode, path.to_owned());
+            first_names.insert(inode, path.clone());
         }
         let inside = |id: u32| id.checked_sub(first_id).unwrap_or(id);
+        let attributes = attributes::read(place, first_id)?;
         let entry = Entry {
-            path: path.to_owned(),
+            path,
             kind,
             access: Access {
                 uid: inside(metadata.uid()),
                 gid: inside(metadata.gid()),
                 mode: metadata.mode(),
             },
-            modified: metadata.mtime().try_into().unwrap_or_default(),
-            attributes: attributes::read(place, first_id)?,
-            text_acls: Vec::new(),
+            modified: modified(metadata),
+            text_acls: attributes::acls_as_text(&attributes),
+            attributes,
         };
         archive.add(&entry, contents.as_ref())
-    })
+    }
+}
+
+/// A file's time since 1970; zero for an earlier one.
+pub(super) fn modified(metadata: &Metadata) -> Duration {
+    metadata.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default()
 }
 
 /// The bytes of all plain files below `top`. A file with several names counts once.
@@ -161,11 +195,14 @@ fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) 
     Ok(())
 }
 
-/// The ranges of a file that hold data.
-fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent>> {
+/// The ranges of a file that hold data. Holes beyond the limit of extents count as data.
+pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent>> {
     let (size, mut extents, mut end) = (metadata.len(), Vec::new(), 0);
     let has_holes = metadata.blocks() * 512 < size;
-    while has_holes && end < size && extents.len() < MAX_EXTENTS {
+    if has_holes && size > HOLE_BYTES as u64 && rustix::fs::fstatfs(file)?.f_type as u32 == FUSE_MAGIC {
+        return extents_by_reading(file, size);
+    }
+    while has_holes && end < size && extents.len() + 1 < MAX_EXTENTS {
         let offset = match seek(file, SeekFrom::Data(end)) {
             Ok(offset) if offset < size => offset,
             Ok(_) | Err(Errno::NXIO) => return Ok(extents),
@@ -175,6 +212,24 @@ fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent>> {
         extents.push(Extent { offset, length: end - offset });
     }
     extents.extend((end < size).then(|| Extent { offset: end, length: size - end }));
+    Ok(extents)
+}
+
+/// Takes blocks of zeros for holes, since zfs-fuse does not say where a file's holes are.
+fn extents_by_reading(file: &File, size: u64) -> io::Result<Vec<Extent>> {
+    let (mut extents, mut block, zeros) = (Vec::<Extent>::new(), Vec::new(), vec![0; HOLE_BYTES]);
+    for offset in (0..size).step_by(HOLE_BYTES) {
+        let (length, is_full) = ((size - offset).min(HOLE_BYTES as u64), extents.len() + 1 >= MAX_EXTENTS);
+        block.resize(length as usize, 0);
+        file.read_exact_at(&mut block, offset)?;
+        match extents.last_mut() {
+            _ if zeros.starts_with(&block) => {}
+            Some(last) if is_full || last.offset + last.length == offset => {
+                last.length = offset + length - last.offset
+            }
+            Some(_) | None => extents.push(Extent { offset, length }),
+        }
+    }
     Ok(extents)
 }
 

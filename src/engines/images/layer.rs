@@ -10,7 +10,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use log_format::event::Problem;
-use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
+use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, mknodat, utimensat};
 
 use super::room::Room;
 use super::root::{Access, Root};
@@ -46,6 +46,8 @@ pub(super) enum Role {
     /// [`Unpacker::finish`], since owners do not matter if the archive turns out to hold an OCI
     /// layout.
     Whole,
+    /// An exported server, whose folders, links and pipes keep their times too.
+    Server,
 }
 
 /// Unpacks one archive.
@@ -60,6 +62,9 @@ pub(super) struct Unpacker<'a> {
     /// The ACLs, which are set last: they may name accounts that come later in the archive, and
     /// files would inherit the default ACL of their folder.
     acls: Vec<(PathBuf, String, Acl)>,
+    /// The times of folders, links and pipes. They are set last, since a new file changes its
+    /// folder's time.
+    times: Vec<(PathBuf, Duration)>,
     remembered_bytes: usize,
     /// The first entry whose owner is outside the containers' id range.
     foreign_entry: Option<PathBuf>,
@@ -78,6 +83,22 @@ pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Re
 }
 
 impl<'a> Unpacker<'a> {
+    pub(super) fn new(role: Role, root: &'a Root, room: &'a mut Room, context: &'a CallContext) -> Self {
+        Self {
+            root,
+            role,
+            room,
+            context,
+            piece: vec![0; PIECE_BYTES],
+            own: BTreeSet::new(),
+            acls: Vec::new(),
+            times: Vec::new(),
+            remembered_bytes: 0,
+            foreign_entry: None,
+            lost_attributes: 0,
+        }
+    }
+
     /// Writes all entries. After an error the files are unusable.
     pub(super) fn run(
         source: impl Read,
@@ -86,18 +107,7 @@ impl<'a> Unpacker<'a> {
         room: &'a mut Room,
         context: &'a CallContext,
     ) -> Result<Self, Problem> {
-        let mut unpacker = Self {
-            root,
-            role,
-            room,
-            context,
-            piece: vec![0; PIECE_BYTES],
-            own: BTreeSet::new(),
-            acls: Vec::new(),
-            remembered_bytes: 0,
-            foreign_entry: None,
-            lost_attributes: 0,
-        };
+        let mut unpacker = Self::new(role, root, room, context);
         let mut archive =
             Reader::new(source, if role == Role::Layer { Ending::Verified } else { Ending::Marked });
         while let Some(entry) =
@@ -109,7 +119,7 @@ impl<'a> Unpacker<'a> {
         Ok(unpacker)
     }
 
-    /// Sets the ACLs. `system` is the root file system whose accounts they name.
+    /// Sets the ACLs and the remaining times. `system` is the root file system whose accounts they name.
     pub(super) fn finish(mut self, system: &Root) -> Result<(), Problem> {
         if let Some(path) = &self.foreign_entry {
             return Err(entry_problem(path, bad_data(format!("its owner is not below {IDS}"))));
@@ -125,6 +135,10 @@ impl<'a> Unpacker<'a> {
                 .and_then(|value| self.set_attribute(&path, &name, &value))
                 .map_err(|error| entry_problem(&path, error))?;
         }
+        for (path, time) in &self.times {
+            self.context.check()?;
+            self.set_time(path, *time).map_err(|error| entry_problem(path, error))?;
+        }
         if self.lost_attributes != 0 {
             let count = self.lost_attributes;
             tracing::warn!(count, "left out extended attributes or ACLs that the pool cannot store");
@@ -132,8 +146,13 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
-    fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
+    /// Writes one entry, whose contents `data` gives.
+    pub(super) fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
         let path = safe_relative_path(&entry.path)?;
+        if self.role == Role::Server && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo) {
+            self.remember(path.as_os_str().len())?;
+            self.times.push((path.clone(), entry.modified));
+        }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
         self.room.take(METADATA_BYTES)?;
         let mut access = entry.access;
@@ -161,25 +180,44 @@ impl<'a> Unpacker<'a> {
             Kind::Fifo => {
                 let spot = self.root.resolve_and_remove(&path)?;
                 mknodat(CWD, &spot.path, FileType::Fifo, Mode::empty(), 0)?;
-                return access.apply(&spot.path);
+                access.apply(&spot.path)?;
             }
             Kind::Folder => self.make_folder(&path, access)?,
             Kind::File { size, extents } => {
                 let file = self.root.write(&path, access, io::empty())?;
-                extents.iter().try_for_each(|extent| self.write_extent(&file, *extent, data))?;
-                if extents.last().is_none_or(|last| last.length == 0 || last.offset + last.length < *size) {
-                    file.set_len(*size)?;
-                }
+                self.write_contents(&file, *size, extents, data)?;
                 // On zfs-fuse a write clears the set-id bits, even if root writes, so set them
                 // again.
                 if access.mode & SET_ID_BITS != 0 {
                     file.set_permissions(Permissions::from_mode(access.mode & 0o7777))?;
                 }
-                let modified = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(entry.modified));
+                let modified = SystemTime::UNIX_EPOCH.checked_add(entry.modified);
                 file.set_modified(modified.unwrap_or(SystemTime::UNIX_EPOCH))?;
             }
         }
         self.add_attributes(&path, entry)
+    }
+
+    /// Fills an empty file, and counts its bytes against the pool's room.
+    pub(super) fn write_contents(
+        &mut self,
+        file: &File,
+        size: u64,
+        extents: &[Extent],
+        data: &mut impl Read,
+    ) -> io::Result<()> {
+        extents.iter().try_for_each(|extent| self.write_extent(file, *extent, data))?;
+        if extents.last().is_none_or(|last| last.length == 0 || last.offset + last.length < size) {
+            file.set_len(size)?;
+        }
+        Ok(())
+    }
+
+    fn set_time(&self, path: &Path, time: Duration) -> io::Result<()> {
+        let time = Timespec::try_from(time).unwrap_or_default();
+        let times = Timestamps { last_access: time, last_modification: time };
+        let found = self.root.find(path, OFlags::NOFOLLOW)?;
+        Ok(utimensat(CWD, records::path_of(&found), &times, AtFlags::empty())?)
     }
 
     fn write_extent(&mut self, file: &File, extent: Extent, data: &mut impl Read) -> io::Result<()> {
@@ -211,7 +249,7 @@ impl<'a> Unpacker<'a> {
     }
 
     fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<()> {
-        let is_stored = attributes::set(&self.root.resolve(path)?.path, name, value)?;
+        let is_stored = attributes::set(&self.root.resolve(path)?.path, name, value, self.role)?;
         self.lost_attributes += u64::from(!is_stored);
         Ok(())
     }
@@ -281,6 +319,6 @@ pub(super) fn is_folder(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.is_dir())
 }
 
-fn entry_problem(path: &Path, error: io::Error) -> Problem {
+pub(super) fn entry_problem(path: &Path, error: io::Error) -> Problem {
     image_problem(format_args!("unpack {} of the image", quoted(path.display())), error)
 }

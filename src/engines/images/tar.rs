@@ -11,12 +11,18 @@ mod writer;
 
 use std::io;
 use std::path::PathBuf;
+use std::time::Duration;
 
 pub(super) use self::reader::{Ending, Reader};
 pub(super) use self::writer::Writer;
+use super::attributes::{ACCESS_ACL, DEFAULT_ACL};
 use super::root::Access;
 
 const BLOCK_BYTES: u64 = 512;
+/// The most extents of one sparse file.
+pub(super) const MAX_EXTENTS: usize = 1 << 20;
+/// The extended attribute of each kind of ACL, and the key of the PAX record with its text.
+const ACL_KEYS: [(&str, &str); 2] = [(ACCESS_ACL, "SCHILY.acl.access"), (DEFAULT_ACL, "SCHILY.acl.default")];
 /// The start of the key of a PAX record that holds an extended attribute.
 const ATTRIBUTE_PREFIX: &str = "SCHILY.xattr.";
 
@@ -25,12 +31,20 @@ pub(super) struct Entry {
     pub(super) path: PathBuf,
     pub(super) kind: Kind,
     pub(super) access: Access,
-    /// The time of the last change, in seconds since 1970.
-    pub(super) modified: u64,
+    /// The time of the last change, since 1970.
+    pub(super) modified: Duration,
     /// The extended attributes, as names and values.
     pub(super) attributes: Vec<(String, Vec<u8>)>,
     /// The ACLs that the archive has as text, each with the name of its extended attribute.
     pub(super) text_acls: Vec<(&'static str, String)>,
+}
+
+impl Entry {
+    /// An entry without attributes that only root may read.
+    pub(super) fn of_root(name: &str, kind: Kind, modified: Duration) -> Self {
+        let (attributes, text_acls) = Default::default();
+        Self { path: name.into(), kind, access: Access::root(0o600), modified, attributes, text_acls }
+    }
 }
 
 pub(super) enum Kind {

@@ -14,8 +14,8 @@ use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, program};
 
-pub(super) const KERNEL: &str = "vmlinuz";
-pub(super) const INITRD: &str = "initrd";
+pub(crate) const KERNEL: &str = "vmlinuz";
+pub(crate) const INITRD: &str = "initrd";
 /// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;
 /// Bytes between two reports of progress.

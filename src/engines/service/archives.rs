@@ -1,23 +1,71 @@
 //! Serves the requests about manifests, archives and adopted pools.
 
-use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse};
+mod export;
+mod holdings;
+mod import;
+mod leftovers;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse, Manifest};
 use log_format::event::Problem;
 
+pub(super) use self::import::Imports;
 use super::Service;
 use super::session::Session;
-use crate::problem::missing;
-use crate::stores::CallContext;
+use crate::images::archive;
+use crate::stores::{CallContext, manifests};
 
 impl Service {
     pub(super) fn execute_archive_request(
         &self,
-        _request: ArchiveRequest,
-        _context: &CallContext,
+        request: ArchiveRequest,
+        context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        Err(missing("this service has no archives"))
+        match request {
+            ArchiveRequest::Describe(manifests) => self.describe(&manifests).map(|()| EngineResponse::Done),
+            ArchiveRequest::AdoptPool { name, path } => {
+                self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Survey(self.survey()))
+            }
+            ArchiveRequest::Holdings(pool) => self.holdings(&pool, context).map(EngineResponse::Holdings),
+            ArchiveRequest::AwaitImport(fence) => {
+                self.await_import(fence, context).map(|()| EngineResponse::Done)
+            }
+        }
     }
 
-    pub(super) fn serve_archive(&self, _request: ArchiveSession, _session: &Session) -> Result<(), Problem> {
-        Err(missing("this service has no archives"))
+    pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
+        match request {
+            ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
+            ArchiveSession::Import(pool, fence) => self.import(&pool, fence, session),
+        }
+    }
+
+    /// Accepts the session, and sends the archive of a folder in the layout of a volume or of a
+    /// snapshot. A container's files may have the host's ids or the guest's.
+    pub(super) fn send_archive(
+        &self,
+        folder: &Path,
+        manifest: &Manifest,
+        session: &Session,
+    ) -> Result<(), Problem> {
+        session.accept()?;
+        session.cancelling(|context| archive::write(folder, manifest, session, context))
+    }
+
+    /// Writes all manifests that can be written, so that a lost pool holds up no other. Returns the
+    /// first problem.
+    fn describe(&self, all: &[(String, Manifest)]) -> Result<(), Problem> {
+        let mut stores = BTreeMap::new();
+        let mut write = |(pool, manifest): &(String, Manifest)| {
+            let store = stores.entry(pool.clone()).or_insert_with(|| self.pools.get(pool)).clone()?;
+            manifests::write(&store.home(), manifest)
+        };
+        let mut result = Ok(());
+        for one in all {
+            result = result.and(write(one));
+        }
+        result
     }
 }

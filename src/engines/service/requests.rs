@@ -17,7 +17,7 @@ use crate::network::bridges;
 use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::since_boot;
-use crate::stores::{CallContext, Pools};
+use crate::stores::{CallContext, Pools, manifests};
 use crate::{lxc, records, virtualization};
 
 impl Service {
@@ -95,7 +95,7 @@ impl Service {
         }
     }
 
-    fn survey(&self) -> HostCapabilities {
+    pub(super) fn survey(&self) -> HostCapabilities {
         HostCapabilities {
             engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.lack())).collect(),
             stores: Pools::stores(),
@@ -298,7 +298,8 @@ impl Service {
         if let Some((pool, _)) = record.volume {
             // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
             self.free_bytes(&pool)?;
-            self.pools.get(&pool)?.wipe(vps)?;
+            let store = self.pools.get(&pool)?;
+            store.wipe(vps).inspect(|()| manifests::remove(&store.home(), vps, None))?;
         }
         if let Ok(Some((_, folder))) = self.pools.find_volume(vps) {
             tracing::warn!(%vps, folder = %folder.display(), "left a volume that this host has not made");

@@ -1,20 +1,24 @@
 //! The store `btrfs`: volumes and snapshots are subvolumes.
 
 mod cache;
+mod identity;
 mod nested;
 mod quota;
 mod stream;
 mod survey;
 mod sysfs;
 
+use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use log_format::event::{Problem, ProblemCode, StoreKind};
+use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
 
+use self::identity::KnownSnapshots;
 use self::quota::Quotas;
 use self::survey::SubvolumeScan;
 use super::files::{self, failed};
@@ -30,8 +34,6 @@ const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// How many bytes of the output of `btrfs subvolume show` are kept; the fields come first.
-const MAX_SHOW_OUTPUT_BYTES: u64 = 16 << 10;
 /// Actions of `find`: lift a subvolume's limit, make it writable, and delete it.
 const LIFT_LIMIT_ACTION: [&str; 7] = ["-exec", "btrfs", "qgroup", "limit", "none", "{}", ";"];
 const MAKE_WRITABLE_ACTION: [&str; 10] =
@@ -41,14 +43,7 @@ const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}",
 pub(super) struct Btrfs {
     tree: Tree,
     quotas: Quotas,
-}
-
-/// The fields that are read from the output of `btrfs subvolume show`.
-struct Subvolume {
-    number: u64,
-    own: Guid,
-    received: Option<Guid>,
-    is_read_only: bool,
+    known: KnownSnapshots,
 }
 
 /// Whether a folder is on btrfs.
@@ -64,7 +59,8 @@ pub(crate) fn has_subvolumes(volume: &Path) -> bool {
 
 impl Btrfs {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
-        Ok(Self { tree: Tree::open(home, records, delete)?, quotas: Quotas::new(home, records) })
+        let (tree, quotas) = (Tree::open(home, records, delete)?, Quotas::new(home, records));
+        Ok(Self { tree, quotas, known: KnownSnapshots::default() })
     }
 
     fn send_command(&self, header: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
@@ -88,14 +84,28 @@ impl Btrfs {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
         snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
-        quota::lift(&copy);
-        Ok(Some(show_subvolume(&copy)?.own))
+        if self.quotas.may_be_on() {
+            quota::lift(&copy);
+        }
+        Ok(Some(identity::show(&copy)?.own))
     }
 }
 
 impl VolumeStore for Btrfs {
     fn kind(&self) -> StoreKind {
         StoreKind::Btrfs
+    }
+
+    fn home(&self) -> PathBuf {
+        self.tree.home.clone()
+    }
+
+    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+        self.tree.servers()
+    }
+
+    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+        identity::made_at(&self.tree.existing_point((vps, point))?)
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -224,20 +234,7 @@ impl VolumeStore for Btrfs {
     }
 
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem> {
-        let mut found = Vec::new();
-        for point in self.tree.points(vps)? {
-            let path = self.tree.point((vps, point));
-            match show_subvolume(&path) {
-                Ok(shown) if shown.is_read_only => {
-                    found.push((shown.number, Snapshot { point, guid: shown.received.unwrap_or(shown.own) }));
-                }
-                Err(problem) if path.exists() => return Err(problem),
-                // The snapshot was made writable by hand, or was dropped just now.
-                Ok(_) | Err(_) => {}
-            }
-        }
-        found.sort_by_key(|(number, _)| *number);
-        Ok(found.into_iter().map(|(_, snapshot)| snapshot).collect())
+        self.known.list(&self.tree, vps)
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
@@ -283,18 +280,23 @@ impl VolumeStore for Btrfs {
                 })
             })?;
             let arrived = folder.join(stream::NAME);
-            if show_subvolume(&arrived)?.received != Some(header.snapshot.guid) {
+            if identity::show(&arrived)?.received != Some(header.snapshot.guid) {
                 return Err(bad_stream("it holds another snapshot than was announced"));
             }
             input.approve()?;
             // A read-only subvolume cannot be moved, so take a snapshot of it, which keeps its
             // received UUID.
-            snapshot_read_only(&arrived, &self.tree.point(key), context)
+            snapshot_read_only(&arrived, &self.tree.point(key), context)?;
+            // One call removes what is known to be there. After a failure `delete` searches.
+            let mut delete = subvolume("delete");
+            delete.args(base_copy.map(|_| folder.join(stream::BASE_NAME))).arg(arrived).arg(folder);
+            drop(run(&mut delete, &CallContext::default()));
+            Ok(())
         })
     }
 
     fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
-        self.tree.remove_point((vps, point))
+        self.tree.remove_point((vps, point)).inspect(|()| self.known.forget((vps, point)))
     }
 
     fn sweep(&self) -> Result<(), Problem> {
@@ -349,32 +351,6 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
     let mut find = command("find");
     find.arg(path).args(options).args(["-depth", "-type", "d", "-inum", "256"]);
     find
-}
-
-fn show_subvolume(path: &Path) -> Result<Subvolume, Problem> {
-    // After printing the fields, `btrfs` scans all subvolumes of the pool, and fails if a guest has
-    // one at a very long path. So its failure counts only if fields are missing.
-    let mut output = Vec::new();
-    let ended = program::read_from(subvolume("show").arg(path), &CallContext::default(), |pipe| {
-        pipe.take(MAX_SHOW_OUTPUT_BYTES).read_to_end(&mut output)?;
-        io::copy(pipe, &mut io::sink())
-    });
-    let text = String::from_utf8_lossy(&output);
-    let field = |name: &str| text.lines().find_map(|line| line.trim().strip_prefix(name)).map(str::trim);
-    let uuid = |name| u128::from_str_radix(&field(name)?.replace('-', ""), 16).ok().map(u128::to_be_bytes);
-    let shown = || {
-        Some(Subvolume {
-            number: field("Subvolume ID:")?.parse().ok()?,
-            own: uuid("UUID:")?,
-            received: uuid("Received UUID:"),
-            is_read_only: field("Flags:")?.contains("readonly"),
-        })
-    };
-    shown().ok_or_else(|| {
-        let unknown =
-            || Problem::new(ProblemCode::EngineFailed, format!("btrfs describes no subvolume: {text}"));
-        ended.err().unwrap_or_else(unknown)
-    })
 }
 
 /// The refusal of a stream as an IO error, so that it can pass through a reader or a writer.

@@ -8,6 +8,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 
 use log_format::event::{Problem, ProblemCode};
+use log_format::time::Timestamp;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::{CallContext, Capacity};
@@ -143,6 +144,16 @@ pub(super) fn capacity(folder: &Path) -> Result<Capacity, Problem> {
 /// The bytes that a file takes on its disk.
 pub(super) fn allocated(path: &Path) -> u64 {
     fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512)
+}
+
+/// When a file or folder was last changed.
+pub(crate) fn modified_at(path: &Path) -> Result<Timestamp, Problem> {
+    let found = fs::symlink_metadata(path).map_err(failed(format_args!("read {}", path.display())))?;
+    Ok(from_unix_seconds(found.mtime().try_into().unwrap_or_default()))
+}
+
+pub(super) const fn from_unix_seconds(seconds: u64) -> Timestamp {
+    Timestamp::from_nanos(seconds.saturating_mul(1_000_000_000))
 }
 
 /// Sixteen random bytes.

@@ -1,5 +1,6 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
 
+mod adoption;
 mod faults;
 mod growth;
 mod removal;
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use self::site::Site;
 use super::files::{self, failed};
 use super::program::is_installed;
-use super::{CallContext, VolumeStore, zfs};
+use super::{CallContext, VolumeStore, manifests, zfs};
 use crate::records::held;
 
 const MAX_POOLS: usize = 16;
@@ -179,7 +180,7 @@ impl Pools {
     /// Removes what killed transfers left. Call it every hour.
     pub fn sweep(&self) {
         for (pool, store) in self.usable() {
-            if let Err(problem) = store.sweep() {
+            if let Err(problem) = store.sweep().and_then(|()| manifests::sweep(store.as_ref())) {
                 tracing::warn!(%pool, %problem, "cannot sweep a pool");
             }
         }
@@ -221,6 +222,17 @@ impl Pools {
     }
 
     fn check(&self, record: &Record, others: &[Record]) -> Result<(), Problem> {
+        Self::check_name_and_kind(record, others)?;
+        self.site(record).check(&self.folder, &self.taken_places(others))
+    }
+
+    /// The locations of these pools and of the service.
+    fn taken_places(&self, pools: &[Record]) -> Vec<String> {
+        let places = pools.iter().map(|other| self.site(other).location());
+        places.chain([self.folder.display().to_string()]).collect()
+    }
+
+    fn check_name_and_kind(record: &Record, others: &[Record]) -> Result<(), Problem> {
         let name = &record.name;
         let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
         if !is_plain || name.starts_with('-') || !(1..=MAX_NAME).contains(&name.len()) {
@@ -231,12 +243,7 @@ impl Pools {
         if MAX_POOLS <= others.len() {
             return Err(Problem::new(ProblemCode::Invalid, format!("a host has at most {MAX_POOLS} pools")));
         }
-        if let Some(lack) = lack(record.kind) {
-            return Err(Problem::new(ProblemCode::Missing, lack));
-        }
-        let places = others.iter().map(|other| self.site(other).location());
-        let taken: Vec<_> = places.chain([self.folder.display().to_string()]).collect();
-        self.site(record).check(&self.folder, &taken)
+        lack(record.kind).map_or(Ok(()), |lack| Err(Problem::new(ProblemCode::Missing, lack)))
     }
 
     fn save(&self, records: Vec<Record>) -> Result<(), Problem> {

@@ -6,6 +6,7 @@
 
 mod stream;
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
 
 use super::files::{self, failed};
 use super::inbox::Key;
@@ -91,6 +93,18 @@ impl Qcow2 {
 impl VolumeStore for Qcow2 {
     fn kind(&self) -> StoreKind {
         StoreKind::Qcow2
+    }
+
+    fn home(&self) -> PathBuf {
+        self.tree.home.clone()
+    }
+
+    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+        self.tree.servers()
+    }
+
+    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+        files::modified_at(&self.tree.existing_point((vps, point))?.join(LABEL_FILE))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -238,7 +252,7 @@ impl VolumeStore for Qcow2 {
 }
 
 /// Converts a disk; each side is a format and a path.
-fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Result<(), Problem> {
     let total = files::allocated(from.1);
     let mut convert = command("qemu-img");
     convert.args(["convert", "-f", from.0, "-O", to.0]).arg(from.1).arg(to.1);

@@ -45,10 +45,11 @@ impl Capacity {
     /// Leaves out the free space that the disk under the pool's sparse file does not have.
     /// `records` is the pool's own folder. A pool without such a file keeps its figures.
     pub(super) fn within_disk(self, records: &Path) -> Result<Self, Problem> {
-        if !records.join(LOOP_FILE).exists() {
+        let file = records.join(LOOP_FILE);
+        if !file.exists() {
             return Ok(self);
         }
-        let lacking = self.free_bytes.saturating_sub(Self::of(records)?.free_bytes);
+        let lacking = self.free_bytes.saturating_sub(Self::of(&file)?.free_bytes);
         Ok(Self {
             total_bytes: self.total_bytes.saturating_sub(lacking),
             free_bytes: self.free_bytes - lacking,

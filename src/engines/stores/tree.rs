@@ -1,12 +1,13 @@
 //! The folder layout of a `btrfs` or `qcow2` pool: volumes, drafts, snapshots and incoming copies.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
 use super::inbox::{Inbox, Key, key_of, name_of};
-use super::{Capacity, Content, files};
+use super::{Capacity, Content, files, manifests};
 
 /// The start of the error text with which a store refuses a stream.
 pub(crate) const REFUSED: &str = "the stream is refused";
@@ -125,6 +126,12 @@ impl Tree {
         Ok(keys.filter(|key| key.0 == vps).map(|key| key.1).collect())
     }
 
+    pub(super) fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+        let [volumes, points] = ["volumes", "points"].map(|folder| files::names(&self.home.join(folder)));
+        let with_points = points?.into_iter().filter_map(|name| Some(key_of(&name)?.0));
+        Ok(volumes?.iter().filter_map(|name| VpsId::parse(name)).chain(with_points).collect())
+    }
+
     /// Calls `fill` with an unused path, and then removes what it has left there. The caller holds
     /// the snapshot's lock.
     pub(super) fn with_staging_path(
@@ -179,7 +186,9 @@ impl Tree {
             found =
                 found.or(Content::stranger_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
         }
-        let beside = Content::stranger_in(&self.home, |name| name == "spools" || FOLDERS.contains(&name))?;
+        let beside = Content::stranger_in(&self.home, |name| {
+            ["spools", manifests::FOLDER].contains(&name) || FOLDERS.contains(&name)
+        })?;
         Ok(found.or(beside).or(self.inbox.stranger()?))
     }
 

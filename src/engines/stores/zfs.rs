@@ -7,6 +7,7 @@
 //! Other programs may take snapshots, holds and bookmarks in the pool. No call uses `-F`, `-r` or
 //! `-R` to change anything, since each of them would destroy those.
 
+mod adoption;
 mod call;
 mod chores;
 mod contents;
@@ -24,7 +25,9 @@ use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
 
+pub(super) use self::adoption::{import, move_mount_points};
 pub(super) use self::call::call;
 use self::call::zfs;
 pub(super) use self::contents::names_below;
@@ -134,11 +137,6 @@ impl Zfs {
             sending: Mutex::default(),
             warned: Mutex::default(),
         })
-    }
-
-    /// The folder on which the pool's own dataset is mounted.
-    fn home(&self) -> PathBuf {
-        self.records.join("mount")
     }
 
     fn sending(&self) -> MutexGuard<'_, Vec<VpsId>> {
@@ -400,6 +398,21 @@ impl VolumeStore for Zfs {
         StoreKind::Zfs
     }
 
+    fn home(&self) -> PathBuf {
+        self.records.join("mount")
+    }
+
+    fn servers(&self) -> Result<BTreeSet<VpsId>, Problem> {
+        let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
+        let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
+        Ok(children.filter_map(VpsId::parse).collect())
+    }
+
+    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+        let [seconds] = numeric_properties(&self.snapshot_name((vps, point))?, ["creation"])?;
+        Ok(files::from_unix_seconds(seconds))
+    }
+
     fn capacity(&self) -> Result<Capacity, Problem> {
         let [used, free_bytes] = numeric_properties(&self.root, ["used", "available"])?;
         Capacity { total_bytes: used + free_bytes, free_bytes }.within_disk(&self.records)
@@ -599,9 +612,7 @@ impl VolumeStore for Zfs {
 
     fn sweep(&self) -> Result<(), Problem> {
         held(&self.warned).clear();
-        let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
-        let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
-        children.filter_map(VpsId::parse).for_each(|vps| self.clean_up(vps));
+        self.servers()?.into_iter().for_each(|vps| self.clean_up(vps));
         self.inbox.sweep()
     }
 

@@ -4,9 +4,9 @@ use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use super::{ATTRIBUTE_PREFIX, bad_data};
-use crate::images::attributes::{ACCESS_ACL, DEFAULT_ACL};
+use super::{ACL_KEYS, ATTRIBUTE_PREFIX, bad_data};
 
 /// The keys and values of one entry's records, in the archive's order.
 #[derive(Default)]
@@ -41,9 +41,11 @@ impl Extensions {
         self.get(key).map(parse_number).transpose()
     }
 
-    /// The whole seconds of the entry's time; `None` also for a time before 1970.
-    pub(super) fn modified(&self) -> Option<u64> {
-        parse_number(self.get("mtime")?.split(|byte| *byte == b'.').next()?).ok()
+    /// The entry's time; `None` also for a time before 1970.
+    pub(super) fn modified(&self) -> Option<Duration> {
+        let text = str::from_utf8(self.get("mtime")?).ok()?;
+        let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
+        Some(Duration::new(seconds.parse().ok()?, format!("{fraction:0<9.9}").parse().unwrap_or(0)))
     }
 
     /// The offsets and lengths of a sparse file, in turns, as the PAX forms 0.0 and 0.1 give them.
@@ -64,8 +66,9 @@ impl Extensions {
 
     /// The ACLs that `tar --acls` writes, unless the same ACL is among the attributes.
     pub(super) fn text_acls(&self) -> Vec<(&'static str, String)> {
-        let acls = [(ACCESS_ACL, "SCHILY.acl.access"), (DEFAULT_ACL, "SCHILY.acl.default")].into_iter();
-        acls.filter(|(name, _)| self.get(&format!("{ATTRIBUTE_PREFIX}{name}")).is_none())
+        ACL_KEYS
+            .into_iter()
+            .filter(|(name, _)| self.get(&format!("{ATTRIBUTE_PREFIX}{name}")).is_none())
             .filter_map(|(name, key)| Some((name, String::from_utf8_lossy(self.get(key)?).into_owned())))
             .collect()
     }

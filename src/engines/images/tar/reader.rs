@@ -1,17 +1,16 @@
 //! Reads a tar archive that may be cut, damaged or hostile.
 
 use std::io::{self, Read};
+use std::time::Duration;
 
 use ::tar::{EntryType, GnuExtSparseHeader, GnuSparseHeader, Header};
 
 use super::extensions::{Extensions, parse_number};
-use super::{BLOCK_BYTES, Entry, Extent, Kind, bad_data, padding_after};
+use super::{BLOCK_BYTES, Entry, Extent, Kind, MAX_EXTENTS, bad_data, padding_after};
 use crate::images::root::Access;
 
 /// Maximum bytes of the headers of one entry, which the reader keeps in memory.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
-/// The most extents of one sparse file.
-const MAX_EXTENTS: usize = 1 << 20;
 /// Maximum bytes after the end of an archive. `tar` fills its last record, usually of 10 KiB.
 const MAX_TRAILING_BYTES: u64 = 16 << 20;
 /// The most digits of a number of 64 bits.
@@ -143,7 +142,10 @@ impl<R: Read> Reader<R> {
                 gid: id("gid", header.gid())?,
                 mode: header.mode()?,
             },
-            modified: extensions.modified().or_else(|| header.mtime().ok()).unwrap_or_default(),
+            modified: extensions
+                .modified()
+                .or_else(|| header.mtime().ok().map(Duration::from_secs))
+                .unwrap_or_default(),
             attributes: extensions.attributes(),
             text_acls: extensions.text_acls(),
         })

@@ -13,6 +13,7 @@ use std::time::Duration;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
 
+use super::identity::identity_of;
 use super::nested::MAX_NESTED;
 use super::survey::{self, Line};
 use super::sysfs::{Qgroup, Sysfs};
@@ -70,6 +71,11 @@ impl Quotas {
             Some(sysfs) => Ok(sysfs),
             None => Sysfs::of(&self.home).map(|found| self.sysfs.get_or_init(|| found)),
         }
+    }
+
+    /// Whether the pool may have quotas, so that a snapshot may inherit a limit.
+    pub(super) fn may_be_on(&self) -> bool {
+        self.sysfs().map_or(true, Sysfs::has_quotas)
     }
 
     /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that
@@ -189,10 +195,6 @@ impl Subvolumes {
     fn qgroups(&self, sysfs: &Sysfs) -> Vec<Qgroup> {
         [self.own].iter().chain(&self.nested).filter_map(|id| sysfs.qgroup(*id)).collect()
     }
-}
-
-fn identity_of(folder: &Path) -> Option<u64> {
-    rustix::fs::statvfs(folder).ok().map(|found| found.f_fsid)
 }
 
 fn still_counting() -> Problem {

@@ -15,7 +15,7 @@ use crate::process::wait_for;
 use crate::records::held;
 use crate::stores::contents::Content;
 use crate::stores::program::{command, run};
-use crate::stores::{CallContext, VolumeStore, files, zfs};
+use crate::stores::{CallContext, VolumeStore, files, manifests, zfs};
 
 /// How long a removal waits for the calls that use the pool.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,6 +43,7 @@ impl Pools {
             return unused;
         }
         // After a failure here, the next call opens the pool again, which makes its folders.
+        manifests::clear(&listed.home())?;
         listed.clear()?;
         site.unmount()?;
         let mut records = held(&self.records).clone();

@@ -44,7 +44,11 @@ impl Site<'_> {
     pub(super) fn location(&self) -> String {
         match &self.record.site {
             PoolSite::Default => self.home().display().to_string(),
-            PoolSite::Loop(_) => self.records.join(LOOP_FILE).display().to_string(),
+            PoolSite::Loop(_) => {
+                // The file of an adopted pool stays where it is, behind a link.
+                let own = self.records.join(LOOP_FILE);
+                fs::read_link(&own).unwrap_or(own).display().to_string()
+            }
             PoolSite::Existing(place) => place.clone(),
         }
     }
@@ -95,7 +99,8 @@ impl Site<'_> {
         };
         Err(invalid(format!(
             "{found} exists, but pools.json lists no such pool. It may hold servers and backups, so it is left \
-             as it is. Put the old pools.json back and restart the engine service, or give the new pool \
+             as it is. Take it with `palisade storage adopt`, or put the old pools.json back and restart the \
+             engine service, or give the new pool \
              another name with `--name`, or {remedy}"
         )))
     }
@@ -176,7 +181,7 @@ impl Site<'_> {
     /// Makes the file system in the loop file available. `mount` uses the file's loop device if it
     /// has one, as it does while containers of an earlier service run. A device that it makes is
     /// released with its last mount.
-    fn attach(&self) -> Result<(), Problem> {
+    pub(super) fn attach(&self) -> Result<(), Problem> {
         let (context, mount) = (CallContext::default(), self.records.join("mount"));
         if self.record.kind == StoreKind::Zfs {
             if !zfs::exists(&self.zpool())? {
@@ -240,21 +245,48 @@ impl Site<'_> {
     }
 
     fn check_dataset(&self, dataset: &str, taken: &[String]) -> Result<(), Problem> {
-        let is_plain = |part: &str| {
-            part.starts_with(|first: char| first.is_ascii_alphanumeric())
-                && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
-        };
-        if MAX_LOCATION_BYTES < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
-            return Err(invalid(format!(
-                "{dataset:?} is no dataset of ZFS; name one that exists, such as tank/vps"
-            )));
-        }
+        check_dataset_name(dataset)?;
         let is_inside = taken.iter().any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
         if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
             return Err(invalid(format!("{dataset} belongs to a pool already")));
         }
         Ok(())
     }
+}
+
+pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
+    let is_plain = |part: &str| {
+        part.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
+    };
+    if MAX_LOCATION_BYTES < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
+        return Err(invalid(format!(
+            "{dataset:?} is no dataset of ZFS; name one that exists, such as tank/vps"
+        )));
+    }
+    Ok(())
+}
+
+/// Why no pool may be in this file or folder: it is taken, or a user other than root can fill,
+/// replace or redirect it.
+pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
+    let path = Path::new(text);
+    if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !path.is_absolute() {
+        return Some("is not a plain, absolute path");
+    }
+    if !fs::canonicalize(path).is_ok_and(|real| real == path) {
+        return Some("is not a folder, or leads through a link");
+    }
+    let mut others = SYSTEM_FOLDERS.iter().copied().chain(taken.iter().map(String::as_str));
+    if others.any(|other| path.starts_with(other)) {
+        return Some("belongs to the system or to a pool");
+    }
+    let is_safe = |step: &Path| {
+        // In a sticky folder, users cannot replace what root owns.
+        let is_closed = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && step != path);
+        fs::symlink_metadata(step).is_ok_and(|found| found.uid() == 0 && is_closed(found.mode()))
+    };
+    (!path.ancestors().all(is_safe)).then_some("can be changed by other users")
 }
 
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.
@@ -265,28 +297,16 @@ fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
         )))
     };
     let folder = Path::new(text);
-    if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !folder.is_absolute() {
-        return refuse("is not a plain, absolute path");
+    if let Some(why) = flaw_of(text, taken) {
+        return refuse(why);
     }
-    if !folder.is_dir() || !fs::canonicalize(folder).is_ok_and(|real| real == folder) {
+    if !folder.is_dir() {
         return refuse("is not a folder, or leads through a link");
     }
-    if SYSTEM_FOLDERS
-        .iter()
-        .copied()
-        .chain(taken.iter().map(String::as_str))
-        .any(|other| folder.starts_with(other))
-    {
-        return refuse("belongs to the system or to a pool");
-    }
-    for step in folder.ancestors() {
-        // In a sticky folder, users cannot replace what root owns.
-        let is_safe = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && step != folder);
-        if !fs::symlink_metadata(step)
-            .is_ok_and(|found| found.is_dir() && found.uid() == 0 && is_safe(found.mode()))
-        {
-            return refuse("can be changed by other users");
-        }
+    if folder.join(HOME).join("volumes").is_dir() {
+        return refuse(
+            "is not empty: it holds a pool, which `palisade storage adopt` takes with its servers",
+        );
     }
     if files::names(folder)?.iter().any(|name| name != "lost+found") {
         return refuse("is not empty");

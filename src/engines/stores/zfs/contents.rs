@@ -6,8 +6,8 @@ use log_format::ids::VpsId;
 use super::Zfs;
 use super::call::zfs;
 use super::family::{Kind, Role};
-use crate::stores::VolumeStore;
 use crate::stores::contents::Content;
+use crate::stores::{VolumeStore, manifests};
 
 impl Zfs {
     pub(super) fn find_content(&self) -> Result<Option<Content>, Problem> {
@@ -28,7 +28,7 @@ impl Zfs {
                 return Ok(found);
             }
         }
-        let files = Content::stranger_in(&self.home(), |name| name == "spools")?;
+        let files = Content::stranger_in(&self.home(), |name| ["spools", manifests::FOLDER].contains(&name))?;
         Ok(files.or(self.inbox.stranger()?))
     }
 

@@ -27,6 +27,7 @@ macro_rules! for_every_store {
     };
 }
 
+mod adoption;
 mod btrfs;
 mod faults;
 mod host;

@@ -1,0 +1,26 @@
+//! A server as one `.tar.zst`, which plain `tar` unpacks. docs/internals/archives.md has the form.
+//!
+//! The functions of images do the work on the files, so an archive gets all checks of an image.
+
+mod read;
+mod write;
+
+use log_format::event::Problem;
+
+pub(crate) use self::read::Incoming;
+pub(crate) use self::write::write;
+use crate::guest;
+use crate::lxc::launch;
+use crate::qemu::image::{INITRD, KERNEL};
+use crate::stores::{DISK, RAW_DISK};
+
+/// The files of a container's volume beside its root folder.
+const CONTAINER_FILES: [&str; 2] = [launch::FILE, guest::RECORD_FILE];
+/// The files of a virtual machine. It has one of the two disks, which come last.
+const MACHINE_FILES: [&str; 4] = [KERNEL, INITRD, RAW_DISK, DISK];
+const BUFFER_BYTES: usize = 256 << 10;
+
+/// Makes a problem from the functions of images name what they were given here.
+fn reworded(problem: Problem, subject: &str) -> Problem {
+    Problem::new(problem.code, problem.detail.replace("the image", subject))
+}

@@ -1,0 +1,200 @@
+//! Unpacks the archive of a server, which may come from anyone, into a draft.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, Cursor, Read};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Component, Path, PathBuf};
+
+use engine_protocol::Manifest;
+use log_format::event::{EngineKind, Problem};
+use serde::Deserialize;
+
+use super::{BUFFER_BYTES, CONTAINER_FILES, MACHINE_FILES, reworded};
+use crate::images::compression::Decoder;
+use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
+use crate::images::root::Root;
+use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
+use crate::images::{Room, close_volume, finish_volume, image_problem};
+use crate::lxc::ROOTFS;
+use crate::lxc::launch::{self, Launch};
+use crate::problem::{IoContext, invalid};
+use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, convert_disk};
+
+const SUBJECT: &str = "the archive";
+/// Maximum bytes of a file beside the root folder of a container.
+const MAX_RECORD_BYTES: u64 = 1 << 20;
+/// Maximum bytes of a file of a machine: the size of the largest pool.
+const MAX_DISK_BYTES: u64 = 1 << 46;
+/// What some editors write at the start of a text file.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+const REPACK: &str =
+    "pack it as in `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`";
+
+/// An archive whose manifest was read.
+pub(crate) struct Incoming<'a> {
+    pub(crate) manifest: Manifest,
+    archive: Reader<Box<dyn Read + 'a>>,
+}
+
+/// The one member that the manifests of all formats have.
+#[derive(Deserialize)]
+struct Format {
+    format: u32,
+}
+
+impl<'a> Incoming<'a> {
+    pub(crate) fn begin(mut input: impl Read + 'a) -> Result<Self, Problem> {
+        let mut magic = [0; 4];
+        input.read_exact(&mut magic).map_err(unreadable)?;
+        // `pzstd` begins a file with a frame that decoders skip.
+        if !matches!(magic, [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
+            return Err(invalid("the data is not a .tar.zst; give a file from `palisade vps export`"));
+        }
+        let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).doing("start zstd")?);
+        let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
+        let mut archive = Reader::new(plain, Ending::Marked);
+        Ok(Self { manifest: read_manifest(&mut archive)?, archive })
+    }
+
+    /// Fills an empty draft. It succeeds only after the input has ended, and its checksums hold.
+    pub(crate) fn unpack(mut self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+        self.fill(draft, context).map_err(|problem| reworded(problem, SUBJECT))
+    }
+
+    fn fill(&mut self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+        close_volume(draft)?;
+        let is_container = self.manifest.engine == EngineKind::Lxc;
+        let root = if is_container { Root::create(&draft.join(ROOTFS)) } else { Root::open(draft) }?;
+        let mut room = Room::around(&root)?;
+        let (mut unpacker, mut has_root_files) =
+            (Unpacker::new(Role::Server, &root, &mut room, context), false);
+        while let Some(entry) = self.archive.next_entry().map_err(unreadable)? {
+            context.check()?;
+            let name = entry.path.clone();
+            let added = match inside_root(&name) {
+                Some(path) if is_container => {
+                    has_root_files |= path.file_name().is_some();
+                    self.add_root_file(Entry { path, ..entry }, draft, &mut unpacker)
+                }
+                Some(_) | None => self.add_top_file(&entry, draft, &mut unpacker),
+            };
+            added.map_err(|error| entry_problem(&name, error))?;
+        }
+        if !is_container {
+            return finish_machine(draft, context);
+        }
+        if !has_root_files || !draft.join(launch::FILE).exists() {
+            return Err(invalid(format!("the archive lacks launch.json or the files in rootfs; {REPACK}")));
+        }
+        let launch = fs::read(draft.join(launch::FILE)).doing("read launch.json")?;
+        let launch: Launch = serde_json::from_slice(without_mark(&launch))
+            .map_err(|error| invalid(format!("the archive's launch.json is damaged: {error}")))?;
+        unpacker.finish(&root)?;
+        finish_volume(draft, &root, &launch)
+    }
+
+    fn add_root_file(
+        &mut self,
+        mut entry: Entry,
+        draft: &Path,
+        unpacker: &mut Unpacker<'_>,
+    ) -> io::Result<()> {
+        match &mut entry.kind {
+            Kind::HardLink(target) => {
+                *target =
+                    inside_root(target).ok_or_else(|| bad_data("it is a link to a file outside rootfs"))?;
+                // GNU tar writes a file that it is given twice as a link to itself.
+                if *target == entry.path {
+                    return Ok(());
+                }
+            }
+            Kind::Folder if entry.path.file_name().is_none() => entry.access.apply(&draft.join(ROOTFS))?,
+            Kind::Folder | Kind::File { .. } | Kind::Symlink(_) | Kind::Fifo | Kind::Device => {}
+        }
+        unpacker.add(&entry, &mut self.archive)
+    }
+
+    /// Writes a file that lies outside the guest's reach. Only its contents are taken.
+    fn add_top_file(&mut self, entry: &Entry, draft: &Path, unpacker: &mut Unpacker<'_>) -> io::Result<()> {
+        let path = safe_relative_path(&entry.path)?;
+        let (names, max_bytes): (&[&str], _) = match self.manifest.engine {
+            EngineKind::Lxc => (&CONTAINER_FILES, MAX_RECORD_BYTES),
+            EngineKind::Qemu => (&MACHINE_FILES, MAX_DISK_BYTES),
+        };
+        if path.file_name().is_none() || path == Path::new(Manifest::FILE) {
+            return Ok(());
+        }
+        if !names.iter().any(|name| path == Path::new(name)) {
+            return Err(bad_data("it is no part of such a server; leave it out"));
+        }
+        match &entry.kind {
+            Kind::File { size, .. } if *size > max_bytes => Err(bad_data("it is too large")),
+            Kind::File { size, extents } => {
+                unpacker.write_contents(&File::create(draft.join(path))?, *size, extents, &mut self.archive)
+            }
+            Kind::HardLink(target) if safe_relative_path(target)? == path => Ok(()),
+            Kind::HardLink(_) | Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Device => {
+                Err(bad_data("it is not a plain file"))
+            }
+        }
+    }
+}
+
+/// Reads the first entry, or the second if the first is the folder `./`.
+fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
+    let is_named =
+        |entry: &Entry, name| safe_relative_path(&entry.path).is_ok_and(|path| path == Path::new(name));
+    let mut first = archive.next_entry().map_err(unreadable)?;
+    if first.as_ref().is_some_and(|entry| is_named(entry, "")) {
+        first = archive.next_entry().map_err(unreadable)?;
+    }
+    if !first.is_some_and(|entry| is_named(&entry, Manifest::FILE)) {
+        return Err(invalid(format!("the archive does not begin with manifest.json; {REPACK}")));
+    }
+    let mut bytes = Vec::new();
+    archive.take(Manifest::MAX_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+    if bytes.len() > Manifest::MAX_BYTES {
+        return Err(invalid("the archive's manifest.json is larger than 64 KiB"));
+    }
+    let damaged = |error| invalid(format!("the archive's manifest.json is damaged: {error}"));
+    let Format { format } = serde_json::from_slice(without_mark(&bytes)).map_err(damaged)?;
+    if format > Manifest::FORMAT {
+        return Err(invalid(format!(
+            "the archive has the format {format}, and this version of Palisade reads only up to {}; \
+             upgrade this cluster",
+            Manifest::FORMAT
+        )));
+    }
+    serde_json::from_slice(without_mark(&bytes)).map_err(damaged)
+}
+
+/// Turns a raw disk into a qcow2 file. No program reads a qcow2 file that came in the archive.
+fn finish_machine(draft: &Path, context: &CallContext) -> Result<(), Problem> {
+    let (raw, disk) = (draft.join(RAW_DISK), draft.join(DISK));
+    match (fs::metadata(&raw), disk.exists()) {
+        (Err(_), true) => Ok(()),
+        (Ok(found), false) => {
+            File::open(&raw).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
+            let what = "the machine's disk, which needs twice its room during an import,";
+            Capacity::of(draft)?.admit(what, found.blocks() * 512)?;
+            convert_disk(("raw", &raw), ("qcow2", &disk), context)?;
+            fs::remove_file(raw).doing("remove the raw disk")
+        }
+        _ => Err(invalid(format!("the archive of a virtual machine needs either {RAW_DISK} or {DISK}"))),
+    }
+}
+
+/// The rest of a path that begins with the container's root folder.
+fn inside_root(path: &Path) -> Option<PathBuf> {
+    let mut parts =
+        path.components().skip_while(|part| matches!(part, Component::CurDir | Component::RootDir));
+    (parts.next()?.as_os_str() == ROOTFS).then(|| parts.collect())
+}
+
+fn without_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
+}
+
+fn unreadable(error: io::Error) -> Problem {
+    image_problem("read the upload", error)
+}

@@ -1,0 +1,74 @@
+//! Exports a snapshot, or a volume through a temporary snapshot.
+
+use engine_protocol::Manifest;
+use log_format::event::{Problem, StoreKind};
+use log_format::ids::{PointId, VpsId};
+
+use super::leftovers::Leftover;
+use crate::problem::{failed, invalid, quoted};
+use crate::service::locks::LockKind;
+use crate::service::session::Session;
+use crate::service::{Service, engine};
+use crate::stores::CallContext;
+
+/// How the id of an export's temporary snapshot begins, so that no cluster adopts one.
+const TEMPORARY_PREFIX: [u8; 8] = *b"exported";
+
+pub(super) fn is_temporary(point: PointId) -> bool {
+    point.get().starts_with(&TEMPORARY_PREFIX)
+}
+
+impl Service {
+    pub(super) fn export(&self, pool: &str, manifest: &Manifest, session: &Session) -> Result<(), Problem> {
+        if self.pools.get(pool)?.kind().engine() != manifest.engine {
+            return Err(invalid(format!("the pool {} keeps volumes of the other engine", quoted(pool))));
+        }
+        if let Some(point) = manifest.point {
+            return self.send_snapshot(pool, point, manifest, session);
+        }
+        let mut id = [TEMPORARY_PREFIX; 2];
+        getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
+        let point = PointId::new(id.as_flattened().try_into().unwrap_or_default());
+        let _removal =
+            self.note_leftover(Leftover { pool: pool.to_owned(), vps: manifest.id, point: Some(point) })?;
+        session.cancelling(|context| self.take_temporary_snapshot(pool, manifest.id, point, context))?;
+        self.send_snapshot(pool, point, manifest, session)
+    }
+
+    /// Takes a snapshot with the hook and the pause of any other. It only reads the volume, so it
+    /// needs no fence.
+    fn take_temporary_snapshot(
+        &self,
+        pool: &str,
+        vps: VpsId,
+        point: PointId,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let (store, place) = (self.pools.get(pool)?, self.places.of(vps));
+        let _lock = self.locks.take(vps, LockKind::Volume, context)?;
+        self.finish_interrupted_work(&place);
+        let take = || engine(store.kind().engine()).snapshot(&place, store.as_ref(), point, context);
+        self.with_snapshot_hook(&place, context, take)
+    }
+
+    fn send_snapshot(
+        &self,
+        pool: &str,
+        point: PointId,
+        manifest: &Manifest,
+        session: &Session,
+    ) -> Result<(), Problem> {
+        let (store, vps) = (self.pools.get(pool)?, manifest.id);
+        match store.kind() {
+            // A draft would be a second copy of the disk.
+            StoreKind::Qcow2 => {
+                store.read_snapshot(vps, point, &|folder| self.send_archive(folder, manifest, session))
+            }
+            // The draft shares the snapshot's data, and stays whole if the snapshot is dropped.
+            StoreKind::Btrfs | StoreKind::Zfs => {
+                let copy = session.cancelling(|context| self.open_snapshot(pool, (vps, point), context))?;
+                self.send_archive(copy.path(), manifest, session)
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Lists what a pool holds, whether the cluster knows it or not.
+
+use std::path::Path;
+
+use engine_protocol::{HeldCopy, Holding};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::{Epoch, VpsId};
+
+use super::export::is_temporary;
+use crate::guest::HOST_NAME_FILE;
+use crate::images::root::Root;
+use crate::lxc::ROOTFS;
+use crate::problem::invalid;
+use crate::service::Service;
+use crate::stores::{CallContext, VolumeStore, manifests, modified_at};
+
+/// The most volumes and snapshots in one answer.
+const MAX_COPIES: usize = 65_536;
+const MAX_HOST_NAME_CHARACTERS: usize = 64;
+
+impl Service {
+    pub(super) fn holdings(&self, pool: &str, context: &CallContext) -> Result<Vec<Holding>, Problem> {
+        let (store, mut holdings, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
+        for vps in store.servers()? {
+            context.check()?;
+            let holding = self.holding(store.as_ref(), vps)?;
+            count += holding.copies.len();
+            if MAX_COPIES < count {
+                return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
+            }
+            holdings.extend((!holding.copies.is_empty()).then_some(holding));
+        }
+        Ok(holdings)
+    }
+
+    fn holding(&self, store: &dyn VolumeStore, vps: VpsId) -> Result<Holding, Problem> {
+        let (home, engine, mut copies) = (store.home(), store.kind().engine(), Vec::new());
+        // The snapshot of an image has the id of its volume.
+        let points = store.snapshots(vps)?.into_iter().map(|snapshot| snapshot.point);
+        for point in points.filter(|point| !is_temporary(*point) && point.get() != vps.get()) {
+            let manifest = manifests::read(&home, vps, Some(point));
+            let made_at =
+                manifest.as_ref().map_or_else(|| store.made_at(vps, point), |own| Ok(own.taken_at))?;
+            copies.push(HeldCopy { point: Some(point), made_at, manifest });
+        }
+        let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(vps)?);
+        if let Some(folder) = &volume {
+            copies.push(HeldCopy {
+                point: None,
+                made_at: modified_at(folder)?,
+                manifest: manifests::read(&home, vps, None),
+            });
+        }
+        let name = std::cell::Cell::new(None);
+        if engine == EngineKind::Lxc && copies.iter().all(|copy| copy.manifest.is_none()) {
+            match (&volume, newest) {
+                (Some(folder), _) => name.set(host_name(folder)),
+                (None, Some(point)) => store.read_snapshot(vps, point, &|folder| {
+                    name.set(host_name(folder));
+                    Ok(())
+                })?,
+                (None, None) => {}
+            }
+        }
+        let epoch =
+            Epoch::new(self.fences.epoch(vps)?.get().saturating_add(self.fences.is_wiped(vps).into()));
+        Ok(Holding { vps, engine, epoch, copies, host_name: name.into_inner() })
+    }
+}
+
+fn host_name(volume: &Path) -> Option<String> {
+    let (text, _) = Root::open(&volume.join(ROOTFS)).ok()?.read_text(HOST_NAME_FILE).ok()??;
+    Some(text.lines().next()?.chars().take(MAX_HOST_NAME_CHARACTERS).collect())
+}

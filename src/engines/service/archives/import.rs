@@ -1,0 +1,198 @@
+//! Imports an archive as a server's volume, and lets the host's task wait for that.
+
+use std::collections::VecDeque;
+use std::net::Shutdown;
+use std::sync::Mutex;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use engine_protocol::{Contents, Fence, GuestSetup};
+use log_format::event::{EngineKind, Problem, ProblemCode};
+use log_format::ids::PointId;
+
+use super::leftovers::Leftover;
+use crate::engine::VolumeSource;
+use crate::images::archive::Incoming;
+use crate::problem::{IoContext, failed, invalid, quoted};
+use crate::records::held;
+use crate::service::locks::LockKind;
+use crate::service::session::{CUT_CHECK_INTERVAL, Session};
+use crate::service::{Service, engine, folder};
+use crate::stores::CallContext;
+
+/// How long a task waits for its session to open.
+const OPENING_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a session outlives a cancelled wait. A host that only repeats its request is back sooner.
+const ABANDON_DELAY: Duration = Duration::from_secs(5);
+/// How many ended imports are remembered for a task that asks late.
+const MAX_ENDED_IMPORTS: usize = 256;
+
+/// The open imports, which the limit of sessions bounds, and the last ended ones. The newest is first.
+#[derive(Default)]
+pub(in crate::service) struct Imports(Mutex<VecDeque<Import>>);
+
+struct Import {
+    fence: Fence,
+    state: State,
+    /// When the host's task last waited for this import; `None`: it has not asked yet.
+    awaited_at: Option<Instant>,
+}
+
+#[derive(Clone)]
+enum State {
+    Open,
+    Ended(Result<(), Problem>),
+}
+
+impl Imports {
+    fn open(&self, fence: Fence) -> Result<(), Problem> {
+        let mut imports = held(&self.0);
+        if imports.iter().any(|import| import.fence == fence && matches!(import.state, State::Open)) {
+            return Err(invalid(format!("another upload for {} is under way", fence.vps)));
+        }
+        let mut ended = 0;
+        imports.retain(|import| {
+            ended += usize::from(matches!(import.state, State::Ended(_)));
+            import.fence != fence && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
+        });
+        imports.push_front(Import { fence, state: State::Open, awaited_at: None });
+        Ok(())
+    }
+
+    fn with<T>(&self, fence: Fence, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
+        held(&self.0).iter_mut().find(|import| import.fence == fence).map(visit)
+    }
+}
+
+impl Service {
+    pub(super) fn import(&self, pool: &str, fence: Fence, session: &Session) -> Result<(), Problem> {
+        self.imports.open(fence)?;
+        let result = self.while_wanted(fence, session, |context| {
+            let result = self.receive_volume(pool, fence, session, context);
+            if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
+                // An upload cannot be repeated from here, but the user's next one finds this room.
+                self.evict_cached_images(pool, 0);
+                self.pools.get(pool)?.await_freed_space(context);
+            }
+            result
+        });
+        self.imports.with(fence, |import| import.state = State::Ended(result.clone()));
+        result
+    }
+
+    pub(super) fn await_import(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
+        let (began, mut has_looked) = (Instant::now(), false);
+        loop {
+            let state = self.imports.with(fence, |import| {
+                import.awaited_at = Some(Instant::now());
+                import.state.clone()
+            });
+            match state {
+                Some(State::Open) => {}
+                Some(State::Ended(_)) if self.has_volume_of(fence) == Ok(true) => return Ok(()),
+                Some(State::Ended(result)) => {
+                    return result.and(Err(failed(format!("the imported volume of {} is gone", fence.vps))));
+                }
+                // An earlier service may have made the volume.
+                None if !std::mem::replace(&mut has_looked, true) && self.has_volume_of(fence)? => {
+                    return Ok(());
+                }
+                None if began.elapsed() >= OPENING_TIMEOUT => {
+                    return Err(failed("no archive has arrived for a minute; start the import again"));
+                }
+                None => self.fences.admit(fence).map(drop)?,
+            }
+            context.check()?;
+            thread::sleep(CUT_CHECK_INTERVAL);
+        }
+    }
+
+    fn has_volume_of(&self, fence: Fence) -> Result<bool, Problem> {
+        match self.fences.admit(fence)?.volume {
+            Some((pool, epoch)) if epoch == fence.epoch => {
+                Ok(self.pools.get(&pool)?.volume(fence.vps)?.is_some())
+            }
+            Some(_) | None => Ok(false),
+        }
+    }
+
+    /// Runs `work`, and interrupts it once the import is no longer wanted. That is then its problem.
+    fn while_wanted(
+        &self,
+        fence: Fence,
+        session: &Session,
+        work: impl FnOnce(&CallContext) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let (context, (done, is_done)) = (&CallContext::default(), mpsc::channel::<()>());
+        let watch = move || {
+            while is_done.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                if let Err(problem) = self.check_wanted(fence, session) {
+                    context.cancel();
+                    session.shut_down(Shutdown::Read);
+                    return Some(problem);
+                }
+            }
+            None
+        };
+        thread::scope(|scope| {
+            let watcher = thread::Builder::new().spawn_scoped(scope, watch).doing("start a thread")?;
+            let result = work(context);
+            drop(done);
+            result.map_err(|problem| watcher.join().ok().flatten().unwrap_or(problem))
+        })
+    }
+
+    fn check_wanted(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
+        if session.is_cut() {
+            return Err(failed("the upload was interrupted; start the import again"));
+        }
+        let awaited_at = self.imports.with(fence, |import| import.awaited_at).flatten();
+        if awaited_at.is_some_and(|time| time.elapsed() >= ABANDON_DELAY) {
+            return Err(failed("the import's task was cancelled"));
+        }
+        self.fences.admit(fence).map(drop)
+    }
+
+    fn receive_volume(
+        &self,
+        pool: &str,
+        fence: Fence,
+        session: &Session,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let (vps, store) = (fence.vps, self.pools.get(pool)?);
+        let _lock = self.lock(fence, LockKind::Volume, context)?;
+        if let Some((_, folder)) = self.pools.find_volume(vps)? {
+            return Err(invalid(format!("{vps} has a volume here already, in {}", folder.display())));
+        }
+        session.accept()?;
+        let archive = Incoming::begin(session.input())?;
+        if archive.manifest.engine != store.kind().engine() {
+            let (guest, kinds) = match archive.manifest.engine {
+                EngineKind::Lxc => ("a container", "btrfs or ZFS"),
+                EngineKind::Qemu => ("a virtual machine", "qcow2"),
+            };
+            return Err(invalid(format!(
+                "the archive holds {guest}, which the pool {} cannot keep; choose a pool of {kinds}",
+                quoted(pool)
+            )));
+        }
+        self.fences.record_volume(fence, Some(pool))?;
+        let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: None })?;
+        let draft = store.draft(vps, None, context)?;
+        archive.unpack(&draft, context)?;
+        // As after a restore, the engine checks the files, and the guest keeps its identity.
+        let source = VolumeSource {
+            contents: &Contents::Point { of: vps, point: PointId::default() },
+            password: None,
+            setup: &GuestSetup::default(),
+            reader: self.user,
+            cache: &self.places.directory.join(folder::CACHE),
+        };
+        engine(store.kind().engine()).fill(&draft, &source, context)?;
+        context.check()?;
+        self.fences.admit(fence)?;
+        store.finish(vps).map(drop)
+    }
+}

@@ -1,0 +1,72 @@
+//! Removes the temporary snapshot of an export and the draft of an import, also after a crash. Each
+//! is recorded before it is made.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+use log_format::ids::{PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::problem::IoContext;
+use crate::records;
+use crate::service::Service;
+
+/// The subfolder of the service's folder with one record for each running export or import.
+const RECORDS_FOLDER: &str = "archive-leftovers";
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Leftover {
+    pub(super) pool: String,
+    pub(super) vps: VpsId,
+    /// The temporary snapshot; `None`: the server's draft, unless it has become its volume.
+    pub(super) point: Option<PointId>,
+}
+
+/// Removes a leftover when it is dropped.
+pub(super) struct Removal<'a> {
+    service: &'a Service,
+    record: PathBuf,
+}
+
+impl Service {
+    pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
+        let folder = self.places.directory.join(RECORDS_FOLDER);
+        fs::create_dir_all(&folder).doing("make the folder for the records of archives")?;
+        let record = folder.join(format!("{}-{}.json", leftover.vps, leftover.point.unwrap_or_default()));
+        records::write(&record, &leftover).map(|()| Removal { service: self, record })
+    }
+
+    /// Removes what a killed service has left. Call it before any request is served.
+    pub(in crate::service) fn remove_archive_leftovers(&self) {
+        for entry in fs::read_dir(self.places.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        {
+            drop(Removal { service: self, record: entry.path() });
+        }
+    }
+
+    fn remove_leftover(&self, record: &Path) -> Result<(), Problem> {
+        // If the service was killed while it wrote the record, nothing was made.
+        if let Ok(Some(Leftover { pool, vps, point })) = records::read(record) {
+            // In a pool that is no longer mounted, the leftover would seem to be gone.
+            self.free_bytes(&pool)?;
+            let store = self.pools.get(&pool)?;
+            match point {
+                Some(point) => store.remove_snapshot(vps, point)?,
+                None if store.volume(vps)?.is_none() => store.wipe(vps)?,
+                None => {}
+            }
+        }
+        records::remove(record).doing("remove a record")
+    }
+}
+
+impl Drop for Removal<'_> {
+    fn drop(&mut self) {
+        if let Err(problem) = self.service.remove_leftover(&self.record) {
+            tracing::warn!(
+                "cannot clean up after an export or import; the next service tries again: {problem}"
+            );
+        }
+    }
+}

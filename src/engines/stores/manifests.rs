@@ -1,0 +1,91 @@
+//! The manifests of a pool: `manifests/SERVER/volume.json`, and `POINT.json` for each snapshot.
+//!
+//! They lie beside the data and not in it, so a snapshot stays as it is, and data of earlier
+//! versions can get one. The host writes them again after each start, so they need no sync.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use engine_protocol::Manifest;
+use log_format::event::Problem;
+use log_format::ids::{PointId, VpsId};
+
+use super::{VolumeStore, files};
+use crate::problem::{IoContext, invalid};
+use crate::records;
+
+/// The folder in a pool's home.
+pub(super) const FOLDER: &str = "manifests";
+/// A manifest whose data has not come is removed once its host has not repeated it for this long.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(24 * 3_600);
+const VOLUME_FILE: &str = "volume.json";
+
+fn folder_of(home: &Path, vps: VpsId) -> PathBuf {
+    home.join(FOLDER).join(vps.to_string())
+}
+
+fn file_of(home: &Path, vps: VpsId, point: Option<PointId>) -> PathBuf {
+    folder_of(home, vps).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
+}
+
+/// A manifest as people read it.
+pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
+    let mut bytes = serde_json::to_vec_pretty(manifest).doing("write a manifest")?;
+    bytes.push(b'\n');
+    if Manifest::MAX_BYTES < bytes.len() {
+        return Err(invalid(format!("the manifest of {} is larger than 64 KiB", manifest.id)));
+    }
+    Ok(bytes)
+}
+
+pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
+    // The pool's disk may not be mounted. Make no pool in the bare mount point.
+    fs::metadata(home.join("spools")).doing(format_args!("find the pool in {}", home.display()))?;
+    let file = file_of(home, manifest.id, manifest.point);
+    files::make_folder(&folder_of(home, manifest.id))?;
+    records::provide(&file, &encode(manifest)?)?;
+    File::open(&file).and_then(|file| file.set_modified(SystemTime::now())).doing("touch a manifest")
+}
+
+/// The manifest of a volume or a snapshot, if it can be read and describes that data.
+pub(crate) fn read(home: &Path, vps: VpsId, point: Option<PointId>) -> Option<Manifest> {
+    let manifest: Manifest = records::read(&file_of(home, vps, point)).ok()??;
+    (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (vps, point)).then_some(manifest)
+}
+
+/// Removes a manifest after its data. One that stays goes with a later sweep.
+pub(crate) fn remove(home: &Path, vps: VpsId, point: Option<PointId>) {
+    let _swept_later = files::remove(&file_of(home, vps, point));
+    let _has_others = files::remove_empty(&folder_of(home, vps));
+}
+
+/// Removes the old manifests of data that the pool lacks.
+pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
+    let home = store.home();
+    let is_old = |file: &Path| {
+        let modified = fs::metadata(file).and_then(|found| found.modified());
+        modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| MAX_IDLE_TIME < age))
+    };
+    for vps in
+        files::names(&home.join(FOLDER)).unwrap_or_default().iter().filter_map(|name| VpsId::parse(name))
+    {
+        let mut old = files::names(&folder_of(&home, vps))?;
+        old.retain(|name| is_old(&folder_of(&home, vps).join(name)));
+        let points =
+            Vec::from_iter(old.iter().filter_map(|name| PointId::parse(name.strip_suffix(".json")?)));
+        let held = if points.is_empty() { Vec::new() } else { store.snapshots(vps)? };
+        for point in points.into_iter().filter(|point| held.iter().all(|other| other.point != *point)) {
+            remove(&home, vps, Some(point));
+        }
+        if old.iter().any(|name| name == VOLUME_FILE) && store.volume(vps)?.is_none() {
+            remove(&home, vps, None);
+        }
+    }
+    Ok(())
+}
+
+/// Removes the manifests of a pool that holds no data.
+pub(super) fn clear(home: &Path) -> Result<(), Problem> {
+    files::remove(&home.join(FOLDER))
+}

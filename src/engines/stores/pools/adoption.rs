@@ -1,0 +1,222 @@
+//! Takes a pool that another engine service has made. Its data stays where it is, and as it is.
+
+use std::fs::{self, File};
+use std::os::unix::fs::{FileExt, symlink};
+use std::path::{Path, PathBuf};
+
+use log_format::event::{PoolSite, Problem, StoreKind};
+
+use super::site::{HOME, Site, check_dataset_name, flaw_of};
+use super::{LOOP_FILE, Pools, Record};
+use crate::problem::{IoContext, invalid, quoted};
+use crate::records::held;
+use crate::stores::program::{command, run};
+use crate::stores::{CallContext, DISK, btrfs, files, zfs};
+
+/// Where the file systems of loop files have their magic numbers.
+const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] =
+    [(StoreKind::Btrfs, 0x1_0040, b"_BHRfS_M"), (StoreKind::Qcow2, 0x438, b"\x53\xef")];
+const RIGHT_FORMS: &str = "name a pool's folder such as /srv/vps, its file such as /mnt/old/pool.img, or its dataset such as tank/vps";
+
+/// What a path leads to.
+struct FoundPool {
+    kind: StoreKind,
+    site: PoolSite,
+    /// The loop file, if the pool is in one.
+    file: Option<PathBuf>,
+}
+
+impl Pools {
+    /// Makes the pool at `path` one of this service. Succeeds without a change if it is that.
+    pub fn adopt(&self, name: &str, path: &str, context: &CallContext) -> Result<(), Problem> {
+        let _changing = held(&self.changing);
+        self.finish_removal(name)?;
+        let FoundPool { kind, site, file } = find(path)?;
+        let record = Record { name: name.to_owned(), kind, site, is_made: true, is_removed: false };
+        let place = match (&file, &record.site) {
+            (Some(file), _) => file.display().to_string(),
+            (None, _) => self.site(&record).location(),
+        };
+        let mut all = held(&self.records).clone();
+        match all.iter().find(|other| other.name == name || self.site(other).location() == place) {
+            Some(own) if own.name != name => {
+                return Err(invalid(format!("that is this host's pool {} already", own.name)));
+            }
+            Some(own) if own.is_made && self.site(own).location() == place => return Ok(()),
+            Some(_) => {
+                return Err(invalid(format!(
+                    "this host has a pool {name} already; give another name with `--name`"
+                )));
+            }
+            None => Self::check_name_and_kind(&record, &all)?,
+        }
+        let site = self.site(&record);
+        self.check_place(&site, &place, &all)?;
+        files::make_folder(&site.records)?;
+        let opened = site.connect(file.as_deref(), context).and_then(|()| site.open());
+        let store = opened.inspect_err(|_| site.disconnect())?;
+        all.push(record.clone());
+        self.save(all)?;
+        held(&self.opened).insert(name.to_owned(), store);
+        Ok(())
+    }
+
+    fn check_place(&self, site: &Site<'_>, place: &str, others: &[Record]) -> Result<(), Problem> {
+        let mut taken = self.taken_places(others);
+        // After the loss of pools.json, a pool is still in the folder that has its name.
+        match Path::new(place)
+            .strip_prefix(self.folder.join("pools"))
+            .ok()
+            .and_then(|rest| rest.iter().next())
+        {
+            Some(own) if own == site.record.name.as_str() => drop(taken.pop()),
+            Some(own) => {
+                return Err(invalid(format!("this pool must keep its name; add `--name {}`", own.display())));
+            }
+            // The links of an interrupted attempt lead to the same file.
+            None if site.location() == place && matches!(site.record.site, PoolSite::Loop(_)) => {}
+            None => site.check_vacant()?,
+        }
+        let flaw = place.starts_with('/').then(|| flaw_of(place, &taken)).flatten();
+        flaw.map_or(Ok(()), |why| {
+            Err(invalid(format!("{} {why}; only root may own and change a pool", quoted(place))))
+        })
+    }
+}
+
+impl Site<'_> {
+    /// Links and mounts the pool's loop files, and points its datasets to this service.
+    fn connect(&self, file: Option<&Path>, context: &CallContext) -> Result<(), Problem> {
+        if let Some(file) = file {
+            self.link_files(file)?;
+            if self.record.kind == StoreKind::Zfs {
+                if !self.has_zpool()? {
+                    zfs::import(&self.records, &self.zpool(), context)?;
+                }
+            } else if !files::is_mounted(&self.records.join("mount"))
+                && !self.loop_devices(context)?.is_empty()
+            {
+                return Err(invalid(format!(
+                    "{0} is in use; `losetup --associated {0}` shows its device, and `findmnt` where that is mounted",
+                    file.display()
+                )));
+            }
+            self.attach()?;
+        }
+        match self.record.kind {
+            StoreKind::Zfs if zfs::exists(&self.dataset())? => {
+                zfs::move_mount_points(&self.dataset(), &self.records)
+            }
+            StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
+            _ => {
+                Err(invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(&self.location()))))
+            }
+        }
+    }
+
+    /// A zpool that has grown has further files beside the first.
+    fn link_files(&self, first: &Path) -> Result<(), Problem> {
+        let is_zpool = self.record.kind == StoreKind::Zfs && first.ends_with(LOOP_FILE);
+        for (number, link) in self.files().enumerate() {
+            let file = if number == 0 {
+                first.to_owned()
+            } else {
+                first.with_file_name(link.file_name().unwrap_or_default())
+            };
+            if number != 0 && !(is_zpool && file.is_file()) {
+                break;
+            }
+            if !link.exists() {
+                symlink(&file, &link).doing(format_args!("link {}", file.display()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Undoes [`Self::connect`] after a failure. It removes only links and empty folders.
+    fn disconnect(&self) {
+        let (context, mount) = (CallContext::default(), self.records.join("mount"));
+        let undo = || {
+            if self.has_zpool()? {
+                zfs::call("zpool", &["export", &self.zpool()], &context)?;
+            } else if files::is_mounted(&mount) {
+                run(command("umount").arg(&mount), &context)?;
+            }
+            self.files().filter(|file| file.is_symlink()).try_for_each(|link| files::remove(&link))?;
+            files::remove_empty(&mount).and_then(|()| files::remove_empty(&self.records))
+        };
+        if let Err(problem) = undo() {
+            tracing::warn!(pool = %self.record.name, %problem, "cannot let go of a pool that was not adopted");
+        }
+    }
+}
+
+fn is_home(folder: &Path) -> bool {
+    ["volumes", "points"].iter().all(|name| folder.join(name).is_dir())
+}
+
+/// Finds the pool in a folder, a loop file or a dataset. A path may also name the folder that
+/// holds the loop file, or the pool's own folder `palisade`.
+fn find(text: &str) -> Result<FoundPool, Problem> {
+    let text = text.trim_end_matches('/');
+    let above = text.strip_suffix(HOME).and_then(|rest| rest.strip_suffix('/'));
+    let no_pool = || invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(text)));
+    if !text.starts_with('/') {
+        check_dataset_name(text).map_err(|_| no_pool())?;
+        let dataset =
+            if zfs::exists(&format!("{text}/{HOME}"))? { text } else { above.ok_or_else(no_pool)? };
+        return Ok(FoundPool {
+            kind: StoreKind::Zfs,
+            site: PoolSite::Existing(dataset.to_owned()),
+            file: None,
+        });
+    }
+    if let Some(file) = [text.into(), Path::new(text).join(LOOP_FILE)].into_iter().find(|path| path.is_file())
+    {
+        return in_file(file);
+    }
+    let folder = [Some(text), above].into_iter().flatten().find(|top| is_home(&Path::new(top).join(HOME)));
+    let folder = folder.ok_or_else(no_pool)?;
+    let kind = kind_of_folder(&Path::new(folder).join(HOME))?;
+    Ok(FoundPool { kind, site: PoolSite::Existing(folder.to_owned()), file: None })
+}
+
+fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
+    let opened = File::open(&file).doing(format_args!("read {}", file.display()))?;
+    let has = |offset, magic: &[u8]| {
+        let mut found = vec![0; magic.len()];
+        opened.read_exact_at(&mut found, offset).is_ok() && found == magic
+    };
+    let known = MAGIC_NUMBERS.into_iter().find(|(_, offset, magic)| has(*offset, magic));
+    let bytes = fs::metadata(&file).doing(format_args!("measure {}", file.display()))?.len();
+    if known.is_none() && zfs::lack().is_some() {
+        let file = quoted(&file.display().to_string());
+        return Err(invalid(format!(
+            "{file} holds no pool of btrfs or ext4, and ZFS does not run here; {RIGHT_FORMS}"
+        )));
+    }
+    Ok(FoundPool {
+        kind: known.map_or(StoreKind::Zfs, |(kind, ..)| kind),
+        site: PoolSite::Loop(bytes),
+        file: Some(file),
+    })
+}
+
+/// A pool of machines may lie on btrfs too, so its files tell the kind.
+fn kind_of_folder(home: &Path) -> Result<StoreKind, Problem> {
+    let any_has = |folder: &str, file: &str| {
+        let folder = home.join(folder);
+        files::names(&folder).map(|names| names.iter().any(|name| folder.join(name).join(file).is_file()))
+    };
+    if any_has("volumes", DISK)? || any_has("points", "label")? {
+        return Ok(StoreKind::Qcow2);
+    }
+    if btrfs::is_on_btrfs(home) {
+        return Ok(StoreKind::Btrfs);
+    }
+    Err(invalid(format!(
+        "{} holds no virtual machine and is not on btrfs; a pool of containers cannot be copied file by file, so \
+         name the disk or the file that it was on",
+        home.display()
+    )))
+}
