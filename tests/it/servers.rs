@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
 mod alerts;
+mod archives;
 mod copies;
 mod failover;
 mod figures;
@@ -14,6 +15,7 @@ mod lab;
 mod life;
 mod limits;
 mod safety;
+mod sites;
 mod telephone;
 
 pub(crate) use self::lab::Lab;

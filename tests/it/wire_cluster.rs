@@ -70,6 +70,21 @@ impl WireCluster {
         cluster
     }
 
+    /// Starts another cluster of one host at a place that has none, and waits until it leads.
+    pub(crate) fn add_other_cluster(&mut self, place: Place, name: &str) {
+        let hosts = vec![NewHost { name: name.to_owned(), ..new_host(place) }];
+        let cluster = NewCluster { id: ClusterId::new([8; 16]), hosts };
+        let provisioned = provision::provision(&cluster, &self.folder.path().join(name)).unwrap().remove(0);
+        let process = serve(&self.network, &self.folder, place, &provisioned.configuration);
+        self.hosts.push(Host { place, provisioned, process });
+        wait_until("the other cluster has a leader", || !self.status(place)["leader"].is_null());
+    }
+
+    /// The places that have a host, of any cluster.
+    pub(crate) fn places(&self) -> Vec<Place> {
+        self.hosts.iter().map(|host| host.place).collect()
+    }
+
     /// The cluster's status according to a host, also during an election; `null` if the host does
     /// not respond.
     pub(crate) fn status(&self, place: Place) -> Value {

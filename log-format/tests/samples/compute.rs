@@ -1,7 +1,7 @@
 //! One event of every kind about virtual servers, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 
 const VPS: VpsId = VpsId::new([0xe1; 16]);
@@ -27,6 +27,8 @@ pub(super) fn events() -> Vec<(String, Event)> {
         neighbours(),
         service(),
         failovers(),
+        outside(),
+        sites(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -406,4 +408,73 @@ fn failovers() -> Vec<Event> {
         DrainSet { host, is_draining: true, deadline_seconds: 1_800 }.into(),
     ];
     policies.into_iter().chain(terms).chain(others).collect()
+}
+
+fn sealed() -> Sealed {
+    Sealed { key: SecretId::new([0xb3; 16]), bytes: vec![0xc4; 40] }
+}
+
+/// The kinds and variants of level 12 that are about archives, adopted pools and repositories.
+fn outside() -> Vec<Event> {
+    let dataset = || "vault".to_owned();
+    let works = [JobKind::Import, JobKind::AdoptPool("/srv/vps".to_owned()), JobKind::Tidy(dataset())];
+    let started = works
+        .map(|work| JobStarted { job: JOB, subject: None, at: place(1), work, by: Actor::System }.into());
+    let steps = [Step::Receive, Step::AdoptPool, Step::Tidy, Step::SendToSite, Step::Fetch, Step::LastFetch];
+    let done = steps.map(|step| JobStepDone { job: JOB, step, output: Output::Done }.into());
+    let repository =
+        Repository { location: "s3:s3.example.net/pbx".to_owned(), secrets: sealed(), keeps_state: true };
+    let others = [
+        JobStepDone { job: JOB, step: Step::Upload, output: Output::Uploaded(1 << 30) }.into(),
+        VpsEntered { subject: subject(), access: GuestAccess::Export(Some(POINT)) }.into(),
+        RepositoryDefined { dataset: dataset(), repository }.into(),
+        StateBackedUp { dataset: dataset() }.into(),
+        VpsAdopted { subject: subject(), epoch: Epoch::new(3) }.into(),
+    ];
+    started.into_iter().chain(done).chain(others).collect()
+}
+
+/// The kinds and variants of level 12 that are about sites.
+fn sites() -> Vec<Event> {
+    let site = || "offsite".to_owned();
+    let terms = SourceTerms {
+        host: HostId::new(1),
+        partition: "city-bank".to_owned(),
+        quota_bytes: Some(500 << 30),
+        keep_days: 7,
+        invitation: Some(([0xd1; 32], AT)),
+        networks: vec![("lan".to_owned(), "SPARE".to_owned())],
+    };
+    let roles = [SiteRole::Target("site.example.net:7443".to_owned()), SiteRole::Source(terms)];
+    let id = PairingId::new([0xe5; 16]);
+    let defined = roles.map(|role| {
+        SiteDefined { site: Site { name: site(), id, key: sealed(), pin: Some([0xd2; 32]), role } }.into()
+    });
+    let kept = [SnapshotPurpose::SentToSite(site()), SnapshotPurpose::FromSite(site())].map(|keeper| {
+        let profile = profile(BackupExclusion::Never);
+        PointKept { point: Point { vps: VPS, id: POINT, place: place(1), keeper, taken_at: AT, profile } }
+            .into()
+    });
+    let moved = [Whereabouts::AtSite, Whereabouts::Returning(POINT), Whereabouts::AtSource]
+        .map(|whereabouts| WhereaboutsSet { site: site(), subject: subject(), whereabouts }.into());
+    let schedule = Schedule {
+        name: "geo".to_owned(),
+        destination: Destination::Site(site(), 2),
+        selection: Selection::All,
+        is_enabled: true,
+        cycle_minutes: 240,
+        start_minute: 195,
+        time_zone: "UTC".to_owned(),
+        limit_mbps: None,
+    };
+    let problem = Some(Problem::new(ProblemCode::TargetUnreachable, "it does not answer"));
+    let others = [
+        ScheduleDefined { schedule }.into(),
+        SiteRemoved { site: site() }.into(),
+        SiteJudged { site: site(), problem }.into(),
+        SitePointExpected { site: site(), vps: VPS, point: POINT, place: place(1) }.into(),
+        SitePointReceived { vps: VPS, point: POINT, at: AT, bytes: 1 << 20, answers_sip: true }.into(),
+        SiteAllowlistSet { site: site(), networks: vec!["192.0.2.0/24".parse().expect("a network")] }.into(),
+    ];
+    defined.into_iter().chain(kept).chain(moved).chain(others).collect()
 }

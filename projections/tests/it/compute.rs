@@ -15,16 +15,20 @@ mod jobs;
 mod lapses;
 mod moves;
 mod neighbours;
+mod newcomers;
 mod points;
 mod quotas;
 mod reconciler;
+mod repositories;
 mod servers;
+mod sites;
 mod snapshots;
 
 use copies::expect;
 use engine_protocol::Running;
 use log_format::event::*;
 use log_format::ids::*;
+use log_format::time::Timestamp;
 use projections::decide::*;
 use projections::plan::servers::{Action, PlannedAction, planned_actions};
 
@@ -111,6 +115,16 @@ impl Cluster {
         self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap()
     }
 
+    fn ask_remote(&mut self, command: RemoteCommand) -> Result<Vec<Event>, Rejection> {
+        self.ask(ComputeCommand::Remote(command))
+    }
+
+    /// Submits what the first host has learnt from a repository or another cluster.
+    fn learn(&mut self, report: RemoteReport) -> Result<Vec<Event>, Rejection> {
+        let command = self.world.command(1, 0, CommandBody::compute(ComputeCommand::RemoteReport(report)));
+        self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command })
+    }
+
     fn due(&mut self) -> Vec<Event> {
         self.report(ONE, Report::Due)
     }
@@ -136,7 +150,15 @@ impl Cluster {
     #[track_caller]
     fn work_on(&mut self, job: JobId, last: Option<Step>) {
         while let Some(step) = self.state().job(job).unwrap().step().filter(|step| Some(*step) != last) {
-            let sends = matches!(step, Step::Send | Step::SecondSend | Step::LastSend);
+            let sends = matches!(
+                step,
+                Step::Send
+                    | Step::SecondSend
+                    | Step::LastSend
+                    | Step::SendToSite
+                    | Step::Fetch
+                    | Step::LastFetch
+            );
             assert_ne!(self.answer_for(job, Ok(if sends { sent(FAST) } else { Output::Done })), []);
         }
     }
@@ -346,6 +368,21 @@ fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
 
 const fn last(count: u16) -> Retention {
     Retention { last: count, daily: 0, weekly: 0, monthly: 0 }
+}
+
+fn main_pool(host: HostId) -> PoolRef {
+    PoolRef { host, pool: "main".to_owned() }
+}
+
+fn sealed() -> Sealed {
+    Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 8] }
+}
+
+/// A copy from outside, whose server and point are known by one byte each.
+fn found(vps: u8, point: u8, spec: &VpsSpec) -> FoundCopy {
+    let (vps, point, taken_at) =
+        (VpsId::new([vps; 16]), PointId::new([point; 16]), Timestamp::from_seconds(point.into()));
+    FoundCopy { vps, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
 }
 
 fn sent(rate: Rate) -> Output {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{Host1, Host2, Host3, Wire};
+use traffic::namespaces::Place::{Host1, Host2, Host3};
 
 use super::Lab;
 use super::life::guess_at;
@@ -98,15 +98,12 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     lab.run("replication run offsite");
-    let wire = |state: &str| {
-        output_of(lab.cluster.network.run_in(Wire, "/usr/sbin/ip").args(["link", "set", "to-host1", state]));
-    };
     let answers_its_host = || {
         let mut ping = lab.cluster.network.run_in(Host1, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", ADDRESS]).output().unwrap().status.success()
     };
     wait_until("the server answers", answers_its_host);
-    wire("down");
+    lab.set_cable(Host1, "down");
     wait_until("the others notice", || lab.rows_at(Host3, "vps list")[0]["state"] == "unknown");
     let (code, failed) = lab.attempt(Host3, "replication run offsite");
     assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
@@ -115,7 +112,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     assert!(!answers_its_host(), "its lease has run out");
     assert_eq!(lab.containers(Host1), 1, "it runs on until its host learns of the takeover");
     lab.register_at(ADDRESS);
-    wire("up");
+    lab.set_cable(Host1, "up");
     lab.settle();
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
 }

@@ -4,11 +4,11 @@ use std::fs;
 use std::thread;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office, Wire};
+use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::Lab;
 use super::telephone::{Call, create_pbx};
-use crate::support::{output_of, thread_in, wait_for, wait_until};
+use crate::support::{thread_in, wait_for, wait_until};
 
 const ADDRESS: &str = "10.77.0.20";
 
@@ -38,10 +38,6 @@ impl Lab {
     fn newest_task(&self, kind: &str) -> Value {
         self.rows_at(Host3, "tasks").into_iter().find(|task| task["kind"] == kind).unwrap()
     }
-
-    fn set_cable_of_host1(&self, state: &str) {
-        output_of(self.cluster.network.run_in(Wire, "/usr/sbin/ip").args(["link", "set", "to-host1", state]));
-    }
 }
 
 #[test]
@@ -57,7 +53,7 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
     wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
     stop_palisade_for_longer_than_the_lease(&mut lab);
 
-    lab.set_cable_of_host1("down");
+    lab.set_cable(Host1, "down");
     lab.kill(Host1);
     assert!(lab.shut_down(Host1));
     lab.wait_until_it_runs("pbx1", Host2);
@@ -65,7 +61,7 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
     assert_eq!(lab.newest_task("takeover")["automatic"], true);
     lab.wait_until_copied_to(Host3);
 
-    lab.set_cable_of_host1("up");
+    lab.set_cable(Host1, "up");
     lab.revive(Host1);
     lab.wait_until_copied_to(Host1);
     lab.settle();

@@ -19,6 +19,8 @@ use crate::wire_cluster::{WireCluster, binary};
 const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs.sh");
 /// The hosts with an engine service.
 pub(super) const READY: [Place; 2] = [Host1, Host2];
+/// The place of the host `spare`, which is a cluster of its own.
+pub(super) const ELSEWHERE: Place = Place::Attacker;
 
 /// The hosts and their services. Dropping it stops all their servers.
 pub(crate) struct Lab {
@@ -64,7 +66,37 @@ impl Lab {
         self.run("network add LAN 10.77.0.0/24 --bridge br0");
     }
 
-    fn directory(&self, place: Place) -> PathBuf {
+    /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.
+    pub(super) fn add_other_cluster(&mut self, with_zfs: bool) {
+        self.cluster.network.add_bridge(ELSEWHERE).unwrap();
+        self.cluster.add_other_cluster(ELSEWHERE, "spare");
+        self.start_engine_service(ELSEWHERE, with_zfs);
+        self.run_at(ELSEWHERE, "network add SPARE 10.77.0.0/24 --bridge br0");
+    }
+
+    /// Plugs a host's cable in with `up`, or pulls it with `down`.
+    pub(super) fn set_cable(&self, place: Place, state: &str) {
+        let mut ip = self.cluster.network.run_in(Place::Wire, "/usr/sbin/ip");
+        output_of(ip.args(["link", "set", &format!("to-{place}"), state]));
+    }
+
+    /// The three hosts lose their cables and their power at once. Only their disks are left.
+    pub(super) fn lose_hosts(&mut self) {
+        Place::HOSTS.into_iter().for_each(|place| self.set_cable(place, "down"));
+        for place in Place::HOSTS {
+            self.kill(place);
+            assert!(!self.directory(place).exists() || self.shut_down(place));
+        }
+    }
+
+    /// Deletes the log, the keys and the pools of these hosts, which are off.
+    pub(super) fn lose_disks(&self, places: &[Place]) {
+        let folders = places.iter().flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
+        folders.filter(|folder| folder.exists()).for_each(|folder| fs::remove_dir_all(folder).unwrap());
+    }
+
+    /// The folder of a host's engine service.
+    pub(super) fn directory(&self, place: Place) -> PathBuf {
         self.cluster.data(place).with_file_name("data-engines")
     }
 
@@ -249,8 +281,8 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
-        Place::HOSTS.into_iter().for_each(|place| self.cluster.kill(place));
-        for place in Place::HOSTS.into_iter().filter(|place| self.directory(*place).exists()) {
+        self.cluster.places().into_iter().for_each(|place| self.cluster.kill(place));
+        for place in self.cluster.places().into_iter().filter(|place| self.directory(*place).exists()) {
             self.shut_down(place);
             if std::thread::panicking() {
                 print_last_lines(&self.directory(place).with_extension("log"));

@@ -10,6 +10,7 @@
 mod call;
 mod customer;
 mod database;
+mod lost;
 mod neighbour;
 
 use std::env;

@@ -3,6 +3,7 @@
 mod bulk;
 mod datagrams;
 mod join;
+mod pairing;
 
 use std::net::Ipv4Addr;
 

@@ -2,7 +2,6 @@
 //! line of `golden/commands/compute.txt` is never changed; a new command gets a new line.
 
 use log_format::codec::{decode_command, encode_command};
-use log_format::time::Timestamp;
 
 use super::*;
 
@@ -200,6 +199,81 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
     ]
 }
 
+fn foreign_spec() -> VpsSpec {
+    VpsSpec {
+        name: text("pbx"),
+        partition: text(SYSTEM),
+        engine: EngineKind::Lxc,
+        origin: text("debian"),
+        memory_bytes: 1 << 30,
+        may_emulate: false,
+        grace_seconds: 60,
+        nics: Vec::new(),
+        exclusion: BackupExclusion::Never,
+        rules: OwnRules::default(),
+        options: Vec::new(),
+    }
+}
+
+/// The variants inside [`ComputeCommand::Remote`], in their order.
+fn remote_commands() -> Vec<RemoteCommand> {
+    let (spec, site) = (foreign_spec(), || text("offsite"));
+    let new = Box::new(Newcomer {
+        spec: spec.clone(),
+        name: Some(text("a")),
+        partition: None,
+        card: Some(NicRequest::default()),
+        is_on: true,
+    });
+    let dataset =
+        Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), is_checked: true };
+    let repository = Repository { location: text("/srv/restic"), secrets: sealed(), keeps_state: true };
+    let (id, terms) =
+        (PairingId::new([6; 16]), SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) });
+    let invitation = NewInvitation {
+        name: site(),
+        id,
+        key: sealed(),
+        secret_hash: [7; 32],
+        host: TWO,
+        partition: None,
+        terms: terms.clone(),
+    };
+    vec![
+        RemoteCommand::Import(new.clone(), Some(TWO), Some(text("main"))),
+        RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
+        RemoteCommand::AdoptServer(main_pool(TWO), VPS, Epoch::new(2), new),
+        RemoteCommand::AdoptPoints(main_pool(TWO), vec![found(1, 2, &spec)]),
+        RemoteCommand::AddRepository(dataset.clone(), repository.clone()),
+        RemoteCommand::ChangeRepository(dataset, repository),
+        RemoteCommand::Invite(invitation),
+        RemoteCommand::AddSite(site(), Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") }),
+        RemoteCommand::ChangeSource(site(), terms),
+        RemoteCommand::RemoveSite(site(), true),
+        RemoteCommand::MapNetwork(site(), text("lan"), Some(text("spare"))),
+        RemoteCommand::TakeOver(VPS, Some(POINT)),
+        RemoteCommand::FailBack(VPS),
+    ]
+}
+
+/// The variants inside [`ComputeCommand::RemoteReport`], in their order.
+fn remote_reports() -> Vec<RemoteReport> {
+    let (copy, site) = (Box::new(found(1, 2, &foreign_spec())), || text("offsite"));
+    let allowed = vec!["192.0.2.0/24".parse().unwrap()];
+    vec![
+        RemoteReport::Found(text("vault"), vec![*copy.clone()]),
+        RemoteReport::Missing(text("vault"), vec![POINT]),
+        RemoteReport::StateBackedUp(text("vault")),
+        RemoteReport::Paired { site: site(), secret_hash: [7; 32], pin: [8; 32] },
+        RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
+        RemoteReport::Received { site: site(), copy, answers_sip: true, keep: 2 },
+        RemoteReport::Lists { site: site(), file: SharedFile::of(b"list"), counts: (1, 2), allowed },
+        RemoteReport::SnapshotWanted { site: site(), vps: VPS, point: POINT, is_last: true },
+        RemoteReport::Failbacks { site: site(), open: vec![VPS], done: vec![(VPS, POINT)] },
+        RemoteReport::SiteAnswered { site: site(), told: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
+    ]
+}
+
 /// One of each variant, in their order.
 fn commands() -> Vec<ComputeCommand> {
     [
@@ -207,6 +281,10 @@ fn commands() -> Vec<ComputeCommand> {
         commands_about_guests(),
         commands_about_neighbours(),
         commands_about_failovers(),
+        vec![
+            ComputeCommand::Remote(remote_commands().remove(0)),
+            ComputeCommand::RemoteReport(remote_reports().remove(0)),
+        ],
     ]
     .concat()
 }
@@ -224,7 +302,10 @@ fn no_command_changes_its_bytes_or_its_level() {
     let waits =
         [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle(VPS, work, 60));
     let reports = reports().into_iter().map(ComputeCommand::Report);
-    let lines: Vec<_> = reports.chain(commands()).chain(waits).map(line).collect();
+    let remote = remote_commands().into_iter().skip(1).map(ComputeCommand::Remote);
+    let learnt = remote_reports().into_iter().skip(1).map(ComputeCommand::RemoteReport);
+    let lines: Vec<_> =
+        reports.chain(commands()).chain(waits).chain(remote).chain(learnt).map(line).collect();
     let missing: Vec<_> = lines.iter().filter(|line| !golden.lines().any(|known| known == *line)).collect();
     assert!(
         missing.is_empty(),
@@ -244,4 +325,12 @@ fn every_command_and_report_has_a_sample() {
     };
     assert!(is_known(&[commands().len() - 1]) && !is_known(&[commands().len()]));
     assert!(is_known(&[0, reports().len() - 1]) && !is_known(&[0, reports().len()]));
+    let first_remote = commands_about_failovers()
+        .last()
+        .and_then(|last| commands().iter().position(|one| one == last))
+        .unwrap()
+        + 1;
+    for (variant, count) in (first_remote..).zip([remote_commands().len(), remote_reports().len()]) {
+        assert!(is_known(&[variant, count - 1]) && !is_known(&[variant, count]));
+    }
 }

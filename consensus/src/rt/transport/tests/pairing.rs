@@ -1,0 +1,82 @@
+//! The key of a pairing opens the desk for paired clusters, and nothing else.
+
+use std::pin::Pin;
+
+use log_format::ids::PairingId;
+
+use super::*;
+use crate::rt::bulk::{RawStream, Serving};
+use crate::rt::pairing::{self, PairingDesk, PairingKey, Visitor};
+use crate::rt::tls::{JOIN_ALPN, RENEW_ALPN};
+
+const PAIRING: PairingId = PairingId::new([6; 16]);
+
+/// Knows one pairing, and answers each visitor with the hash of its key.
+struct Desk(PairingKey);
+
+impl PairingDesk for Desk {
+    fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>> {
+        Box::pin(async move { (pairing == PAIRING).then(|| self.0.clone()) })
+    }
+
+    fn is_paired(&self, _: Visitor) -> bool {
+        true
+    }
+
+    fn serve(self: Arc<Self>, visitor: Visitor, mut stream: RawStream) -> Serving {
+        Box::pin(async move {
+            stream.write_all(&visitor.pin).await.unwrap();
+            stream.flush().await.unwrap();
+            drop(stream.read_u8().await);
+        })
+    }
+}
+
+/// A key of a pairing, and the same in the form that a host has its own.
+fn new_key() -> (PairingKey, PeerTls) {
+    let pair = rcgen::KeyPair::generate().unwrap();
+    let certificate = rcgen::CertificateParams::default().self_signed(&pair).unwrap();
+    let tls = PeerTls {
+        cert_pem: certificate.pem().into(),
+        key_pem: pair.serialize_pem().into(),
+        ..Authority::new().tls(2)
+    };
+    (PairingKey { certificate: certificate.der().to_vec(), key: pair.serialize_der() }, tls)
+}
+
+fn site(key: &PairingKey) -> Node {
+    let services = Services { pairings: Some(Arc::new(Desk(key.clone()))), ..Services::default() };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    Node::start_serving(listener, host(1), [(host(2), nowhere())], (Authority::new().tls(1), services))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_side_of_a_pairing_proves_its_key() {
+    let [(of_site, _), (of_source, _)] = [new_key(), new_key()];
+    let (node, pin) = (site(&of_site), of_site.pin().unwrap());
+    let address = node.transport.address();
+    let mut stream = pairing::connect(address, PAIRING, &of_source, pin).await.unwrap();
+    let mut seen = [0; 32];
+    stream.read_exact(&mut seen).await.unwrap();
+    assert_eq!(Some(seen), of_source.pin());
+    assert!(pairing::connect(address, PAIRING, &of_source, seen).await.is_err(), "the site has another key");
+    assert!(pairing::connect(address, PairingId::new([7; 16]), &of_source, pin).await.is_err());
+
+    // What hosts say to each other reaches only the desk here.
+    stream.write_all(&frame::encode_hello(&hello(2)).unwrap()).await.unwrap();
+    let _closed = stream.write_all(&frame::encode(&raft(host(2), 1)).unwrap()).await;
+    assert!(is_closed(&mut stream).await);
+    node.has_no_input();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_key_of_a_pairing_is_accepted_as_that_of_a_host() {
+    let (of_site, tls_of_site) = new_key();
+    for tls in [tls_of_site, new_key().1] {
+        for name in [b"palisade-peer", JOIN_ALPN, RENEW_ALPN] {
+            let mut config = (*careless_client(Some(&tls))).clone();
+            config.alpn_protocols = vec![name.to_vec()];
+            refused_with(Arc::new(config), hello(2), site(&of_site)).await;
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Servers that come in an archive, or in the pool of another cluster.
+
+use super::*;
+
+const STRANGER: VpsId = VpsId::new([9; 16]);
+
+/// The settings of `pbx` as another cluster's server, in a network of another name.
+fn newcomer(cluster: &Cluster, address: &str) -> Newcomer {
+    let mut spec = VpsSpec { name: "theirs".to_owned(), ..cluster.vps("pbx").profile.clone() };
+    spec.nics[0].mac = mac(7);
+    spec.nics[0].addresses =
+        vec![NicAddress { network: "voice".to_owned(), address: address.parse().unwrap() }];
+    Newcomer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true }
+}
+
+fn import(new: Newcomer) -> ComputeCommand {
+    ComputeCommand::Remote(RemoteCommand::Import(Box::new(new), None, None))
+}
+
+#[test]
+fn an_imported_server_keeps_its_address_and_mac_address_if_they_are_free() {
+    let mut cluster = Cluster::new();
+    let new = newcomer(&cluster, "10.1.0.77");
+    cluster.complete(import(new.clone()));
+    let first = cluster.nic("theirs");
+    assert_eq!(
+        (first.mac, &first.addresses[0].network[..], first.addresses[0].address.to_string()),
+        (mac(7), "lan", "10.1.0.77".to_owned())
+    );
+    cluster.refuse(import(new.clone()), "already_exists", "theirs");
+    cluster.complete(import(Newcomer { name: Some("twin".to_owned()), ..new }));
+    let second = cluster.nic("twin");
+    assert!(second.mac != first.mac && second.addresses != first.addresses);
+}
+
+#[test]
+fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
+    let mut cluster = Cluster::new();
+    let new = newcomer(&cluster, "192.0.2.7");
+    cluster.refuse(import(new.clone()), "network_missing", "192.0.2.7 in the network voice");
+    let isolated = Newcomer { card: None, ..new };
+    let changes: [fn(&mut VpsSpec); 3] = [
+        |spec| spec.name = "../etc".to_owned(),
+        |spec| spec.memory_bytes = 1,
+        |spec| spec.grace_seconds = u32::MAX,
+    ];
+    for change in changes {
+        let mut bad = isolated.clone();
+        change(&mut bad.spec);
+        assert!(cluster.ask(import(bad)).is_err());
+    }
+    cluster.complete(import(isolated));
+    assert_eq!(cluster.vps("theirs").profile.nics, []);
+}
+
+#[test]
+fn an_import_whose_upload_fails_leaves_no_server() {
+    let mut cluster = Cluster::new();
+    cluster.grant(import(newcomer(&cluster, "10.1.0.77")));
+    cluster.work_until(Some(Step::Receive));
+    cluster.answer(trouble(ProblemCode::Invalid));
+    assert_eq!(cluster.why_failed(), "it broke");
+    assert!(cluster.state().named("theirs").is_none());
+}
+
+#[test]
+fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_backups() {
+    let mut cluster = Cluster::new();
+    let new = newcomer(&cluster, "10.1.0.77");
+    let adopt = RemoteCommand::AdoptServer(main_pool(TWO), STRANGER, Epoch::new(5), Box::new(new.clone()));
+    cluster.ask_remote(adopt.clone()).unwrap();
+    assert_eq!((cluster.vps("theirs").id, cluster.vps("theirs").epoch), (STRANGER, Epoch::new(5)));
+    assert_eq!(cluster.ask_remote(adopt).unwrap_err().code(), "already_exists");
+
+    let labelled = |point| FoundCopy { label: Some("before".to_owned()), ..found(9, point, &new.spec) };
+    let copies =
+        RemoteCommand::AdoptPoints(main_pool(TWO), vec![labelled(1), labelled(2), found(8, 3, &new.spec)]);
+    cluster.ask_remote(copies.clone()).unwrap();
+    let keepers = Vec::from_iter(cluster.state().points().map(|point| point.keeper.clone()));
+    let backup = SnapshotPurpose::Backup("from-main".to_owned());
+    assert_eq!(keepers, [backup.clone(), SnapshotPurpose::Labelled("before".to_owned()), backup]);
+    assert_eq!(cluster.ask_remote(copies).unwrap(), []);
+}

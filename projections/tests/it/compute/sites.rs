@@ -1,0 +1,235 @@
+//! Both ends of a pairing: what a site accepts and keeps, and how a server goes there and back.
+
+use super::*;
+
+const PAIRING: PairingId = PairingId::new([6; 16]);
+const THEIRS: VpsId = VpsId::new([9; 16]);
+
+fn name() -> String {
+    "other".to_owned()
+}
+
+fn paired(secret: u8, pin: u8) -> RemoteReport {
+    RemoteReport::Paired { site: name(), secret_hash: [secret; 32], pin: [pin; 32] }
+}
+
+impl Cluster {
+    fn inviting(quota_bytes: Option<u64>) -> Self {
+        let (mut cluster, terms) = (Self::new(), SourceChange { quota_bytes, keep_days: None });
+        let new = NewInvitation {
+            name: name(),
+            id: PAIRING,
+            key: sealed(),
+            secret_hash: [7; 32],
+            host: ONE,
+            partition: None,
+            terms,
+        };
+        cluster.ask_remote(RemoteCommand::Invite(new)).unwrap();
+        cluster
+    }
+
+    fn as_site(quota_bytes: Option<u64>) -> Self {
+        let mut cluster = Self::inviting(quota_bytes);
+        cluster.learn(paired(7, 8)).unwrap();
+        cluster
+    }
+
+    /// A cluster whose job `geo` has sent `pbx` to the site.
+    fn as_source() -> Self {
+        let mut cluster = Self::new();
+        let pairing =
+            Pairing { id: PAIRING, key: sealed(), pin: [8; 32], address: "192.0.2.7:7443".to_owned() };
+        cluster.ask_remote(RemoteCommand::AddSite(name(), pairing)).unwrap();
+        cluster.grant(ComputeCommand::AddSchedule(Schedule {
+            destination: Destination::Site(name(), 2),
+            ..geo(2)
+        }));
+        cluster.run("geo");
+        cluster
+    }
+
+    /// The source's server is a twin of `pbx`, at 192.0.2.77 in the network `voice`.
+    fn copy_of_source(&self, point: u8) -> FoundCopy {
+        let mut spec = self.vps("pbx").profile.clone();
+        spec.nics[0].mac = mac(7);
+        spec.nics[0].addresses =
+            vec![NicAddress { network: "voice".to_owned(), address: [192, 0, 2, 77].into() }];
+        found(9, point, &spec)
+    }
+
+    fn offer(&mut self, copy: &FoundCopy) -> Result<Vec<Event>, Rejection> {
+        self.learn(RemoteReport::Offered {
+            site: name(),
+            copy: Box::new(copy.clone()),
+            store: StoreKind::Btrfs,
+            keep: 1,
+        })
+    }
+
+    fn receive(&mut self, point: u8) -> Result<Vec<Event>, Rejection> {
+        let copy = self.copy_of_source(point);
+        self.offer(&copy)?;
+        self.learn(RemoteReport::Received { site: name(), copy: Box::new(copy), answers_sip: true, keep: 1 })
+    }
+
+    fn kept(&self) -> Vec<u8> {
+        self.state().points_from_site(THEIRS).map(|point| point.id.get()[0]).collect()
+    }
+
+    /// A site that runs the source's server as `pbx-other`.
+    fn serving() -> Self {
+        let mut site = Self::as_site(None);
+        site.receive(1).unwrap();
+        site.ask_remote(RemoteCommand::MapNetwork(name(), "voice".to_owned(), Some("lan".to_owned())))
+            .unwrap();
+        site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver(THEIRS, None)));
+        site
+    }
+
+    /// Stops the source's server, and takes its last snapshot.
+    fn give_last_snapshot(&mut self, point: PointId) {
+        let wanted = RemoteReport::SnapshotWanted { site: name(), vps: THEIRS, point, is_last: true };
+        self.learn(wanted.clone()).unwrap();
+        assert_eq!(self.learn(wanted.clone()).unwrap(), [], "it has not stopped yet");
+        self.observe("pbx-other", Condition::Stopped(None));
+        self.learn(wanted).unwrap();
+        self.work_until(None);
+    }
+
+    fn hear(&mut self, taken_over: &[VpsId]) -> Vec<Event> {
+        let told = self.state().returned_from("other");
+        self.learn(RemoteReport::SiteAnswered { site: name(), told, taken_over: Ok(taken_over.to_vec()) })
+            .unwrap()
+    }
+}
+
+#[test]
+fn an_invitation_pairs_one_key_within_a_day() {
+    let mut site = Cluster::inviting(None);
+    assert!(site.learn(paired(1, 8)).unwrap_err().to_string().contains("is not valid"));
+    site.learn(paired(7, 8)).unwrap();
+    assert_eq!(site.learn(paired(7, 8)).unwrap(), [], "the same key may have missed the answer");
+    assert!(site.learn(paired(7, 9)).unwrap_err().to_string().contains("was used already"));
+
+    let mut late = Cluster::inviting(None);
+    late.world.pass(INVITATION_LASTS.as_secs() + 1);
+    assert!(late.learn(paired(7, 8)).unwrap_err().to_string().contains("has expired"));
+}
+
+#[test]
+fn a_source_that_floods_the_site_displaces_no_first_point_of_an_hour_or_a_day() {
+    let mut site = Cluster::as_site(None);
+    site.receive(1).unwrap();
+    site.world.pass(3_600);
+    for point in 2..=100 {
+        site.receive(point).unwrap();
+    }
+    assert_eq!(site.kept(), [1, 2, 100]);
+    site.world.pass(2 * 86_400);
+    site.receive(101).unwrap();
+    assert_eq!(site.kept(), [1, 101]);
+    site.world.pass(6 * 86_400);
+    site.receive(102).unwrap();
+    assert_eq!(site.kept(), [101, 102]);
+}
+
+#[test]
+fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
+    let mut site = Cluster::as_site(Some(5 << 19));
+    (1..=2).for_each(|point| drop(site.receive(point).unwrap()));
+    assert_eq!(site.receive(3).unwrap_err().code(), "quota_exceeded");
+    assert_eq!(site.kept(), [1, 2]);
+
+    let mut site = Cluster::as_site(None);
+    site.replicate();
+    let own_point = site.state().points().next().unwrap().id;
+    let copy = site.copy_of_source(1);
+    for stolen in
+        [FoundCopy { vps: site.pbx, ..copy.clone() }, FoundCopy { point: own_point, ..copy.clone() }]
+    {
+        assert_eq!(site.offer(&stolen).unwrap_err().code(), "already_exists");
+    }
+    let unoffered = RemoteReport::Received { site: name(), copy: Box::new(copy), answers_sip: true, keep: 1 };
+    assert!(site.learn(unoffered).is_err());
+    let wanted = RemoteReport::SnapshotWanted {
+        site: name(),
+        vps: site.pbx,
+        point: PointId::new([1; 16]),
+        is_last: true,
+    };
+    assert!(site.learn(wanted).is_err() && site.vps("pbx").is_on);
+}
+
+#[test]
+fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address() {
+    let mut unmapped = Cluster::as_site(None);
+    unmapped.receive(1).unwrap();
+    let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver(THEIRS, None));
+    unmapped.refuse(take_over.clone(), "network_missing", "palisade site map other voice --to NETWORK");
+
+    let mut site = Cluster::serving();
+    let card = site.nic("pbx-other");
+    assert_eq!((card.mac, card.addresses[0].address.to_string()), (mac(7), "10.1.0.77".to_owned()));
+    site.refuse(take_over, "taken_over", "already");
+    assert_eq!(site.receive(2).unwrap_err().code(), "taken_over");
+}
+
+#[test]
+fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
+    let (mut site, last) = (Cluster::serving(), PointId::new([2; 16]));
+    let status = |open: &[VpsId], done: &[(VpsId, PointId)]| RemoteReport::Failbacks {
+        site: name(),
+        open: open.to_vec(),
+        done: done.to_vec(),
+    };
+    site.give_last_snapshot(last);
+    assert_eq!(site.learn(status(&[THEIRS], &[])).unwrap(), []);
+    site.learn(status(&[], &[(THEIRS, PointId::new([1; 16]))])).unwrap();
+    assert!(site.vps("pbx-other").is_on, "a failback that is given up starts it again");
+    site.learn(status(&[], &[(THEIRS, last)])).unwrap();
+    assert!(site.vps("pbx-other").is_on, "it has run since that snapshot");
+
+    let newer = PointId::new([3; 16]);
+    site.give_last_snapshot(newer);
+    site.learn(status(&[], &[(THEIRS, newer)])).unwrap();
+    site.work_until(None);
+    assert!(site.state().vps(THEIRS).is_none() && site.kept().contains(&3));
+}
+
+#[test]
+fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
+    let mut source = Cluster::as_source();
+    let (pbx, unsent) = (source.pbx, source.create(new("unsent")));
+    source.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
+    source.hear(&[unsent]);
+    assert!(source.vps("unsent").is_on, "a site stops no server that was not sent to it");
+
+    let mut source = Cluster::as_source();
+    let fail_back = ComputeCommand::Remote(RemoteCommand::FailBack(pbx));
+    source.refuse(fail_back.clone(), "not_taken_over", "pbx");
+    source.hear(&[pbx]);
+    assert!(!source.vps("pbx").is_on);
+    source.refuse(ComputeCommand::Start(pbx), "taken_over", "palisade site failback other pbx");
+
+    source.grant(fail_back.clone());
+    source.work_until(Some(Step::LastFetch));
+    source.answer(trouble(ProblemCode::Invalid));
+    assert!(!source.vps("pbx").is_on && source.state().taken_over_by(pbx).is_some());
+
+    source.complete(fail_back);
+    assert!(source.vps("pbx").is_on && source.state().taken_over_by(pbx).is_none());
+    assert!(source.state().labelled(pbx, "left-behind-1").is_some());
+    source.hear(&[]);
+    assert_eq!(source.state().returned_from("other"), []);
+}
+
+#[test]
+fn a_source_is_removed_with_its_points_only_on_request() {
+    let mut site = Cluster::as_site(None);
+    site.receive(1).unwrap();
+    site.ask_remote(RemoteCommand::RemoveSite(name(), false)).unwrap();
+    assert_eq!((site.state().site("other").unwrap().site.pin, site.kept()), (None, vec![1]));
+    site.ask_remote(RemoteCommand::RemoveSite(name(), true)).unwrap();
+    assert!(site.state().site("other").is_none() && site.kept().is_empty());
+}

@@ -1,0 +1,186 @@
+//! Servers leave the cluster as an archive, or stay behind in a pool, and come into another one.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Host2};
+
+use super::Lab;
+use super::lab::ELSEWHERE;
+use crate::support::{Scratch, output_of, wait_until};
+
+const ADDRESS: &str = "10.77.0.20";
+/// Makes files that a careless archive would change.
+const MAKE_FILES: &str = "mkdir /data; cd /data; echo kept > plain; chown 1234:56 plain; chmod 4750 plain; \
+                          ln plain twin; ln -s /nowhere link; mkfifo pipe; echo odd > \"$(printf 'a\\nb ä')\"; \
+                          dd if=/dev/zero of=holes bs=1 count=1 seek=100M 2>/dev/null; touch -d '2020-02-02 02:02' plain .";
+const LIST_FILES: &str = "cd /data; stat -c '%n %u %g %a %h %F %Y' * .; cat plain; sha256sum holes";
+
+impl Lab {
+    /// Moves the file of a pool out of a host that is off, as a technician moves a disk.
+    pub(super) fn rescue_pool(&self, place: Place, pool: &str) -> PathBuf {
+        let old = self.directory(place).join("pools").join(pool).join("pool.img");
+        let new = self.directory(place).with_file_name(format!("{pool}.img"));
+        fs::rename(old, &new).unwrap();
+        wait_until("the pool's loop device is free", || {
+            output_of(Command::new("losetup").arg("-j").arg(&new)).is_empty()
+        });
+        new
+    }
+
+    fn names_at(&self, place: Place) -> Vec<Value> {
+        self.rows_at(place, "vps list").iter().map(|vps| vps["name"].clone()).collect()
+    }
+}
+
+#[test]
+fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool() {
+    let test = "an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool";
+    let Some(mut lab) = Lab::start(test) else { return };
+    lab.run(&format!("vps create pbx1 --template registrar --grace 1 --address {ADDRESS}"));
+    lab.shell_at(Host1, "pbx1", MAKE_FILES);
+    rustix::fs::setxattr(
+        lab.file("pbx1", "data/plain"),
+        "user.note",
+        b"mine",
+        rustix::fs::XattrFlags::empty(),
+    )
+    .unwrap();
+    let (files, mac) = (lab.shell_at(Host1, "pbx1", LIST_FILES), lab.vps("pbx1")["mac"].clone());
+    let folder = Scratch::new("export");
+    let archive = folder.path().join("pbx1.tar.zst");
+    lab.run_at(Host2, &format!("vps export pbx1 --out {}", archive.display()));
+    check_with_tar(&archive);
+    a_damaged_archive_makes_no_server(&lab, &archive);
+
+    lab.run("vps stop pbx1");
+    lab.add_other_cluster(!Path::new("/sys/module/zfs").exists());
+    lab.run_at(ELSEWHERE, "storage init --loop 1G --kind zfs");
+    let mut export = lab.command(Host1, "vps export pbx1 --out -").stdout(Stdio::piped()).spawn().unwrap();
+    output_of(lab.command(ELSEWHERE, "vps import -").stdin(export.stdout.take().unwrap()));
+    assert!(export.wait().unwrap().success());
+    lab.register_at(ADDRESS);
+    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["mac"], mac);
+    assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", LIST_FILES), files);
+
+    lab.run_at(ELSEWHERE, &format!("vps export pbx1 --out {}.2", archive.display()));
+    lab.run(&format!("vps import {}.2 --as back --isolated", archive.display()));
+    assert_eq!(lab.shell_at(Host1, "back", LIST_FILES), files);
+    lab.settle();
+    let left = [Host1, Host2].map(|place| lab.subvolumes(place).len());
+    assert_eq!(left.iter().sum::<usize>(), 2, "only the two volumes are left");
+}
+
+#[test]
+fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
+    let Some(mut lab) = Lab::bare("a_virtual_machine_is_exported_and_imported_with_its_disk") else { return };
+    lab.start_engine_service(Host1, false);
+    lab.run("storage init --kind qcow2");
+    let folder = Scratch::new("machine");
+    let shell = |line: &str| output_of(Command::new("sh").args(["-ec", line]).current_dir(folder.path()));
+    shell(
+        "head -c 3M /dev/urandom > old.raw; truncate -s 1G old.raw; qemu-img convert -O qcow2 old.raw old.qcow2",
+    );
+    let path = folder.path().display();
+    lab.run(&format!("vps create vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2"));
+    lab.run(&format!("vps export vm --out {path}/vm.tar.zst"));
+    shell("tar -xf vm.tar.zst; cmp old.raw disk.raw");
+    lab.run(&format!("vps import {path}/vm.tar.zst --as twin"));
+    let id = lab.vps("twin")["id"].as_str().unwrap().to_owned();
+    let disk = lab.directory(Host1).join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
+    shell(&format!("qemu-img compare -U old.raw {}", disk.display()));
+}
+
+fn check_with_tar(archive: &Path) {
+    let folder = archive.parent().unwrap();
+    output_of(
+        Command::new("tar").args(["--numeric-owner", "--xattrs", "-xpf"]).arg(archive).current_dir(folder),
+    );
+    let manifest: Value = serde_json::from_slice(&fs::read(folder.join("manifest.json")).unwrap()).unwrap();
+    assert_eq!(manifest["cards"][0]["addresses"][0]["address"], format!("{ADDRESS}/24"));
+    let [plain, holes] =
+        ["plain", "holes"].map(|name| fs::metadata(folder.join("rootfs/data").join(name)).unwrap());
+    assert_eq!((plain.uid(), plain.gid(), plain.mode() & 0o7777, plain.nlink()), (1_234, 56, 0o4750, 2));
+    assert!(holes.len() == (100 << 20) + 1 && holes.blocks() < 1_024);
+    let mut note = [0; 4];
+    rustix::fs::getxattr(folder.join("rootfs/data/plain"), "user.note", &mut note).unwrap();
+    assert_eq!(&note, b"mine");
+}
+
+fn a_damaged_archive_makes_no_server(lab: &Lab, archive: &Path) {
+    let (whole, bad) = (fs::read(archive).unwrap(), archive.with_file_name("bad.tar.zst"));
+    let changed_at = |place: usize| {
+        let mut bytes = whole.clone();
+        bytes[place] ^= 0x10;
+        bytes
+    };
+    let (half, last) = (whole.len() / 2, whole.len() - 1);
+    for bytes in
+        [whole[..half].to_vec(), whole[..last].to_vec(), changed_at(half), changed_at(last), b"text".to_vec()]
+    {
+        fs::write(&bad, bytes).unwrap();
+        let (code, said) = lab.attempt(Host1, &format!("vps import {} --as bad --isolated", bad.display()));
+        println!("{said}");
+        assert!(code != 0 && ["damaged", "cut", "export"].iter().any(|word| said.contains(word)), "{said}");
+        wait_until("no server is left of it", || lab.names_at(Host1) == ["pbx1"]);
+    }
+}
+
+#[test]
+fn a_new_cluster_adopts_pools_with_and_without_manifests() {
+    let Some(mut lab) = Lab::start("a_new_cluster_adopts_pools_with_and_without_manifests") else { return };
+    lab.run(&format!(
+        "vps create pbx1 --host host1 --template registrar --grace 1 --memory 96M --address {ADDRESS}"
+    ));
+    lab.run("vps create old --host host2 --grace 1");
+    lab.run("backup dataset add vault --host host1");
+    lab.run("backup job add nightly --dataset vault --vps pbx1");
+    lab.run("backup job pause nightly");
+    for (name, text, line) in [
+        ("pbx1", "snapshot", "vps snapshot pbx1 before"),
+        ("pbx1", "backup", "backup job run nightly"),
+        ("old", "snapshot", "vps snapshot old before"),
+    ] {
+        lab.shell_at(Host1, name, &format!("echo {text} > /mark"));
+        lab.run(line);
+        lab.shell_at(Host1, name, "echo newest > /mark; sync");
+    }
+    let manifests = |place| lab.pool(place).join("palisade/manifests");
+    let count =
+        || output_of(Command::new("find").arg(manifests(Host1)).args(["-name", "*.json"])).lines().count();
+    wait_until("each copy has its manifest", || count() == lab.subvolumes(Host1).len());
+    // Without them, the pool is as earlier versions have left theirs.
+    let of_earlier_version = manifests(Host2);
+    lab.cluster.kill(Host2);
+    fs::remove_dir_all(of_earlier_version).unwrap();
+    lab.lose_hosts();
+    let [described, bare] = [Host1, Host2].map(|place| lab.rescue_pool(place, "btrfs").display().to_string());
+    lab.lose_disks(&Place::HOSTS);
+
+    lab.add_other_cluster(false);
+    let (code, said) = lab.attempt(ELSEWHERE, "storage adopt --path /var/empty/none");
+    assert!(code != 0 && said.contains("holds no pool"), "{said}");
+    for _ in 0..2 {
+        println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {described}")));
+    }
+    lab.run_at(ELSEWHERE, "vps start pbx1");
+    lab.register_at(ADDRESS);
+    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["memory_bytes"], 96 << 20);
+    assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "newest\n");
+    let backup = lab.rows_at(ELSEWHERE, "backup list").remove(0);
+    lab.run_at(
+        ELSEWHERE,
+        &format!("backup restore {} --as restored --isolated", backup["id"].as_str().unwrap()),
+    );
+    assert_eq!(lab.shell_at(ELSEWHERE, "restored", "cat /mark"), "backup\n");
+    lab.run_at(ELSEWHERE, "vps rollback pbx1 before");
+    assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "snapshot\n");
+
+    println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {bare} --memory 64M --isolated")));
+    lab.run_at(ELSEWHERE, "vps start old");
+    assert_eq!(lab.shell_at(ELSEWHERE, "old", "cat /mark"), "newest\n");
+    assert!(lab.rows_at(ELSEWHERE, "backup list").iter().any(|backup| backup["vps"]["name"] == "old"));
+}

@@ -1,0 +1,65 @@
+//! All hosts of the cluster are lost, and the telephone system goes on in another one.
+
+use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+
+use super::customer::{Customer, Point};
+use super::{Lab, copy, create_pbx};
+use crate::servers::lab::ELSEWHERE;
+
+/// Runs `story` in the office, with a customer whose telephone system works.
+fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send) {
+    let Some(mut lab) = Lab::bare_with_lease(test, 600) else { return };
+    lab.add_pools("3G");
+    create_pbx(&lab);
+    lab.add_other_cluster(false);
+    let office = lab.cluster.network.door(Office).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            office.enter().unwrap();
+            story(&mut lab, &mut Customer::arrive());
+        });
+    });
+}
+
+/// Runs a job while the customer works, and cuts all hosts off.
+fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut Customer, line: &str) -> Point {
+    let point = customer.works_during(|| drop(copy(lab, line)));
+    lab.lose_hosts();
+    point
+}
+
+#[test]
+fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
+    with_customer(
+        "a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost",
+        |lab, customer| {
+            lab.run_at(ELSEWHERE, "storage init --loop 3G");
+            lab.pair("");
+            lab.run("replication add geo --to-site offsite --every 24h --vps pbx --no-measure");
+            lab.run("replication pause geo");
+            let point = copy_and_lose_hosts(lab, customer, "replication run geo");
+            lab.lose_disks(&Place::HOSTS);
+            lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
+            lab.run_at(ELSEWHERE, "site takeover main --all --i-know-the-source-is-off");
+            customer.continues_from(point);
+        },
+    );
+}
+
+#[test]
+#[ignore = "boots the reference guest twice: make test-sites"]
+fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() {
+    with_customer(
+        "a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left",
+        |lab, customer| {
+            lab.run("replication add geo --to host2 --every 24h --vps pbx --no-measure");
+            lab.run("replication pause geo");
+            let point = copy_and_lose_hosts(lab, customer, "replication run geo");
+            let file = lab.rescue_pool(Host2, "btrfs");
+            lab.lose_disks(&[Host1, Host2, Host3]);
+            println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {}", file.display())));
+            lab.run_at(ELSEWHERE, "backup restore pbx");
+            customer.continues_from(point);
+        },
+    );
+}
