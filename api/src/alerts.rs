@@ -8,6 +8,7 @@ mod cluster;
 mod copies;
 mod failover;
 mod hosts;
+mod remotes;
 mod servers;
 
 use std::collections::BTreeSet;
@@ -29,6 +30,7 @@ pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Fi
     hosts::find(shown, cluster, &mut findings);
     failover::find(shown, &mut findings);
     servers::find(shown, &mut findings);
+    remotes::find(shown, &mut findings);
     copies::find(shown, cluster, &mut findings);
     findings
 }

@@ -17,8 +17,8 @@ const NEW_TOKEN_WAIT: Duration = Duration::from_secs(2);
 /// After this long without a leader, a host may have missed the end of a credential.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 /// The routes that show people or servers, although their permission does not say so.
-const PERSONAL_PATHS: [&str; 6] =
-    ["/access", "/me/tokens", "/partitions", "/roles", "/schedules", "/sessions"];
+const PERSONAL_PATHS: [&str; 7] =
+    ["/access", "/me/tokens", "/partitions", "/roles", "/schedules", "/sessions", "/sites"];
 
 /// What a caller needs for a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -107,6 +107,8 @@ codes! {
     LicenseNotFetched = "license_not_fetched", BAD_GATEWAY, "The licence could not be fetched";
     /// The host of a virtual server, or its engine service, does not answer.
     GuestUnreachable = "guest_unreachable", BAD_GATEWAY, "The server's host does not answer";
+    /// Another cluster does not answer.
+    SiteUnreachable = "site_unreachable", BAD_GATEWAY, "The site does not answer";
     /// A list has no room for the new entries.
     ListFull = "list_full", CONFLICT, "The list is full";
     /// `If-Match` names an older version.

@@ -6,7 +6,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{Event, MailEvent, SubjectKind, Topic};
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::alerts::AlertKind;
+use projections::alerts::{AlertKind, DirectMessage};
 use projections::decide::Message;
 use projections::incidents::{self, IncidentKind, incident};
 use serde::Serialize;
@@ -37,6 +37,34 @@ pub struct Incident {
     /// The alert that has begun or ended, if the incident is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alert: Option<Alert>,
+}
+
+impl Incident {
+    /// The incident of an alert that is not in the log. It has the form of a recorded alert's.
+    pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
+        let DirectMessage { alert, is_end, at, .. } = message;
+        let host = alert.host.map(|id| HostName { id: id.to_string(), name: alert.subject.name.clone() });
+        let alert = Alert::new(alert, host, is_end.then_some(*at), |_| true);
+        Self::about(alert, &format!("{}-{}", message.alert.id, at.nanos()), *at, cluster)
+    }
+
+    /// The incident of an alert's beginning, or of its end if it has one.
+    fn about(alert: Alert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
+        let (kind, text) = match alert.ended_at {
+            None => (alert.kind.clone(), alert.text.clone()),
+            Some(_) => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
+        };
+        Self {
+            id: format!("{}-{id}", cluster.cluster),
+            kind,
+            at: at.to_string(),
+            cluster: cluster.cluster.to_string(),
+            host: alert.host.as_ref().map(|host| host.name.clone()),
+            address: None,
+            text,
+            alert: Some(alert),
+        }
+    }
 }
 
 /// The incidents of one entry of the log, in its order.
@@ -117,22 +145,13 @@ fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterV
     let found = alerts.get(usize::from(place))?;
     let host = found.host.map(|host| HostName { id: host.to_string(), name: name_of(host, cluster) });
     let alert = Alert::new(found, host, ended_at, |_| true);
-    let (kind, text) = match ended_at {
-        None => (alert.kind.clone(), alert.text.clone()),
-        Some(_) if AlertKind::of(found) == Some(AlertKind::HostInactive) => {
-            (IncidentKind::HostActive.name().to_owned(), format!("{} answers again", alert.subject.name))
-        }
-        Some(_) => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
-    };
-    Some(Incident {
-        id: format!("{}-{index}-{ordinal}-{place}", cluster.cluster),
-        kind,
-        at: at.to_string(),
-        cluster: cluster.cluster.to_string(),
-        host: alert.host.as_ref().map(|host| host.name.clone()),
-        address: (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone()),
-        text,
-        alert: Some(alert),
+    let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
+    let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
+    let back = is_back.then(|| format!("{} answers again", alert.subject.name));
+    let incident = Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{place}"), at, cluster) };
+    Some(match back {
+        Some(text) => Incident { kind: IncidentKind::HostActive.name().to_owned(), text, ..incident },
+        None => incident,
     })
 }
 

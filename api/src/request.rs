@@ -100,9 +100,9 @@ impl Body {
         (self.largest, self.within) = (limits.file_bytes, limits.file_time);
     }
 
-    /// The body's parts as they arrive, without a limit for size or time.
-    pub(crate) fn into_parts(self) -> BoxStream<'static, Result<Bytes, warp::Error>> {
-        self.stream
+    /// Takes the body's parts as they arrive, without a limit for size or time.
+    pub(crate) fn take_parts(&mut self) -> BoxStream<'static, Result<Bytes, warp::Error>> {
+        std::mem::replace(&mut self.stream, futures_util::stream::empty().boxed())
     }
 
     async fn read(&mut self) -> Result<Bytes, ApiError> {

@@ -2,13 +2,10 @@
 
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, DirectMessage};
+use projections::alerts::{About, AlertKind};
 use projections::decide::{Channel, Feed, LicenseState};
 use projections::read::ReadModels;
 
-use crate::dto::alert::Alert as ShownAlert;
-use crate::dto::compute::HostName;
-use crate::incidents::Incident;
 use crate::ports::ClusterView;
 
 /// Without a leader nothing can be recorded, so each host finds this alert by itself.
@@ -28,29 +25,6 @@ impl ClusterView {
         let missing = Vec::from_iter(missing.map(|host| host.name.as_str())).join(", ");
         let text = format!("{}; {} gets no answer from {missing}", alert.text, this.name);
         Some(if missing.is_empty() { alert } else { Alert { text, ..alert } })
-    }
-}
-
-impl Incident {
-    /// The incident of an alert that is not in the log. It has the form of a recorded alert's.
-    pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
-        let DirectMessage { alert, is_end, at, .. } = message;
-        let host = alert.host.map(|id| HostName { id: id.to_string(), name: alert.subject.name.clone() });
-        let alert = ShownAlert::new(alert, host, is_end.then_some(*at), |_| true);
-        let (kind, text) = match is_end {
-            false => (alert.kind.clone(), alert.text.clone()),
-            true => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
-        };
-        Self {
-            id: format!("{}-{}-{}", cluster.cluster, alert.id, at.nanos()),
-            kind,
-            at: at.to_string(),
-            cluster: cluster.cluster.to_string(),
-            host: alert.host.as_ref().map(|host| host.name.clone()),
-            address: None,
-            text,
-            alert: Some(alert),
-        }
     }
 }
 

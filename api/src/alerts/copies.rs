@@ -13,7 +13,7 @@ use projections::times::DAY;
 
 use super::is_working;
 use super::servers::has_pool_fault;
-use crate::dto::compute::ComputeView;
+use crate::dto::compute::{ComputeView, site_of};
 use crate::ports::ClusterView;
 
 /// How long a new server may be without any copy, so that there is time to set a job up.
@@ -47,12 +47,25 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
         for (_, kind, trouble) in troubles {
             let is_displaced = |vps: &Vps| plan.selects(vps) && awaits_copy_after_takeover(shown, vps);
             let is_explained = kind == AlertKind::JobEmpty && shown.compute.servers().any(is_displaced);
-            findings.add(alert(kind, &trouble), is_explained);
+            // The alert about the site that runs a job's servers stands for these.
+            let mut selected = shown.compute.servers().filter(|vps| plan.selects(vps)).peekable();
+            if selected.peek().is_none() || !selected.all(|vps| is_at_site(shown, vps)) {
+                findings.add(alert(kind, &trouble), is_explained);
+            }
         }
     }
-    for vps in shown.compute.servers() {
+    for vps in shown.compute.servers().filter(|vps| !is_at_site(shown, vps)) {
         of_server(shown, vps, findings);
     }
+}
+
+fn is_at_site(shown: ComputeView<'_>, vps: &Vps) -> bool {
+    shown.compute.taken_over_by(vps.id).is_some()
+}
+
+/// Whether a job copies to a site that does not answer. The alert about that site stands for it.
+fn has_silent_site(shown: ComputeView<'_>, plan: &ScheduleState) -> bool {
+    site_of(plan).and_then(|site| shown.compute.site(site)).is_some_and(|state| state.problem.is_some())
 }
 
 /// Whether a server's former host is down, and no other host has got a recovery point since. The
@@ -67,6 +80,8 @@ fn target_of(shown: ComputeView<'_>, plan: &ScheduleState, vps: &Vps) -> Option<
     match &plan.schedule.destination {
         Destination::Host(..) => shown.compute.copy_host(plan, vps),
         Destination::Site(..) => None,
+        // A server's own host uploads its backups.
+        Destination::Dataset(name) if shown.compute.repository(name).is_some() => None,
         Destination::Dataset(name) => shown.compute.dataset(name).map(|dataset| dataset.place.host),
     }
 }
@@ -83,7 +98,7 @@ fn failed_run(
         plan.failing
             .iter()
             .filter_map(|id| shown.compute.vps(*id))
-            .filter(|vps| shown.compute.copies(plan, vps))
+            .filter(|vps| shown.compute.copies(plan, vps) && !is_at_site(shown, vps))
     };
     if failing().next().is_none() {
         return;
@@ -115,6 +130,7 @@ fn failed_run(
     };
     let is_explained = failing().all(|vps| {
         target_of(shown, plan, vps).is_some_and(is_away)
+            || has_silent_site(shown, plan)
             || is_away(vps.place.host)
             || has_pool_fault(shown, &vps.place)
             || is_outdated(vps)
@@ -139,6 +155,7 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {
         plan.failing.contains(&vps.id)
+            || has_silent_site(shown, plan)
             || target_of(shown, plan, vps).is_some_and(|host| !is_working(shown, host))
     };
     let is_explained = !is_working(shown, vps.place.host)
@@ -159,6 +176,9 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
     }
     if shown.recovery_status(vps).is_some_and(|recovery| recovery.late) {
         findings.add(alert(AlertKind::LateCopy, "its newest recovery point is too old"), is_explained);
+    } else if let Some(site) = site_with_late_copy(shown, vps) {
+        let trouble = format!("its newest recovery point at the site {site} is too old");
+        findings.add(alert(AlertKind::LateCopy, &trouble), is_explained);
     } else if has_late_backup(shown, vps) {
         findings.add(alert(AlertKind::LateCopy, "its newest backup is too old"), is_explained);
     }
@@ -166,10 +186,17 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
 
 fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
     let is_copy =
-        |point: &Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
+        |point: &Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_));
     vps.profile.exclusion != BackupExclusion::Always
         && TIME_FOR_A_FIRST_COPY < shown.now.since(vps.created_at)
         && !shown.compute.points_of(vps.id).iter().any(is_copy)
+}
+
+fn site_with_late_copy<'a>(shown: ComputeView<'a>, vps: &Vps) -> Option<&'a String> {
+    shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
+        let site = site_of(plan)?;
+        shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(shown.now)).then_some(site)
+    })
 }
 
 fn has_late_backup(shown: ComputeView<'_>, vps: &Vps) -> bool {

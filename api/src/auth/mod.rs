@@ -29,6 +29,7 @@ use self::back_off::BackOff;
 pub(crate) use self::cross_site::{check_origin, check_token};
 pub(crate) use self::names::ServerNames;
 use self::one_time::OneTimePasswords;
+pub(crate) use self::one_time::draw_password;
 pub use self::secret::{LocalToken, NotALocalToken};
 pub(crate) use self::secret::{digest, draw, random_text};
 pub(crate) use self::sessions::{LONGEST, LoginSession, SessionKey, Sessions};

@@ -74,7 +74,7 @@ impl OneTimePasswords {
 }
 
 /// Draws a password that people can copy by hand.
-pub(super) fn draw_password(random: &Random) -> Result<String, NoRandomness> {
+pub(crate) fn draw_password(random: &Random) -> Result<String, NoRandomness> {
     let mut draw = [0; CHARACTERS];
     random(&mut draw)?;
     let characters =

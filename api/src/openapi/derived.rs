@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Object;
 use crate::dto::alert::Alert;
 use crate::dto::compute::{
-    ClusterCapacity, Dataset, HostLoad, HostServers, HostStorage, HostTasksStarted, Image, LinkMeasured,
+    ClusterCapacity, DatasetWritten, PoolAdoption, Holding, HoldingAdopted, Site, SitePoints, SiteInvitation, SiteRemoval, SiteTasksStarted, Dataset, HostLoad, HostServers, HostStorage, HostTasksStarted, Image, LinkMeasured,
     PartitionQuotas, PhoneList, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList, Vps,
     VpsCreated, VpsHistory, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
 };
@@ -44,6 +44,15 @@ const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<HostLoad>,
     SchemaGenerator::subschema_for::<HostServers>,
     SchemaGenerator::subschema_for::<HostTasksStarted>,
+    SchemaGenerator::subschema_for::<DatasetWritten>,
+    SchemaGenerator::subschema_for::<PoolAdoption>,
+    SchemaGenerator::subschema_for::<List<Holding>>,
+    SchemaGenerator::subschema_for::<HoldingAdopted>,
+    SchemaGenerator::subschema_for::<List<Site>>,
+    SchemaGenerator::subschema_for::<SitePoints>,
+    SchemaGenerator::subschema_for::<SiteInvitation>,
+    SchemaGenerator::subschema_for::<SiteRemoval>,
+    SchemaGenerator::subschema_for::<SiteTasksStarted>,
 ];
 
 /// An answer has all its members, also those that are null. A request may leave members out.

@@ -2,7 +2,10 @@
 //! that name the task which a request has started.
 
 pub(super) mod addresses;
+pub(super) mod adoption;
+pub(super) mod archives;
 pub(super) mod backups;
+mod batch;
 mod entering;
 pub(super) mod exec;
 pub(super) mod figures;
@@ -14,8 +17,10 @@ pub(super) mod networks;
 mod options;
 pub(super) mod phones;
 pub(super) mod quotas;
+pub(super) mod repositories;
 pub(super) mod schedules;
 mod setup;
+pub(super) mod sites;
 pub(super) mod snapshots;
 pub(super) mod storage;
 pub(super) mod switch;
@@ -42,6 +47,7 @@ use crate::app::App;
 use crate::dto::compute::{ComputeView, VpsTaskStarted};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
+use crate::write::IdempotentWrite;
 
 /// The request bodies whose schemas are derived for the OpenAPI document.
 #[cfg(test)]
@@ -72,11 +78,22 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<schedules::PostMeasure>,
     SchemaGenerator::subschema_for::<backups::PostDataset>,
     SchemaGenerator::subschema_for::<backups::PostRestore>,
+    SchemaGenerator::subschema_for::<repositories::PatchDataset>,
+    SchemaGenerator::subschema_for::<adoption::PostAdoption>,
+    SchemaGenerator::subschema_for::<adoption::PostHolding>,
+    SchemaGenerator::subschema_for::<sites::PostSiteInvitation>,
+    SchemaGenerator::subschema_for::<sites::PostSite>,
+    SchemaGenerator::subschema_for::<sites::PatchSite>,
+    SchemaGenerator::subschema_for::<sites::PutSiteNetwork>,
+    SchemaGenerator::subschema_for::<sites::servers::PostSiteServers>,
+    SchemaGenerator::subschema_for::<sites::servers::PostSiteTakeover>,
     SchemaGenerator::subschema_for::<super::alerts::PutSilence>,
 ];
 
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
+/// The most characters in the name of a server, a network or a site.
+const LONGEST_NAME: usize = 31;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -144,6 +161,18 @@ fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiErro
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
 }
 
+/// Whether the rules accept a text as the name of a server, a network or a site.
+fn is_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+    (1..=LONGEST_NAME).contains(&text.len()) && !text.starts_with('-') && text.bytes().all(is_allowed)
+}
+
+/// Refuses a caller who does not reach every partition, before anything outside the log is asked.
+fn need_all_partitions(rights: &Rights) -> Result<(), Refused> {
+    let advice = "that concerns all partitions; ask an administrator of all";
+    rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
+}
+
 /// Reads a member for which null has a meaning: `Some(None)`, while a missing one is `None`.
 fn given_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
@@ -198,16 +227,22 @@ impl Call {
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
     async fn start_task(self, command: ComputeCommand) -> Result<VpsTaskStarted, ApiError> {
-        let write = self.write()?;
-        let ports = self.app.ports.clone();
-        request_missing_bridge_reports(&self.app).await;
-        let index = write.submit(&ports, CommandBody::compute(command)).await?;
-        let views = ports.reads.views();
-        let job = views.compute.jobs().find(|job| job.command == write.id);
-        let (task, vps) =
-            (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
-        Ok(VpsTaskStarted { log_index: index.get(), task, vps })
+        let (write, app) = (self.write()?, self.app);
+        start_task(&app, &write, command).await
     }
+}
+
+async fn start_task(
+    app: &App,
+    write: &IdempotentWrite,
+    command: ComputeCommand,
+) -> Result<VpsTaskStarted, ApiError> {
+    request_missing_bridge_reports(app).await;
+    let index = write.submit(&app.ports, CommandBody::compute(command)).await?;
+    let views = app.ports.reads.views();
+    let job = views.compute.jobs().find(|job| job.command == write.id);
+    let (task, vps) = (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
+    Ok(VpsTaskStarted { log_index: index.get(), task, vps })
 }
 
 /// A bridge that the log calls missing may have been set up a moment ago.

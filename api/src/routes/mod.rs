@@ -76,7 +76,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 53] = [
+const RESOURCES: [&[Route]; 58] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -113,6 +113,11 @@ const RESOURCES: [&[Route]; 53] = [
     compute::networks::ROUTES,
     compute::schedules::ROUTES,
     compute::backups::ROUTES,
+    compute::repositories::ROUTES,
+    compute::archives::ROUTES,
+    compute::adoption::ROUTES,
+    compute::sites::ROUTES,
+    compute::sites::servers::ROUTES,
     hosts::ROUTES,
     membership::ROUTES,
     license::ROUTES,

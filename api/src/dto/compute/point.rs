@@ -21,12 +21,15 @@ pub struct Point {
     pub engine: String,
     /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
     /// `diverged`: it has the data that the former host wrote after the recovery point of a
-    /// takeover. `snapshot`: a user or a rollback has taken it.
-    #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged", "snapshot"])))]
+    /// takeover. `snapshot`: a user or a rollback has taken it. `sent_to_site`: a site has got
+    /// it, and it is the base of the next copy there. `from_site`: a source has sent it.
+    #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged", "snapshot", "sent_to_site", "from_site"])))]
     pub kind: String,
-    /// The name of the replication job or the backup dataset that keeps this point, or the
-    /// label of a snapshot.
+    /// The name of the replication job or the backup dataset that keeps this point, the label of
+    /// a snapshot, or the name of the other cluster.
     pub keeper: Option<String>,
+    /// The dataset whose restic repository holds this backup. Its pool only restores it.
+    pub repository: Option<String>,
     pub host: HostName,
     pub pool: String,
     pub taken_at: Time,
@@ -85,6 +88,8 @@ impl<'a> ComputeView<'a> {
     pub(crate) fn point(self, point: &event::Point) -> Point {
         let keeper = if let SnapshotPurpose::Replica(name)
         | SnapshotPurpose::Backup(name)
+        | SnapshotPurpose::SentToSite(name)
+        | SnapshotPurpose::FromSite(name)
         | SnapshotPurpose::Labelled(name) = &point.keeper
         {
             Some(name.clone())
@@ -99,6 +104,7 @@ impl<'a> ComputeView<'a> {
             engine: point.profile.engine.name().to_owned(),
             kind: point.keeper.name().to_owned(),
             keeper,
+            repository: self.compute.repository_of(point).cloned(),
             host: self.host(point.place.host),
             pool: point.place.pool.clone(),
             taken_at: point.taken_at.into(),

@@ -7,7 +7,7 @@ use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsTask};
+use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsProblem, VpsTask, escape_for_display, site_of};
 
 /// How far into the future a job's upcoming runs are listed.
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
@@ -21,14 +21,17 @@ pub struct Schedule {
     #[cfg_attr(test, schemars(extend("enum" = ["replication", "backup"])))]
     pub kind: String,
     pub to: Option<HostName>,
+    /// The site that a replication job copies to, in place of a host.
+    pub to_site: Option<String>,
     pub keep: Option<u16>,
     /// How a server is taken over when its host is down: by the cluster, by a person, or by a
-    /// person with force, since it runs without a lease. Null for a backup job.
+    /// person with force, since it runs without a lease. Null for a backup job, and for a job
+    /// to a site.
     #[cfg_attr(test, schemars(extend("enum" = event::FailoverMode::ALL.map(event::FailoverMode::name))))]
     pub failover: Option<String>,
     /// The age of a recovery point above which a failover needs a person, if one is set.
     pub max_age_seconds: Option<u32>,
-    /// The age that applies: the set one, or else two cycles and an hour. Null for a backup job.
+    /// The age that applies: the set one, or else two cycles and an hour. Null if `failover` is.
     pub effective_max_age_seconds: Option<u64>,
     pub dataset: Option<String>,
     #[cfg_attr(test, schemars(extend("enum" = ["all", "partition", "listed"])))]
@@ -120,7 +123,9 @@ pub struct RunStarted {
 #[serde(default)]
 pub struct LinkMeasured {
     pub from: HostName,
+    /// For a site: its name, and an empty id.
     pub to: HostName,
+    pub to_site: Option<String>,
     pub rate: TransferRate,
     pub first_copy_bytes: Option<u64>,
     pub first_copy_seconds: Option<u64>,
@@ -141,6 +146,36 @@ pub struct Dataset {
     /// Whether each new backup is checked by a test boot without a network.
     pub check: bool,
     pub backups: usize,
+    /// Set if the backups are in a restic repository. The pool then only restores and checks them.
+    pub repository: Option<DatasetRepository>,
+}
+
+/// The restic repository of a dataset.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct DatasetRepository {
+    pub location: String,
+    /// Whether the repository was opened once. No job can use it before.
+    pub open: bool,
+    /// Whether the cluster's users, settings, lists and jobs are backed up there too.
+    pub with_state: bool,
+    pub state_backed_up_at: Option<Time>,
+    /// Why the repository could not be tidied the last time.
+    pub problem: Option<VpsProblem>,
+}
+
+/// The response to a request that adds or changes a dataset.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct DatasetWritten {
+    pub log_index: u64,
+    /// The task that opens the repository and lists its backups. If it fails, a new dataset is
+    /// removed again.
+    pub task: Option<String>,
+    /// The repository's password, if the request gave none. The API shows it only here.
+    pub password: Option<String>,
 }
 
 impl ComputeView<'_> {
@@ -170,14 +205,16 @@ impl ComputeView<'_> {
             .rfind(|run| run.state() == RunState::Completed)
             .map(|run| self.run_duration(run));
         let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
+        let fails_over = matches!(schedule.destination, Destination::Host(..));
         Schedule {
             name: schedule.name.clone(),
             kind: if plan.is_replication() { "replication" } else { "backup" }.to_owned(),
             to: to.map(|host| self.host(host)),
+            to_site: site_of(plan).cloned(),
             keep,
-            failover: plan.is_replication().then(|| plan.failover.mode.name().to_owned()),
+            failover: fails_over.then(|| plan.failover.mode.name().to_owned()),
             max_age_seconds: plan.failover.max_age_seconds,
-            effective_max_age_seconds: plan.is_replication().then(|| plan.max_age().as_secs()),
+            effective_max_age_seconds: fails_over.then(|| plan.max_age().as_secs()),
             dataset,
             selection: selection.to_owned(),
             partition,
@@ -280,6 +317,13 @@ impl ComputeView<'_> {
             keep_monthly: dataset.retention.monthly,
             check: dataset.is_checked,
             backups: self.compute.points().filter(|point| point.keeper == keeper).count(),
+            repository: self.compute.repository(&dataset.name).map(|state| DatasetRepository {
+                location: escape_for_display(&state.repository.location),
+                open: state.is_open,
+                with_state: state.repository.keeps_state,
+                state_backed_up_at: state.state_at.map(Time::from),
+                problem: state.problem.as_ref().map(VpsProblem::from),
+            }),
         }
     }
 }

@@ -22,7 +22,8 @@ pub struct VpsTask {
     pub id: String,
     #[cfg_attr(test, schemars(extend("enum" = [
         "make_pool", "create", "clone", "restore", "delete", "replicate", "backup", "move", "takeover",
-        "drill", "add_image", "snapshot", "rollback", "restart", "grow_pool", "remove_pool", "stop"
+        "drill", "add_image", "snapshot", "rollback", "restart", "grow_pool", "remove_pool", "stop",
+        "import", "adopt_pool", "tidy_repository", "site_failback"
     ])))]
     pub kind: String,
     /// The state of the task. The changes of a failed or cancelled task are rolled back.
@@ -47,6 +48,10 @@ pub struct VpsTask {
     pub host: HostName,
     pub pool: String,
     pub to: Option<HostName>,
+    /// The site that the task copies to, or fetches its server back from.
+    pub site: Option<String>,
+    /// The dataset whose restic repository the task uses.
+    pub repository: Option<String>,
     pub run: Option<String>,
     #[cfg_attr(test, schemars(extend(
         "items" = { "type": "string", "enum": event::Step::ALL.map(event::Step::name) }
@@ -60,7 +65,7 @@ pub struct VpsTask {
     pub idle: Option<IdleWait>,
     /// Whether the deadline came before a moment without a call.
     pub overdue: bool,
-    /// The bytes that the current step has processed so far.
+    /// The bytes that the current step has processed so far, or the size of an uploaded backup.
     pub done_bytes: Option<u64>,
     /// The bytes that the current step has to process in total, if known.
     pub total_bytes: Option<u64>,
@@ -191,10 +196,14 @@ impl ComputeView<'_> {
         };
         let addresses =
             || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
-        let made = job.run().and_then(|_| self.compute.point(job.vps()?, job.point(), job.work.target()?));
+        let leaves_cluster = job.site.is_some() || job.repository.is_some();
+        let made = job.run().and_then(|_| match job.repository {
+            Some(_) => self.compute.points_of(job.vps()?).iter().find(|point| point.id == job.point()),
+            None => self.compute.point(job.vps()?, job.point(), job.work.target()?),
+        });
         VpsTask {
             id: job.id.to_string(),
-            kind: job.work.name().to_owned(),
+            kind: if job.is_failback() { "site_failback" } else { job.work.name() }.to_owned(),
             state: job.end.as_ref().map_or("running", |(_, ending)| ending.name()).to_owned(),
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
@@ -208,7 +217,9 @@ impl ComputeView<'_> {
             template: profile.map(|profile| escape_for_display(&profile.origin)),
             host: self.host(job.at.host),
             pool: job.at.pool.clone(),
-            to: job.work.target().map(|place| self.host(place.host)),
+            to: job.work.target().filter(|_| !leaves_cluster).map(|place| self.host(place.host)),
+            site: job.site.clone(),
+            repository: job.repository.clone(),
             run: job.run().map(|run| run.to_string()),
             steps: job.steps().iter().map(|step| step.name().to_owned()).collect(),
             steps_done: job.done.len(),
@@ -216,7 +227,7 @@ impl ComputeView<'_> {
             waits_for: self.waiting_reason(job),
             idle: self.idle_wait(job),
             overdue: is_overdue(job),
-            done_bytes: progress.map(|progress| progress.done_bytes),
+            done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(job)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
             sync: sent.map(|(is_incremental, _)| if is_incremental { "incremental" } else { "full" }.into()),
             rate: sent.map(|(_, rate)| rate.into()),
@@ -276,8 +287,12 @@ fn can_cancel(job: &Job) -> bool {
         && (job.awaits_idle()
             || !matches!(
                 job.work,
-                JobKind::Delete | JobKind::MakePool { .. } | JobKind::ChangePool(_) | JobKind::Restart
+                JobKind::Delete | JobKind::MakePool { .. } | JobKind::AdoptPool(_) | JobKind::ChangePool(_) | JobKind::Restart
             ))
+}
+
+fn uploaded_bytes(job: &Job) -> Option<u64> {
+    if let Output::Uploaded(bytes) = job.output_of(Step::Upload)? { Some(*bytes) } else { None }
 }
 
 fn stop_result(output: &Output) -> Option<VpsStop> {

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{
     ComputeView, FilteredPackets, HostName, Service, Time, VpsBackup, VpsEndings, VpsExposure, VpsFailover,
-    VpsProblem, escape_for_display,
+    VpsProblem, escape_for_display, site_of,
 };
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
@@ -46,6 +46,10 @@ pub struct Vps {
     pub priority: u32,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
     pub failover: Option<VpsFailover>,
+    /// The site that has taken the server over. It cannot start here until its failback.
+    pub taken_over_by: Option<String>,
+    /// The source from which this cluster has taken the server over.
+    pub from_site: Option<String>,
     pub endings: Option<VpsEndings>,
     pub host: HostName,
     pub former_host: Option<HostName>,
@@ -152,6 +156,10 @@ pub struct VpsRecovery {
     pub taken_at: Option<Time>,
     /// The host that stores the server's newest recovery point.
     pub host: Option<HostName>,
+    /// The site that stores it, if the server is replicated to no host of this cluster.
+    pub site: Option<String>,
+    /// The sites that get the server's next copies.
+    pub copied_to_sites: Vec<String>,
     /// The hosts that get the server's next copies. After a move they may differ from the targets
     /// of its jobs.
     pub copied_to: Vec<HostName>,
@@ -240,6 +248,8 @@ impl ComputeView<'_> {
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             priority: profile.priority(),
             failover: self.failover(vps),
+            taken_over_by: self.compute.taken_over_by(vps.id).map(|away| away.site.clone()),
+            from_site: self.compute.source_server(vps.id).map(|own| own.site.clone()),
             endings: endings.map(|endings| VpsEndings { last_output: Vec::new(), ..endings }),
             host: self.host(vps.place.host),
             former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
@@ -301,22 +311,34 @@ impl ComputeView<'_> {
     }
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
+    /// A point at a site counts only without one in the cluster, since no failover can use it.
     pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
-        let plans =
-            || self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
-        let targets = BTreeSet::from_iter(plans().filter_map(|plan| self.compute.copy_host(plan, vps)));
-        let (goal, newest) =
-            (plans().map(|plan| plan.goal(self.now)).min(), self.compute.replicas(vps).next_back());
-        let age = newest.map(|point| self.now.since(point.taken_at));
-        let is_ahead = newest.is_some_and(|point| self.is_in_the_future(point));
+        let plans = |is_to_site: bool| {
+            let own = self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            own.filter(move |plan| site_of(plan).is_some() == is_to_site)
+        };
+        let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, vps)));
+        let sites = BTreeSet::from_iter(plans(true).filter_map(site_of));
+        let replica = self.compute.replicas(vps).next_back();
+        let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
+        let sent = sites.iter().filter_map(|site| Some((*site, self.compute.last_sent_to(site, vps.id)?)));
+        let sent = sent.filter(|_| is_only_at_sites).max_by_key(|(_, point)| point.taken_at);
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(self.now)).min();
+        let newest = replica.or(sent.map(|(_, point)| point));
         (goal.is_some() || newest.is_some()).then(|| VpsRecovery {
             taken_at: newest.map(|point| point.taken_at.into()),
-            host: newest.map(|point| self.host(point.place.host)),
+            host: replica.map(|point| self.host(point.place.host)),
+            site: sent.map(|(site, _)| site.clone()),
+            copied_to_sites: sites.iter().copied().cloned().collect(),
             copied_to: targets.into_iter().map(|host| self.host(host)).collect(),
-            age_seconds: age.map(|age| age.as_secs()),
+            age_seconds: newest.map(|point| self.now.since(point.taken_at).as_secs()),
             goal_seconds: goal.map(|goal| goal.as_secs()),
-            late: age.zip(goal).is_some_and(|(age, goal)| goal < age || is_ahead),
+            late: newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal)),
         })
+    }
+
+    pub(crate) fn is_late(self, point: &event::Point, goal: Duration) -> bool {
+        goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
 
     pub(crate) fn vps_with_usage(self, vps: &decide::Vps, usage: Option<&Usage>) -> VpsWithUsage {

@@ -1,20 +1,24 @@
 //! Routes for datasets and their backups, and for restoring, checking and removing recovery points.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use http::StatusCode;
 use log_format::event::{Dataset, Point, PoolRef, Privilege, Retention, SnapshotPurpose};
-use log_format::ids::{PointId, VpsId};
-use projections::decide::ComputeCommand;
+use log_format::ids::{HostId, PointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand};
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::repositories::{self, NewRepository};
 use super::vps::parse_nic_request;
 use super::{find_point, named_or_local_host, paginate};
-use crate::dto::compute::ComputeView;
+use crate::app::App;
+use crate::dto::compute::{ComputeView, DatasetWritten};
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
+use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::routes::users::present;
 
@@ -34,9 +38,10 @@ const DEFAULT_BACKUPS_KEPT: u16 = 7;
 
 async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let now = context.now();
+    let (now, sees_all) = (context.now(), call.rights()?.reaches_all());
     context.json(&context.view(|views| {
-        let items = views.compute.datasets().map(|dataset| ComputeView::new(views, now).dataset(dataset));
+        let is_seen = |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
+        let items = views.compute.datasets().filter(is_seen).map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
     }))
 }
@@ -55,32 +60,47 @@ pub(super) struct PostDataset {
     /// Whether each new backup is checked by a test boot without a network.
     #[serde(default)]
     check: bool,
+    /// A restic repository that holds the backups: a full path, `s3:…`, `sftp:…` or `rest:…`. It is
+    /// made if there is none. The dataset's pool then only restores and checks them.
+    restic: Option<String>,
+    /// The repository's password. Without it a new one is made, which the response shows once.
+    password: Option<String>,
+    /// Variables for restic, such as AWS_ACCESS_KEY_ID.
+    variables: Option<BTreeMap<String, String>>,
+    /// Whether the cluster's users, settings, lists and jobs are backed up in the repository too.
+    #[serde(default)]
+    with_state: bool,
+}
+
+/// The name of a host's first pool; empty if it has none, which the rules then say.
+pub(super) fn first_pool(app: &App, host: HostId) -> String {
+    let views = app.ports.reads.views();
+    views.compute.host(host).and_then(|known| Some(known.survey.pools.first()?.name.clone())).unwrap_or_default()
 }
 
 async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     let form: PostDataset = call.json().await?;
     call.catch_up_with_log().await;
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
-    let first = call
-        .app
-        .ports
-        .reads
-        .views()
-        .compute
-        .host(host)
-        .and_then(|known| Some(known.survey.pools.first()?.name.clone()));
     let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
     let [last, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
     let last = if counts == [None; 4] { DEFAULT_BACKUPS_KEPT } else { last };
     let (place, retention) = (
-        PoolRef { host, pool: form.pool.or(first).unwrap_or_default() },
+        PoolRef { host, pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)) },
         Retention { last, daily, weekly, monthly },
     );
-    call.submit_compute(
-        StatusCode::CREATED,
-        ComputeCommand::AddDataset(Dataset { name: form.name, place, retention, is_checked: form.check }),
-    )
-    .await
+    let dataset = Dataset { name: form.name, place, retention, is_checked: form.check };
+    let PostDataset { restic, password, variables, with_state, .. } = form;
+    if let Some(location) = restic {
+        let variables = variables.unwrap_or_default();
+        let new = NewRepository { location, password, variables, keeps_state: with_state };
+        return repositories::add(call, dataset, new).await;
+    }
+    if password.is_some() || variables.is_some() || with_state {
+        return Err(ApiError::invalid_field("restic", "a password, variables and the state need a repository"));
+    }
+    let index = call.submit(CommandBody::compute(ComputeCommand::AddDataset(dataset))).await?;
+    respond::json(StatusCode::CREATED, &DatasetWritten { log_index: index.get(), ..DatasetWritten::default() })
 }
 
 #[derive(Deserialize)]

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
-use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode};
+use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Refused, SYSTEM};
 
@@ -34,6 +35,8 @@ pub(super) struct ServerAccess {
     partition: String,
     /// The host of the server, or of the snapshot that is read.
     host: HostId,
+    /// The session ends if the caller loses this privilege.
+    privilege: Privilege,
     pass: VerifiedCredential,
     write: IdempotentWrite,
     stall_exemption: StallExemption,
@@ -73,22 +76,45 @@ impl ServerAccess {
         let (pass, write, _place) = (call.pass()?, call.write()?, call.stream_place()?);
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
-        Ok(Self { app: Arc::clone(&call.app), vps, partition, host, pass, write, stall_exemption, _place })
+        let (app, privilege) = (Arc::clone(&call.app), Privilege::VpsEnter);
+        Ok(Self { app, vps, partition, host, privilege, pass, write, stall_exemption, _place })
+    }
+
+    /// For an access that needs another privilege than `vps.enter`.
+    pub(super) fn needing(mut self, privilege: Privilege) -> Self {
+        self.privilege = privilege;
+        self
     }
 
     pub(super) const fn vps(&self) -> VpsId {
         self.vps
     }
 
-    /// Asks the leader to check the caller's rights and to record the access, and then opens the
-    /// session.
+    /// Records the access, and then opens the session.
     pub(super) async fn enter(
         &self,
         access: GuestAccess,
         request: SessionRequest,
     ) -> Result<GuestSession, ApiError> {
+        self.record(access).await?;
+        self.open(request).await
+    }
+
+    /// Asks the leader to check the caller's rights and to record the access.
+    pub(super) async fn record(&self, access: GuestAccess) -> Result<(), ApiError> {
         let command = CommandBody::compute(ComputeCommand::Enter(self.vps, access));
-        self.write.submit(&self.app.ports, command).await?;
+        self.write.submit(&self.app.ports, command).await.map(drop)
+    }
+
+    /// What opens the repository that holds a backup; `None`: a pool holds it.
+    pub(super) async fn repository_of(&self, point: &Point) -> Result<Option<RepositoryAccess>, ApiError> {
+        let dataset = self.app.ports.reads.views().compute.repository_of(point).cloned();
+        let Some(dataset) = dataset else { return Ok(None) };
+        self.app.ports.engines.repository_access(dataset).await.map(Some).map_err(api_error)
+    }
+
+    /// Opens a session of which the log has a record already.
+    pub(super) async fn open(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
         let is_provider = self.pass.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
         self.app.ports.engines.open_session(self.host, request, is_provider).await.map_err(api_error)
     }
@@ -99,11 +125,11 @@ impl ServerAccess {
         loop {
             let rights = self.pass.rights(&self.app);
             let Some(rights) =
-                rights.filter(|rights| rights.has(Privilege::VpsEnter) && rights.reaches(&self.partition))
+                rights.filter(|rights| rights.has(self.privilege) && rights.reaches(&self.partition))
             else {
                 return ApiError::new(
                     Code::Unauthenticated,
-                    "your session or token has ended, or has lost the privilege vps.enter",
+                    format!("your session or token has ended, or has lost the privilege {}", self.privilege.name()),
                 );
             };
             if rights.user.is_some() && MAX_TIME_WITHOUT_LEADER <= self.app.ports.reads.cluster().staleness {

@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine_protocol::RepositorySession;
 use engine_protocol::session::{Frame, GuestPath, MAX_BODY, SessionRequest};
 use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
-use log_format::event::{GuestAccess, Point, Privilege, SnapshotPurpose};
+use log_format::event::{GuestAccess, Point, Privilege, Problem, SnapshotPurpose};
 use log_format::ids::VpsId;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use projections::decide::{Refused, Rights};
@@ -43,7 +44,7 @@ const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(120);
 /// before its connection is reset.
 const FAILED_UPLOAD_DRAIN_TIME: Duration = Duration::from_secs(5);
 
-type BodyParts = BoxStream<'static, Result<Bytes, warp::Error>>;
+pub(super) type BodyParts = BoxStream<'static, Result<Bytes, warp::Error>>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -57,7 +58,7 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output { vps: visit.vps(), follows: follow };
     let session = visit.enter(GuestAccess::Output, request).await?;
-    Ok(stream_output(visit, session, Arc::clone(&call.request.connection.cut)))
+    Ok(stream_output(visit, (None, session), Arc::clone(&call.request.connection.cut)))
 }
 
 #[derive(Deserialize)]
@@ -75,37 +76,68 @@ fn required_path(path: Option<String>) -> Result<String, ApiError> {
 
 async fn download(mut call: Call) -> Result<Response, ApiError> {
     let FileQuery { path, from, archive } = call.query()?;
-    let (visit, snapshot) = match from {
+    let (visit, point) = match from {
         None => (ServerAccess::of_server(&mut call).await?, None),
         Some(typed) => {
             call.catch_up_with_log().await;
-            let Point { vps, id, place, profile, .. } = readable_point(
-                &call.app.ports.reads.views(),
-                call.rights()?,
-                call.path_value("vps"),
-                &typed,
-            )?;
-            (ServerAccess::new(&mut call, vps, profile.partition, place.host)?, Some((place.pool, id)))
+            let point = readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
+            (ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?, Some(point))
         }
     };
     let path = required_path(path)?;
-    let access =
-        GuestAccess::Download { path: path.clone(), point: snapshot.as_ref().map(|(_, point)| *point) };
     let name = path.rsplit('/').find(|part| !part.is_empty()).unwrap_or("root");
-    let name = utf8_percent_encode(name, NON_ALPHANUMERIC).to_string();
-    let file = GuestPath { vps: visit.vps(), path, is_archive: archive };
-    let session = visit.enter(access, SessionRequest::Download(file, snapshot)).await?;
-    let mut response = stream_output(visit, session, Arc::clone(&call.request.connection.cut));
-    let disposition = format!("attachment; filename*=UTF-8''{name}{}", if archive { ".tar" } else { "" });
+    let name = format!("{name}{}", if archive { ".tar" } else { "" });
+    visit.record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) }).await?;
+    let (file, cut) = (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.cut);
+    if let Some(point) = &point
+        && let Some(access) = visit.repository_of(point).await?
+    {
+        let request = RepositorySession::Download(point.place.pool.clone(), file, point.id);
+        let session = visit.open(SessionRequest::Repository(access, request)).await?;
+        return attachment(visit, session, cut, &name).await;
+    }
+    let session = visit.open(SessionRequest::Download(file, point.map(|point| (point.place.pool, point.id)))).await?;
+    Ok(named(stream_output(visit, (None, session), cut), &name))
+}
+
+/// Makes a browser save a response under this name.
+fn named(mut response: Response, name: &str) -> Response {
+    let (stem, ending) = [".tar.zst", ".tar"]
+        .into_iter()
+        .find_map(|ending| Some((name.strip_suffix(ending)?, ending)))
+        .unwrap_or((name, ""));
+    let disposition = format!("attachment; filename*=UTF-8''{}{ending}", utf8_percent_encode(stem, NON_ALPHANUMERIC));
+    response.headers_mut().extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
     response
-        .headers_mut()
-        .extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
-    Ok(response)
+}
+
+/// Streams a session's data as a file with this name. The response waits for the first data, so
+/// that a failure before it, such as a wrong password of a repository, has its reason.
+pub(super) async fn attachment(
+    visit: ServerAccess,
+    mut session: GuestSession,
+    cut: Arc<Notify>,
+    name: &str,
+) -> Result<Response, ApiError> {
+    let first = tokio::select! {
+        biased;
+        error = visit.ended() => return Err(error),
+        first = session.output.recv() => first,
+    };
+    match first {
+        Some(Frame::Failed(problem)) => Err(api_error(problem)),
+        None => Err(ended_by_host()),
+        first => Ok(named(stream_output(visit, (first, session), cut), name)),
+    }
+}
+
+fn ended_by_host() -> ApiError {
+    ApiError::new(Code::GuestUnreachable, "the server's host has ended the copy")
 }
 
 /// Finds the snapshot to read from, preferring a copy on a host that answers. A backup is also
 /// found by the name or the id of its deleted server.
-fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str) -> Result<Point, ApiError> {
+pub(super) fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str) -> Result<Point, ApiError> {
     let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
     let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
         Some(Ok(id)) => id,
@@ -122,19 +154,24 @@ fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str
     let copies = views.compute.points().filter(|point| point.id == id).filter(is_of_server);
     // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.
     let best = copies.min_by_key(|point| {
-        (!shown.is_active(point.place.host), matches!(point.keeper, SnapshotPurpose::Base(_)))
+        (!shown.is_active(point.place.host), matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
     });
     Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
 }
 
 /// Streams a session's data as the response. If the session fails, the connection is closed before
 /// the body ends, so that the client notices the incomplete data.
-fn stream_output(visit: ServerAccess, mut session: GuestSession, cut: Arc<Notify>) -> Response {
+fn stream_output(
+    visit: ServerAccess,
+    (mut first, mut session): (Option<Frame>, GuestSession),
+    cut: Arc<Notify>,
+) -> Response {
     let (body, mut parts) = mpsc::channel(1);
     tokio::spawn(async move {
         let forward = async {
             loop {
-                match session.output.recv().await {
+                let frame = if first.is_some() { first.take() } else { session.output.recv().await };
+                match frame {
                     Some(Frame::Data(bytes)) => drop(body.send(Ok(bytes)).await),
                     Some(Frame::Exit(_)) => return,
                     last => {
@@ -170,41 +207,55 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     }
     let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
     let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
-    let GuestSession { input, mut output } =
-        visit.enter(GuestAccess::Upload { path }, SessionRequest::Upload(file)).await?;
-    let mut parts = call.request.body.into_parts();
-    let result = tokio::select! {
-        biased;
-        error = visit.ended() => Err(error),
-        last = output.recv() => match last {
-            Some(Frame::Exit(_)) => Ok(()),
-            Some(Frame::Failed(problem)) => Err(api_error(problem)),
-            _ => Err(ApiError::new(Code::GuestUnreachable, "the server's host has ended the copy")),
-        },
-        error = forward_body(&mut parts, input) => Err(error),
-    };
+    let session = visit.enter(GuestAccess::Upload { path }, SessionRequest::Upload(file)).await?;
+    let mut parts = call.request.body.take_parts();
+    let result = send_body(&visit, session, &mut parts).await.and_then(|sent| sent.map_err(api_error));
     if result.is_err() {
-        tokio::spawn(timeout(FAILED_UPLOAD_DRAIN_TIME, async move {
-            while let Some(Ok(_)) = parts.next().await {}
-        }));
+        discard_rest(parts);
     }
     result.map(|()| StatusCode::NO_CONTENT.into_response()).map_err(ApiError::closing)
 }
 
+pub(super) fn discard_rest(mut parts: BodyParts) {
+    tokio::spawn(timeout(FAILED_UPLOAD_DRAIN_TIME, async move { while let Some(Ok(_)) = parts.next().await {} }));
+}
+
+/// Sends a request's body into a session. The inner result is that of the engine service.
+pub(super) async fn send_body(
+    visit: &ServerAccess,
+    GuestSession { input, mut output }: GuestSession,
+    parts: &mut BodyParts,
+) -> Result<Result<(), Problem>, ApiError> {
+    tokio::select! {
+        biased;
+        error = visit.ended() => Err(error),
+        last = output.recv() => match last {
+            Some(Frame::Exit(_)) => Ok(Ok(())),
+            Some(Frame::Failed(problem)) => Ok(Err(problem)),
+            _ => Err(ended_by_host()),
+        },
+        error = forward_body(parts, input) => Err(error),
+    }
+}
+
+/// The next part of a request's body; `None` at its end.
+pub(super) async fn next_part(
+    parts: &mut BodyParts,
+) -> Result<Option<Bytes>, ApiError> {
+    let part = timeout(MAX_UPLOAD_PAUSE, parts.next()).await.ok().and_then(|part| part.transpose().ok());
+    part.ok_or_else(|| ApiError::new(Code::IncompleteBody, "the copy was interrupted, and nothing was changed"))
+}
+
 /// Forwards a request's body to the engine service. Returns only if the body is cut short.
-async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
+async fn forward_body(
+    parts: &mut BodyParts,
+    input: mpsc::Sender<Frame>,
+) -> ApiError {
     loop {
-        let frames = match timeout(MAX_UPLOAD_PAUSE, parts.next()).await {
-            Ok(Some(Ok(part))) => {
-                Vec::from_iter(part.chunks(MAX_BODY).map(|bytes| Frame::Data(bytes.to_vec())))
-            }
+        let frames = match next_part(parts).await {
+            Ok(Some(part)) => Vec::from_iter(part.chunks(MAX_BODY).map(|bytes| Frame::Data(bytes.to_vec()))),
             Ok(None) => vec![Frame::End],
-            Ok(Some(Err(_))) | Err(_) => {
-                return ApiError::new(
-                    Code::IncompleteBody,
-                    "the copy was interrupted, and nothing was changed",
-                );
-            }
+            Err(error) => return error,
         };
         for frame in frames {
             let is_last = frame == Frame::End;

@@ -9,10 +9,11 @@ use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS,
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::batch::{Batch, Next};
 use super::idle::{PostWhenIdle, command_for, fetch_calls};
 use super::switch::takeover_target;
-use super::{find_host, quoted, request_missing_bridge_reports};
-use crate::dto::compute::{ComputeView, HostTasksStarted, SkippedVps, has_left};
+use super::{find_host, quoted};
+use crate::dto::compute::{ComputeView, has_left};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::respond;
@@ -99,7 +100,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         let is_past_wait = |job: &Job| is_forced(job) || job.result_of(Step::Stop).is_some();
         let is_enough = |job: &&Job| !force || shown.is_active(host) || is_past_wait(job);
         if let Some(job) = shown.compute.takeover_of(vps).filter(is_enough) {
-            return Ok(Next::Follow(job));
+            return Ok(Next::Follow(job.id));
         }
         if !vps.is_on {
             return Ok(Next::SwitchedOff);
@@ -131,17 +132,9 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
             job.vps() == Some(vps.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
         };
         let command = || Next::Submit(Box::new(command_for(vps.id, IdleWork::Move(Some(host)), deadline)));
-        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, Next::Follow))
+        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| Next::Follow(job.id)))
     })
     .await
-}
-
-/// What a request for a whole host does with one server.
-enum Next<'a> {
-    Submit(Box<ComputeCommand>),
-    /// This task does the work already.
-    Follow(&'a Job),
-    SwitchedOff,
 }
 
 /// Starts a task for each chosen server in the caller's partitions, the highest priority first.
@@ -149,10 +142,10 @@ enum Next<'a> {
 async fn start_for_each(
     call: Call,
     is_chosen: impl Fn(&Vps) -> bool,
-    next: impl for<'a> Fn(ComputeView<'a>, &'a Vps) -> Result<Next<'a>, ApiError>,
+    next: impl Fn(ComputeView<'_>, &Vps) -> Result<Next, ApiError>,
 ) -> Result<Response, ApiError> {
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
-    request_missing_bridge_reports(&app).await;
+    let mut batch = Batch::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, VpsId)> = {
         let views = app.ports.reads.views();
         let own =
@@ -160,55 +153,13 @@ async fn start_for_each(
         own.map(|vps| (Reverse(vps.profile.priority()), vps.profile.name.clone(), vps.id)).collect()
     };
     servers.sort();
-    let (mut jobs, mut skipped) = (Vec::new(), Vec::new());
     for (_, name, id) in servers {
-        let mut skip = |code: &str, detail: &str| {
-            let (vps, name) = (id.to_string(), name.clone());
-            skipped.push(SkippedVps { vps, name, code: code.to_owned(), detail: detail.to_owned() });
-        };
-        let command = {
+        let next = {
             let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
             let Some(vps) = views.compute.vps(id).filter(|vps| is_chosen(vps)) else { continue };
-            match next(ComputeView::new(&views, now), vps) {
-                Ok(Next::Submit(command)) => Ok(*command),
-                Ok(Next::Follow(job)) => {
-                    jobs.push(job.id);
-                    continue;
-                }
-                Ok(Next::SwitchedOff) => {
-                    skip(SkippedVps::SWITCHED_OFF, "it is switched off");
-                    continue;
-                }
-                Err(error) => Err(error),
-            }
+            next(ComputeView::new(&views, now), vps)
         };
-        let write = write.part_named(&id.get());
-        let submitted = match command {
-            Ok(command) => write.submit(&app.ports, CommandBody::compute(command)).await,
-            Err(error) => Err(error),
-        };
-        match submitted {
-            Ok(_) => {
-                let views = app.ports.reads.views();
-                jobs.extend(views.compute.jobs().find(|job| job.command == write.id).map(|job| job.id));
-            }
-            Err(error) if concerns_one_server(&error) => skip(error.code(), error.detail()),
-            Err(error) => return Err(error),
-        }
+        batch.start_or_skip(id, &name, next).await?;
     }
-    let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
-    let tasks = jobs.iter().filter_map(|id| views.compute.job(*id));
-    let tasks = tasks.map(|job| ComputeView::new(&views, now).task(job)).collect();
-    respond::json(StatusCode::ACCEPTED, &HostTasksStarted { tasks, skipped })
-}
-
-/// Any other error would come back for each server, so it ends the request.
-fn concerns_one_server(error: &ApiError) -> bool {
-    match error.status() {
-        StatusCode::CONFLICT | StatusCode::NOT_FOUND => true,
-        StatusCode::UNPROCESSABLE_ENTITY => {
-            error.field().is_some_and(|field| !["reason", "deadline_seconds"].contains(&field))
-        }
-        _ => false,
-    }
+    respond::json(StatusCode::ACCEPTED, &batch.finish())
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Schedule, Selection};
+use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleState, link_mbps,
@@ -14,11 +14,13 @@ use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
+use super::sites::{find_site, site_error};
 use super::{
     fetch_task_progress, find_by_prefix, find_host, find_vps, given_or_null, paginate, parse_choice, quoted,
     requested_page,
 };
-use crate::dto::compute::{ComputeView, LinkMeasured, RunStarted, RunWithTasks};
+use crate::app::App;
+use crate::dto::compute::{ComputeView, HostName, LinkMeasured, RunStarted, RunWithTasks};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -110,6 +112,7 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
 struct ScheduleBody {
     name: Option<String>,
     to: Option<String>,
+    to_site: Option<String>,
     dataset: Option<String>,
     keep: Option<u16>,
     vps: Option<Vec<String>>,
@@ -136,10 +139,13 @@ impl ScheduleBody {
             ("failover", self.failover.is_some()),
             ("max_age_seconds", self.max_age_seconds.flatten().is_some()),
         ];
-        if let (Destination::Dataset(_), Some((field, _))) =
-            (to, given.iter().find(|(_, is_given)| *is_given))
-        {
-            return Err(ApiError::invalid_field(field, "a backup job takes no server over; leave it out"));
+        let refusal = match to {
+            Destination::Host(..) => None,
+            Destination::Dataset(_) => Some("a backup job takes no server over; leave it out"),
+            Destination::Site(..) => Some("a site takes over only by `palisade site takeover`; leave it out"),
+        };
+        if let Some((advice, (field, _))) = refusal.zip(given.iter().find(|(_, is_given)| *is_given)) {
+            return Err(ApiError::invalid_field(field, advice));
         }
         let parse = |typed| parse_choice("failover", typed, &FailoverMode::ALL, FailoverMode::name);
         let policy = FailoverPolicy {
@@ -212,15 +218,16 @@ fn parse_server_selection(
 async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     let mut form: ScheduleBody = call.json().await?;
     call.catch_up_with_log().await;
-    let destination = match (form.to.take(), form.dataset.take()) {
-        (Some(host), None) => {
+    let destination = match (form.to.take(), form.to_site.take(), form.dataset.take()) {
+        (Some(host), None, None) => {
             Destination::Host(find_host(&call.app, "to", &host)?, DEFAULT_RECOVERY_POINTS_KEPT)
         }
-        (None, Some(dataset)) => Destination::Dataset(dataset),
+        (None, Some(site), None) => Destination::Site(site, DEFAULT_RECOVERY_POINTS_KEPT),
+        (None, None, Some(dataset)) => Destination::Dataset(dataset),
         _ => {
             return Err(ApiError::invalid_field(
                 "to",
-                "give a host to replicate to, or a dataset for backups",
+                "give a host or a site to replicate to, or a dataset for backups",
             ));
         }
     };
@@ -258,7 +265,7 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let (before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
     let failover = form.changed_failover(&before.destination, policy)?;
-    let fixed = [("name", &form.name), ("to", &form.to), ("dataset", &form.dataset)];
+    let fixed = [("name", &form.name), ("to", &form.to), ("to_site", &form.to_site), ("dataset", &form.dataset)];
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
     }
@@ -305,39 +312,39 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostLinkMeasure"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct PostMeasure {
-    to: String,
+    /// The host that would keep the copies.
+    to: Option<String>,
+    /// The site that would keep them, in place of a host.
+    to_site: Option<String>,
     vps: Option<Vec<String>>,
     partition: Option<String>,
 }
 
 /// Measures the transfer rate from the host that has most of the selected servers to the target,
-/// and estimates the size and duration of their first full copy.
+/// and estimates the size and duration of their first full copy. The link to a site is measured
+/// from the host that handles the request.
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostMeasure { to, vps, partition } = call.json().await?;
+    let PostMeasure { to, to_site, vps, partition } = call.json().await?;
     call.confirm_caller().await?;
     let (app, selection) =
         (call.app.clone(), parse_server_selection(&call, vps, partition)?.unwrap_or(Selection::All));
-    let to = find_host(&app, "to", &to)?;
+    let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
     let servers: Vec<(HostId, VpsId)> = {
         let views = app.ports.reads.views();
-        let selected = views.compute.servers().filter(|vps| vps.place.host != to && vps.is_in(&selection));
+        let selected = views.compute.servers().filter(|vps| Some(vps.place.host) != to && vps.is_in(&selection));
         selected.map(|vps| (vps.place.host, vps.id)).collect()
     };
-    let mut counts = BTreeMap::<HostId, usize>::new();
-    servers.iter().for_each(|(host, _)| *counts.entry(*host).or_default() += 1);
-    let from = counts
-        .into_iter()
-        .max_by_key(|(_, count)| *count)
-        .map_or(app.ports.reads.cluster().this, |(host, _)| host);
-    if from == to {
-        return Err(ApiError::invalid_field(
-            "to",
-            "no other host has one of these servers, so there is no link to measure",
-        ));
-    }
-    let measured = app.ports.engines.measure(from, to).await;
-    let measured = measured
-        .map_err(|why| ApiError::new(Code::Refused, format!("the link cannot be measured: {why}")))?;
+    let (from, measured) = match (to, &to_site) {
+        (Some(to), None) => measure_to_host(&app, &servers, to).await?,
+        (None, Some(site)) => {
+            if find_site(&app.ports.reads.views(), call.rights()?, site)?.site.terms().is_some() {
+                let advice = format!("{} sends its copies here and keeps none; measure there", quoted(site));
+                return Err(ApiError::invalid_field("to_site", advice));
+            }
+            (app.ports.reads.cluster().this, app.ports.engines.measure_site(site.clone()).await.map_err(site_error)?)
+        }
+        _ => return Err(ApiError::invalid_field("to", "give a host or a site")),
+    };
     let sizes = join_all(
         servers
             .iter()
@@ -352,13 +359,34 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let seconds =
         bytes.map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
     let views = app.ports.reads.views();
-    let [from, to] = [from, to].map(|host| ComputeView::new(&views, views.last_accepted_at()).host(host));
+    let shown = ComputeView::new(&views, views.last_accepted_at());
+    let site = || HostName { id: String::new(), name: to_site.clone().unwrap_or_default() };
     let answer = LinkMeasured {
-        from,
-        to,
+        from: shown.host(from),
+        to: to.map_or_else(site, |host| shown.host(host)),
+        to_site,
         rate: measured.into(),
         first_copy_bytes: bytes,
         first_copy_seconds: seconds,
     };
     respond::json(StatusCode::OK, &answer)
+}
+
+/// Measures from the host that has most of these servers, and returns that host too.
+async fn measure_to_host(app: &App, servers: &[(HostId, VpsId)], to: HostId) -> Result<(HostId, Rate), ApiError> {
+    let mut counts = BTreeMap::<HostId, usize>::new();
+    servers.iter().for_each(|(host, _)| *counts.entry(*host).or_default() += 1);
+    let from = counts
+        .into_iter()
+        .max_by_key(|(_, count)| *count)
+        .map_or(app.ports.reads.cluster().this, |(host, _)| host);
+    if from == to {
+        return Err(ApiError::invalid_field(
+            "to",
+            "no other host has one of these servers, so there is no link to measure",
+        ));
+    }
+    let measured = app.ports.engines.measure(from, to).await;
+    let unmeasured = |why| ApiError::new(Code::Refused, format!("the link cannot be measured: {why}"));
+    Ok((from, measured.map_err(unmeasured)?))
 }

@@ -1,0 +1,62 @@
+//! The troubles of what lies outside the cluster: sites and repositories.
+
+use std::time::Duration;
+
+use log_format::event::{Alert, SubjectKind};
+use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
+use projections::decide::{SiteState, Vps};
+
+use super::is_working;
+use crate::dto::compute::{ComputeView, seconds_in_words};
+
+/// The longest cycle of a job twice, and two hours for the copy itself.
+const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
+
+pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+    for state in shown.compute.sites() {
+        let name = &state.site.name;
+        let about = About::named(SubjectKind::Cluster, &format!("site/{name}"), name);
+        findings.found.extend(unreachable(state, &about));
+        findings.found.extend(took_over(shown, name, &about));
+        if let Some((alert, terms)) = late_source(shown, state, &about).zip(state.site.terms()) {
+            findings.add(alert, !is_working(shown, terms.host));
+        }
+    }
+    for (name, state) in shown.compute.repositories() {
+        let Some(problem) = &state.problem else { continue };
+        let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
+        let text = format!("dataset {name}: its repository cannot be tidied");
+        let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");
+        let alert = with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail);
+        let is_explained = shown.compute.dataset(name).is_some_and(|own| !is_working(shown, own.place.host));
+        findings.add(alert, is_explained);
+    }
+}
+
+fn unreachable(state: &SiteState, about: &About) -> Option<Alert> {
+    let (since, problem) = state.problem.as_ref()?;
+    let text = format!("the site {} does not answer", state.site.name);
+    let alert = about.alert(AlertKind::SiteUnreachable, &text, "`palisade site list` has its address");
+    Some(Alert { since: *since, ..with_error(alert, &problem.detail) })
+}
+
+fn took_over(shown: ComputeView<'_>, site: &str, about: &About) -> Option<Alert> {
+    let away = |vps: &Vps| shown.compute.taken_over_by(vps.id).filter(|away| away.site == site);
+    let since = shown.compute.servers().filter_map(away).map(|away| away.since).min()?;
+    let text = format!("the site {site} runs servers of this cluster");
+    let remedy = format!("`palisade site failback {site} --all` fetches them back");
+    let servers = shown.compute.servers().filter(|vps| away(vps).is_some());
+    Some(Alert { since, ..with_servers(about.alert(AlertKind::SiteTookOver, &text, &remedy), servers) })
+}
+
+/// A source whose servers run here has nothing to send.
+fn late_source(shown: ComputeView<'_>, state: &SiteState, about: &About) -> Option<Alert> {
+    let name = &state.site.name;
+    let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
+    let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();
+    (is_expected && MAX_SILENCE_OF_SOURCE < shown.now.since(newest)).then(|| {
+        let limit = seconds_in_words(MAX_SILENCE_OF_SOURCE.as_secs());
+        let text = format!("the source {name} has sent no recovery point for more than {limit}");
+        about.alert(AlertKind::SiteLate, &text, &format!("`palisade replication list` at {name} shows its jobs"))
+    })
+}

@@ -1,0 +1,71 @@
+//! API responses about a pool that another cluster has used, and about the servers in it.
+
+use serde::{Deserialize, Serialize};
+
+use super::HostName;
+
+/// The response to the adoption of a pool.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PoolAdoption {
+    pub log_index: u64,
+    /// The task that opens the pool. Null if the host has a pool at that path already.
+    pub task: Option<String>,
+    pub host: HostName,
+    pub pool: String,
+}
+
+/// The data of one server in a pool.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Holding {
+    /// The server's id.
+    pub id: String,
+    /// The server's name, or a proposal if nothing names it.
+    pub name: String,
+    /// Whether its settings are known. Earlier versions wrote no manifests into their pools.
+    pub described: bool,
+    /// Whether the cluster has this server.
+    pub known: bool,
+    /// Whether the pool has the server's volume, and not only snapshots of it.
+    pub has_volume: bool,
+    /// The number of its snapshots and backups that the cluster does not list.
+    pub new_copies: usize,
+    pub engine: String,
+    pub memory_bytes: u64,
+    pub networks: Vec<HoldingNetwork>,
+}
+
+/// A network in which a server had an address.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HoldingNetwork {
+    pub name: String,
+    pub range: String,
+    /// Null if the network had been removed, so that its range is not known.
+    pub gateway: Option<String>,
+    /// Whether this cluster has a network with that name or with the server's address.
+    pub exists: bool,
+}
+
+/// What the cluster has made of a server's data in a pool.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HoldingAdopted {
+    pub log_index: u64,
+    pub name: String,
+    /// Whether the volume has become a server.
+    pub server: bool,
+    /// The number of copies that have become labelled snapshots of the server.
+    pub snapshots: usize,
+    /// The number of copies that have become backups.
+    pub backups: usize,
+    /// The dataset that lists these backups.
+    pub dataset: Option<String>,
+    /// The id of the newest of these backups.
+    pub newest_backup: Option<String>,
+}

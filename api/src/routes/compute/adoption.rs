@@ -1,0 +1,280 @@
+//! Routes that take in a pool which another cluster has used, with its servers and their copies.
+
+use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress};
+use http::StatusCode;
+use log_format::event::{BackupExclusion, LeftoverKind, OwnRules, PoolRef, Privilege, SnapshotPurpose, VpsSpec};
+use log_format::ids::{PointId, VpsId};
+use projections::decide::{
+    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundCopy, Newcomer, NicRequest, Refused,
+    RemoteCommand, SYSTEM,
+};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::archives::card_for;
+use super::entering::api_error;
+use super::{is_name, named_or_local_host, need_all_partitions, start_task};
+use crate::dto::compute::{self as dto, ComputeView, HoldingAdopted, HoldingNetwork, PoolAdoption};
+use crate::dto::page::List;
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::post("/storage/adoptions", |call| Box::pin(adopt_pool(call))).may(Privilege::StorageEdit),
+    Route::get("/storage/pools/{name}/holdings", |call| Box::pin(list_holdings(call))).may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/holdings/{id}", |call| Box::pin(adopt_holding(call)))
+        .may(Privilege::StorageEdit),
+];
+
+/// The memory of a server that no manifest describes.
+const ASSUMED_MEMORY: u64 = 512 << 20;
+/// The name of an adopted pool, and the start of the names that are made up.
+const ADOPTED: &str = "adopted";
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostAdoption {
+    /// The pool's folder, loop file or ZFS dataset.
+    path: String,
+    /// The host that has the pool. Defaults to the host that handles the request.
+    host: Option<String>,
+    /// The name that the pool gets. Defaults to `adopted`, with a number if that is taken.
+    name: Option<String>,
+}
+
+async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
+    let PostAdoption { path, host, name } = call.json().await?;
+    need_all_partitions(call.rights()?)?;
+    let (app, write) = (call.app.clone(), call.write()?);
+    let host = named_or_local_host(&app, host.as_deref())?;
+    app.ports.engines.refresh(host).await;
+    call.catch_up_with_log().await;
+    let (mut answer, pools) = {
+        let views = app.ports.reads.views();
+        let shown = ComputeView::new(&views, views.last_accepted_at()).host(host);
+        let pools = views.compute.host(host).map(|known| known.survey.pools.clone()).unwrap_or_default();
+        (PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() }, pools)
+    };
+    if let Some(pool) = pools.iter().find(|pool| pool.location.trim_end_matches('/') == path.trim_end_matches('/')) {
+        return respond::json(StatusCode::ACCEPTED, &PoolAdoption { pool: pool.name.clone(), ..answer });
+    }
+    let mut usual = std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
+    let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
+    answer.pool = name.or(free).unwrap_or_default();
+    let command = RemoteCommand::AdoptPool(PoolRef { host, pool: answer.pool.clone() }, path);
+    let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
+    respond::json(StatusCode::ACCEPTED, &PoolAdoption { log_index: started.log_index, task: started.task, ..answer })
+}
+
+/// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an image
+/// or for a source are left out.
+async fn fetch_holdings(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<Holding>), ApiError> {
+    need_all_partitions(call.rights()?)?;
+    call.catch_up_with_log().await;
+    let (app, pool) = (call.app.clone(), call.path_value("name").to_owned());
+    let place = PoolRef { host: named_or_local_host(&app, host)?, pool };
+    if app.ports.reads.views().compute.pool(&place).is_none() {
+        return Err(Refused::NotFound("pool", place.pool).into());
+    }
+    let mut holdings = app.ports.engines.holdings(place.clone()).await.map_err(api_error)?;
+    let compute = &app.ports.reads.views().compute;
+    holdings.retain(|held| {
+        compute.source_server(held.vps).is_none()
+            && compute.images().all(|added| added.image.id.snapshot().0 != held.vps)
+    });
+    Ok((place, holdings))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HoldingQuery {
+    host: Option<String>,
+}
+
+async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
+    let HoldingQuery { host } = call.query()?;
+    let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
+    let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
+    let items = holdings.iter().map(|held| Found { compute: &views.compute, place: &place, held }.shown());
+    respond::json(StatusCode::OK, &List::whole(items.collect(), views.applied(), now))
+}
+
+/// A server's data in a pool, beside what the log knows of it.
+#[derive(Clone, Copy)]
+struct Found<'a> {
+    compute: &'a Compute,
+    place: &'a PoolRef,
+    held: &'a Holding,
+}
+
+impl<'a> Found<'a> {
+    /// The manifest of the volume, or else the newest one.
+    fn manifest(self) -> Option<&'a Manifest> {
+        self.held.copies.iter().rev().find_map(|copy| copy.manifest.as_ref())
+    }
+
+    /// The settings that the log has for the server, also if it lists only backups of it.
+    fn spec_in_log(self) -> Option<&'a VpsSpec> {
+        let listed = self.compute.points_of(self.held.vps).last().map(|point| &point.profile);
+        self.compute.vps(self.held.vps).map(|vps| &vps.profile).or(listed)
+    }
+
+    fn is_known(self) -> bool {
+        self.compute.vps(self.held.vps).is_some()
+    }
+
+    /// Whether the pool has a volume that the cluster is neither removing nor test-booting.
+    fn has_volume(self) -> bool {
+        let mut left = self.compute.leftovers().map(|(left, _)| left).filter(|left| left.vps == self.held.vps);
+        self.held.copies.iter().any(|copy| copy.point.is_none())
+            && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
+            && self.compute.open_jobs().all(|job| job.id.get() != self.held.vps.get())
+    }
+
+    /// The snapshots that the cluster does not list, and is neither making nor removing.
+    fn new_copies(self) -> impl Iterator<Item = (PointId, &'a HeldCopy)> {
+        let is_new = move |id: PointId| {
+            self.compute.point(self.held.vps, id, self.place).is_none()
+                && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
+                && self.compute.open_jobs().all(|job| job.point() != id && job.second_point() != id)
+        };
+        self.held.copies.iter().filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
+    }
+
+    fn spec(self) -> VpsSpec {
+        let described = self.manifest().filter(|_| !self.is_known()).map(Manifest::spec);
+        described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| VpsSpec {
+            name: self.proposed_name(),
+            partition: SYSTEM.to_owned(),
+            engine: self.held.engine,
+            origin: ADOPTED.to_owned(),
+            memory_bytes: ASSUMED_MEMORY,
+            may_emulate: false,
+            grace_seconds: DEFAULT_GRACE,
+            nics: Vec::new(),
+            exclusion: BackupExclusion::Never,
+            rules: OwnRules::default(),
+            options: Vec::new(),
+        })
+    }
+
+    /// The first label of the guest's host name, if that is a name and is free.
+    fn proposed_name(self) -> String {
+        let own = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
+        let own = own.map(str::to_ascii_lowercase).filter(|name| is_name(name) && self.compute.named(name).is_none());
+        own.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.vps.to_string()))
+    }
+
+    fn network(self, own: &ManifestAddress) -> HoldingNetwork {
+        let holds_address = self.compute.networks().any(|network| network.range.contains(&own.address.addr()));
+        HoldingNetwork {
+            // People paste this name into a shell.
+            name: if is_name(&own.network.to_ascii_lowercase()) { own.network.clone() } else { ADOPTED.to_owned() },
+            range: own.address.trunc().to_string(),
+            gateway: own.gateway.map(|gateway| gateway.to_string()),
+            exists: holds_address || self.compute.network(&own.network).is_some(),
+        }
+    }
+
+    fn shown(self) -> dto::Holding {
+        let (spec, cards) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.cards));
+        let mut networks = Vec::from_iter(cards.flat_map(|card| &card.addresses).map(|own| self.network(own)));
+        networks.dedup();
+        dto::Holding {
+            id: self.held.vps.to_string(),
+            name: dto::escape_for_display(&format!("{:.64}", spec.name)),
+            described: self.manifest().is_some() || self.spec_in_log().is_some(),
+            known: self.is_known(),
+            has_volume: self.has_volume(),
+            new_copies: self.new_copies().count(),
+            engine: spec.engine.name().to_owned(),
+            memory_bytes: spec.memory_bytes,
+            networks,
+        }
+    }
+
+    /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
+    fn copies(self, usual: &VpsSpec) -> Vec<FoundCopy> {
+        let found = self.new_copies().map(|(point, HeldCopy { made_at, manifest, .. })| FoundCopy {
+            vps: self.held.vps,
+            point,
+            taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
+            label: manifest.as_ref().and_then(|manifest| manifest.label.clone()),
+            spec: manifest.as_ref().map_or_else(|| usual.clone(), Manifest::spec),
+            bytes: None,
+        });
+        let mut copies = Vec::from_iter(found);
+        copies.sort_by_key(|copy| copy.taken_at);
+        copies
+    }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostHolding {
+    /// The host that has the pool. Defaults to the host that handles the request.
+    host: Option<String>,
+    /// The server's name. Defaults to the one in the list of holdings, as does its memory.
+    name: Option<String>,
+    memory_bytes: Option<u64>,
+    /// The server's network. Defaults to the one that it had.
+    network: Option<String>,
+    /// Whether the server gets no network card.
+    #[serde(default)]
+    isolated: bool,
+    /// Whether the server is started.
+    #[serde(default)]
+    start: bool,
+}
+
+async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
+    let PostHolding { host, name, memory_bytes, network, isolated, start } = call.json().await?;
+    let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
+    let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
+    let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
+    let held = held.ok_or_else(|| Refused::NotFound("virtual server", typed))?;
+    let (mut spec, is_new_server, mut index) = {
+        let views = app.ports.reads.views();
+        let found = Found { compute: &views.compute, place: &place, held };
+        (found.spec(), found.has_volume() && !found.is_known(), views.applied())
+    };
+    (spec.name, spec.memory_bytes) = (name.unwrap_or(spec.name), memory_bytes.unwrap_or(spec.memory_bytes));
+    let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
+    // The server comes first: its labelled snapshots would become backups without it.
+    if is_new_server {
+        let card = card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
+        let new = Newcomer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
+        let command = RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new));
+        index = write.submit(&app.ports, body(command)).await?;
+    }
+    let copies = {
+        let compute = &app.ports.reads.views().compute;
+        spec = compute.vps(held.vps).map_or(spec, |vps| vps.profile.clone());
+        Found { compute, place: &place, held }.copies(&spec)
+    };
+    for chunk in copies.chunks(FoundCopy::MAX) {
+        let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
+        index = part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
+    }
+    let listed = count_listed(&app.ports.reads.views().compute, &place, &copies);
+    let name = dto::escape_for_display(&spec.name);
+    respond::json(StatusCode::OK, &HoldingAdopted { log_index: index.get(), name, server: is_new_server, ..listed })
+}
+
+/// Counts what the log has made of these copies.
+fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundCopy]) -> HoldingAdopted {
+    let mut listed = HoldingAdopted::default();
+    for point in copies.iter().filter_map(|copy| compute.point(copy.vps, copy.point, place)) {
+        if let SnapshotPurpose::Backup(dataset) = &point.keeper {
+            listed.backups += 1;
+            (listed.dataset, listed.newest_backup) = (Some(dataset.clone()), Some(point.id.to_string()));
+        } else {
+            listed.snapshots += 1;
+        }
+    }
+    listed
+}

@@ -1,0 +1,186 @@
+//! Routes that export a server or a backup as one `.tar.zst`, and make a server from such a file.
+
+#![expect(clippy::disallowed_methods, reason = "an import goes on in a task of its own")]
+
+mod head;
+
+use bytes::Bytes;
+use engine_protocol::session::SessionRequest;
+use engine_protocol::{ArchiveSession, Fence, Manifest, RepositorySession};
+use futures_util::stream::{self, StreamExt};
+use http::StatusCode;
+use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
+use log_format::ids::JobId;
+use projections::decide::{
+    CommandBody, ComputeCommand, Newcomer, NicRequest, Refused, RemoteCommand, plain_name,
+};
+use projections::plan::manifests::Manifests;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use self::head::Head;
+use super::entering::{ServerAccess, api_error};
+use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
+use super::vps::parse_nic_request;
+use super::{find_host, find_point, start_task};
+use crate::dto::compute::VpsTaskStarted;
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call))).may(Privilege::VpsEnter),
+    Route::get("/points/{point}/export", |call| Box::pin(export_by_id(call))).may(Privilege::VpsEnter),
+    Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::VpsEdit),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ExportQuery {
+    point: Option<String>,
+}
+
+async fn export_server(mut call: Call) -> Result<Response, ApiError> {
+    if let ExportQuery { point: Some(typed) } = call.query()? {
+        call.catch_up_with_log().await;
+        let point = readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
+        return export_point(call, point).await;
+    }
+    let visit = ServerAccess::of_server(&mut call).await?;
+    let (pool, manifest) = {
+        let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
+        let gone = || Refused::NotFound("virtual server", visit.vps().to_string());
+        let vps = views.compute.vps(visit.vps()).ok_or_else(gone)?;
+        (vps.place.pool.clone(), Manifests { compute: &views.compute, cluster }.of_server(vps))
+    };
+    let name = format!("{}.tar.zst", manifest.name);
+    let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
+    let session = visit.enter(GuestAccess::Export(None), request).await?;
+    attachment(visit, session, call.request.connection.cut, &name).await
+}
+
+async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
+    call.catch_up_with_log().await;
+    let point = {
+        let (views, rights, typed) = (call.app.ports.reads.views(), call.rights()?, call.path_value("point"));
+        let id = find_point(&views, rights, typed)?;
+        let server = views.compute.points().find(|point| point.id == id).map(|point| point.vps.to_string());
+        readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
+    };
+    export_point(call, point).await
+}
+
+async fn export_point(mut call: Call, point: Point) -> Result<Response, ApiError> {
+    let visit = ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?;
+    let manifest = {
+        let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
+        Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
+    };
+    let (name, pool) = (format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string()), point.place.pool.clone());
+    visit.record(GuestAccess::Export(Some(point.id))).await?;
+    let request = match visit.repository_of(&point).await? {
+        Some(access) => SessionRequest::Repository(access, RepositorySession::Export(pool, manifest)),
+        None => SessionRequest::Archive(ArchiveSession::Export(pool, manifest)),
+    };
+    let session = visit.open(request).await?;
+    attachment(visit, session, call.request.connection.cut, &name).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ImportQuery {
+    name: Option<String>,
+    network: Option<String>,
+    address: Option<String>,
+    #[serde(default)]
+    isolated: bool,
+    host: Option<String>,
+    pool: Option<String>,
+    partition: Option<String>,
+    start: Option<bool>,
+}
+
+/// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
+pub(super) fn card_for(had_card: bool, wanted: NicRequest, isolated: bool) -> Result<Option<NicRequest>, ApiError> {
+    let is_chosen = wanted != NicRequest::default();
+    if isolated && is_chosen {
+        return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
+    }
+    Ok((is_chosen || (had_card && !isolated)).then_some(wanted))
+}
+
+/// A client that leaves ends its handler, and the task that it has started must still be cancelled.
+async fn import(mut call: Call) -> Result<Response, ApiError> {
+    let work = async move {
+        let mut parts = call.request.body.take_parts();
+        let started = import_from(&mut call, &mut parts).await;
+        if started.is_err() {
+            discard_rest(parts);
+        }
+        respond::json(StatusCode::ACCEPTED, &started.map_err(ApiError::closing)?)
+    };
+    tokio::spawn(work).await.map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
+}
+
+async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {
+    let ImportQuery { name, network, address, isolated, host, pool, partition, start } = call.query()?;
+    let wanted = parse_nic_request(network, address.as_deref(), None)?;
+    let host = host.map(|typed| find_host(&call.app, "host", &typed)).transpose()?;
+    let place = call.stream_place()?;
+    let (manifest, first_bytes) = read_manifest(parts).await?;
+    let new = Newcomer {
+        spec: manifest.spec(),
+        name,
+        partition: partition.as_deref().map(plain_name),
+        card: card_for(!manifest.cards.is_empty(), wanted, isolated)?,
+        is_on: start.unwrap_or(true),
+    };
+    // The body is not known yet, so a repeated request cannot be told from another one.
+    call.hide_body()?;
+    let (app, write) = (call.app.clone(), call.write()?);
+    let command = ComputeCommand::Remote(RemoteCommand::Import(Box::new(new), host, pool));
+    let started = start_task(&app, &write, command).await?;
+    let job = started.task.as_deref().and_then(JobId::parse);
+    let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
+    drop(place);
+    let rest = std::mem::replace(parts, stream::empty().boxed());
+    *parts = stream::iter([Ok(Bytes::from(first_bytes))]).chain(rest).boxed();
+    if let Err(error) = send_archive(call, job, parts).await {
+        // The task may have failed by itself. If the leader is gone, it fails after a minute.
+        let cancel = CommandBody::compute(ComputeCommand::Cancel(job));
+        drop(write.part_named(b"cancel").submit(&app.ports, cancel).await);
+        return Err(error);
+    }
+    Ok(started)
+}
+
+/// Reads the manifest from the start of the body, and returns the bytes that it has taken.
+async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), ApiError> {
+    let no_export = |why: String| ApiError::new(Code::InvalidField, why).with("field", "body");
+    let mut head = Head::new().map_err(no_export)?;
+    while !head.is_complete()
+        && let Some(part) = next_part(parts).await?
+    {
+        head.push(&part).map_err(no_export)?;
+    }
+    head.finish().map_err(no_export)
+}
+
+async fn send_archive(
+    call: &mut Call,
+    job: JobId,
+    body: &mut BodyParts,
+) -> Result<(), ApiError> {
+    let found = call.app.ports.reads.views().compute.job(job).and_then(|job| {
+        Some((job.subject.clone()?, job.at.clone(), job.epoch))
+    });
+    let (subject, at, epoch) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
+    let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::VpsEdit);
+    let request = ArchiveSession::Import(at.pool, Fence { vps: subject.id, epoch });
+    let session = visit.open(SessionRequest::Archive(request)).await?;
+    send_body(&visit, session, body).await?.map_err(|problem| match problem.code {
+        ProblemCode::CorruptStream => api_error(Problem { code: ProblemCode::Invalid, ..problem }),
+        _other => api_error(problem),
+    })
+}

@@ -1,0 +1,92 @@
+//! Starts one task for each of several servers, for a request that names a host or a site.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use log_format::ids::{JobId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand};
+
+use super::request_missing_bridge_reports;
+use crate::app::App;
+use crate::dto::compute::{ComputeView, HostTasksStarted, SkippedVps};
+use crate::error::ApiError;
+use crate::write::IdempotentWrite;
+
+/// What a request does with one server.
+pub(super) enum Next {
+    Submit(Box<ComputeCommand>),
+    /// This task does the work already.
+    Follow(JobId),
+    SwitchedOff,
+}
+
+/// The tasks that a request has started so far, and the servers that got none.
+pub(super) struct Batch {
+    app: Arc<App>,
+    write: IdempotentWrite,
+    jobs: Vec<JobId>,
+    skipped: Vec<SkippedVps>,
+}
+
+impl Batch {
+    pub(super) async fn begin(app: Arc<App>, write: IdempotentWrite) -> Self {
+        request_missing_bridge_reports(&app).await;
+        Self { app, write, jobs: Vec::new(), skipped: Vec::new() }
+    }
+
+    /// Does the next thing for a server, and returns its refusal as an error.
+    pub(super) async fn start(&mut self, id: VpsId, name: &str, next: Next) -> Result<(), ApiError> {
+        match next {
+            Next::Follow(job) => self.jobs.push(job),
+            Next::SwitchedOff => self.skip(id, name, SkippedVps::SWITCHED_OFF, "it is switched off"),
+            Next::Submit(command) => {
+                let write = self.write.part_named(&id.get());
+                write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
+                let views = self.app.ports.reads.views();
+                self.jobs.extend(views.compute.jobs().find(|job| job.command == write.id).map(|job| job.id));
+            }
+        }
+        Ok(())
+    }
+
+    /// The same, but a server that is refused is left out.
+    pub(super) async fn start_or_skip(
+        &mut self,
+        id: VpsId,
+        name: &str,
+        next: Result<Next, ApiError>,
+    ) -> Result<(), ApiError> {
+        let started = match next {
+            Ok(next) => self.start(id, name, next).await,
+            Err(error) => Err(error),
+        };
+        match started {
+            Err(error) if concerns_one_server(&error) => self.skip(id, name, error.code(), error.detail()),
+            other => other?,
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, id: VpsId, name: &str, code: &str, detail: &str) {
+        let [name, code, detail] = [name, code, detail].map(str::to_owned);
+        self.skipped.push(SkippedVps { vps: id.to_string(), name, code, detail });
+    }
+
+    pub(super) fn finish(self) -> HostTasksStarted {
+        let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
+        let tasks = self.jobs.iter().filter_map(|id| views.compute.job(*id));
+        let tasks = tasks.map(|job| ComputeView::new(&views, now).task(job)).collect();
+        HostTasksStarted { tasks, skipped: self.skipped }
+    }
+}
+
+/// Any other error would come back for each server, so it ends the request.
+fn concerns_one_server(error: &ApiError) -> bool {
+    match error.status() {
+        StatusCode::CONFLICT | StatusCode::NOT_FOUND => true,
+        StatusCode::UNPROCESSABLE_ENTITY => {
+            error.field().is_some_and(|field| !["reason", "deadline_seconds"].contains(&field))
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,174 @@
+//! Adds and changes datasets whose backups are in a restic repository. Their secrets are sealed
+//! here, and reach no answer, record or log.
+
+use std::collections::BTreeMap;
+
+use engine_protocol::{Password, RepositorySecrets};
+use http::StatusCode;
+use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Sealed};
+use projections::decide::{ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::backups::first_pool;
+use super::entering::api_error;
+use super::{find_host, need_all_partitions, start_task};
+use crate::app::App;
+use crate::auth;
+use crate::dto::compute::DatasetWritten;
+use crate::error::{ApiError, Code};
+use crate::ports::REPOSITORY_SECRETS;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::patch("/datasets/{dataset}", |call| Box::pin(change(call))).may(Privilege::ReplicationEdit)];
+
+/// The most bytes of a password and its keys together. A large SSH key has 4 KiB.
+const MAX_SECRET_BYTES: usize = 16 << 10;
+
+/// What a request says about a new repository.
+pub(super) struct NewRepository {
+    pub(super) location: String,
+    pub(super) password: Option<String>,
+    pub(super) variables: BTreeMap<String, String>,
+    pub(super) keeps_state: bool,
+}
+
+/// Checks what the leader will check, before an address is looked up or a secret is opened.
+async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError> {
+    call.confirm_caller().await?;
+    let rights = call.rights()?;
+    rights.need(Privilege::StorageEdit)?;
+    need_all_partitions(rights)?;
+    if keeps_state {
+        rights.need(Privilege::HostMembers)?;
+    }
+    Ok(())
+}
+
+pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) -> Result<Response, ApiError> {
+    let NewRepository { location, password, variables, keeps_state } = new;
+    call.hide_body()?;
+    check_rights(&mut call, keeps_state).await?;
+    check_repository_location(&location)?;
+    let (app, write) = (call.app.clone(), call.write()?);
+    app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
+    let made = password.is_none().then(|| auth::draw_password(&app.ports.random)).transpose()?;
+    let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
+    let secrets = seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;
+    let command = RemoteCommand::AddRepository(dataset, Repository { location, secrets, keeps_state });
+    let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
+    let answer = DatasetWritten { log_index: started.log_index, task: started.task, password: made };
+    respond::json(StatusCode::CREATED, &answer)
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchDataset {
+    /// The host that tidies the repository, and restores and checks its backups.
+    host: Option<String>,
+    pool: Option<String>,
+    keep_last: Option<u16>,
+    keep_daily: Option<u16>,
+    keep_weekly: Option<u16>,
+    keep_monthly: Option<u16>,
+    /// Whether each new backup is checked by a test boot without a network.
+    check: Option<bool>,
+    /// The password with which the cluster opens the repository. The repository must accept it.
+    password: Option<String>,
+    /// All variables for restic, such as AWS_ACCESS_KEY_ID. They replace the former ones.
+    variables: Option<BTreeMap<String, String>>,
+    /// Whether the cluster's users, settings, lists and jobs are backed up there too.
+    with_state: Option<bool>,
+}
+
+impl PatchDataset {
+    fn apply(&self, app: &App, before: Dataset) -> Result<Dataset, ApiError> {
+        let host = self.host.as_deref().map(|typed| find_host(app, "host", typed)).transpose()?;
+        let host = host.unwrap_or(before.place.host);
+        let usual_pool = if host == before.place.host { before.place.pool } else { first_pool(app, host) };
+        let retention = Retention {
+            last: self.keep_last.unwrap_or(before.retention.last),
+            daily: self.keep_daily.unwrap_or(before.retention.daily),
+            weekly: self.keep_weekly.unwrap_or(before.retention.weekly),
+            monthly: self.keep_monthly.unwrap_or(before.retention.monthly),
+        };
+        let place = PoolRef { host, pool: self.pool.clone().unwrap_or(usual_pool) };
+        Ok(Dataset { name: before.name, place, retention, is_checked: self.check.unwrap_or(before.is_checked) })
+    }
+}
+
+async fn change(mut call: Call) -> Result<Response, ApiError> {
+    let form: PatchDataset = call.secret_json().await?;
+    check_rights(&mut call, false).await?;
+    call.catch_up_with_log().await;
+    let (app, write, name) = (call.app.clone(), call.write()?, call.path_value("dataset").to_owned());
+    let (before, mut repository) = {
+        let compute = &app.ports.reads.views().compute;
+        let dataset = compute.dataset(&name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        let detail = format!("{name} has its backups in a pool, and keeps its settings; add another dataset");
+        let state = compute.repository(&name).ok_or(Refused::Conflict("no_repository", detail))?;
+        (dataset.clone(), state.repository.clone())
+    };
+    let dataset = form.apply(&app, before)?;
+    repository.keeps_state = form.with_state.unwrap_or(repository.keeps_state);
+    let password = form.password.map(checked_password).transpose()?;
+    let secrets = match (password, form.variables.map(checked_variables).transpose()?) {
+        (None, None) => None,
+        // The former secrets may be lost with their key.
+        (Some(password), Some(variables)) => Some(RepositorySecrets { password, variables }),
+        (password, variables) => {
+            let old = open(&app, repository.secrets.clone()).await?;
+            let (password, variables) = (password.unwrap_or(old.password), variables.unwrap_or(old.variables));
+            Some(RepositorySecrets { password, variables })
+        }
+    };
+    if let Some(secrets) = secrets {
+        repository.secrets = seal(&app, &secrets).await?;
+    }
+    let command = ComputeCommand::Remote(RemoteCommand::ChangeRepository(dataset, repository));
+    let started = start_task(&app, &write, command).await?;
+    respond::json(StatusCode::OK, &DatasetWritten { log_index: started.log_index, task: started.task, password: None })
+}
+
+/// restic drops the white space around a password that it reads from a file, but not from a
+/// terminal. A password with any would open the repository only one way.
+fn checked_password(password: String) -> Result<Password, ApiError> {
+    if password.is_empty() || password.trim() != password || password.contains(char::is_control) {
+        return Err(ApiError::invalid_field("password", "give one line of text, without spaces at its ends"));
+    }
+    Ok(Password(password))
+}
+
+/// The error quotes no value, and no wrong name either: that may be a part of a key.
+fn checked_variables(variables: BTreeMap<String, String>) -> Result<Vec<(String, Password)>, ApiError> {
+    let check = |(name, value): (String, String)| {
+        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+            let advice = "a name has only letters, digits and underscores, such as AWS_ACCESS_KEY_ID";
+            return Err(ApiError::invalid_field("variables", advice));
+        }
+        if value.contains('\0') {
+            return Err(ApiError::invalid_field("variables", format!("{} has a zero byte", quoted(&name))));
+        }
+        Ok((name, Password(value)))
+    };
+    variables.into_iter().map(check).collect()
+}
+
+async fn seal(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError> {
+    let json = serde_json::to_vec(secrets);
+    let json = json.map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
+    if MAX_SECRET_BYTES < json.len() {
+        return Err(ApiError::invalid_field("variables", "password and keys may have 16 KiB together"));
+    }
+    Ok(app.ports.secrets.seal(json, REPOSITORY_SECRETS.to_owned()).await?)
+}
+
+async fn open(app: &App, sealed: Sealed) -> Result<RepositorySecrets, ApiError> {
+    let json = app.ports.secrets.open(sealed, REPOSITORY_SECRETS.to_owned()).await?;
+    let advice = "the former keys cannot be read; give both the password and the variables";
+    serde_json::from_slice(&json).map_err(|_| ApiError::new(Code::Refused, advice))
+}

@@ -1,0 +1,235 @@
+//! Routes that pair this cluster with another one, and list what the two keep of each other. A site
+//! concerns all partitions, so other callers see none.
+
+pub(in crate::routes) mod servers;
+
+use http::StatusCode;
+use log_format::event::{Privilege, Problem, Site};
+use projections::decide::{
+    CommandBody, ComputeCommand, NewInvitation, Refused, RemoteCommand, Rights, SiteState, SourceChange,
+    plain_name,
+};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::entering::api_error;
+use super::{LONGEST_NAME, is_name, named_or_local_host, need_all_partitions, requested_page};
+use crate::dto::compute::{ComputeView, SiteInvitation, SiteRemoval};
+use crate::dto::page::List;
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/sites", |call| Box::pin(list_sites(call))).may(Privilege::HostRead),
+    Route::post("/sites", |call| Box::pin(add_site(call))).may(Privilege::HostMembers),
+    Route::post("/site-invitations", |call| Box::pin(invite(call))).may(Privilege::HostMembers),
+    Route::get("/sites/{site}", |call| Box::pin(show_site(call))).may(Privilege::HostRead),
+    Route::patch("/sites/{site}", |call| Box::pin(change_source(call))).may(Privilege::HostMembers),
+    Route::delete("/sites/{site}", |call| Box::pin(remove_site(call))).may(Privilege::HostMembers),
+    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call))).may(Privilege::HostRead),
+    Route::put("/sites/{site}/networks/{network}", |call| Box::pin(map_network(call)))
+        .may(Privilege::ReplicationEdit),
+    Route::delete("/sites/{site}/networks/{network}", |call| Box::pin(unmap_network(call)))
+        .may(Privilege::ReplicationEdit),
+];
+
+pub(super) fn find_site<'a>(
+    views: &'a ReadModels,
+    rights: &Rights,
+    name: &str,
+) -> Result<&'a SiteState, ApiError> {
+    let found = views.compute.site(name).filter(|_| rights.reaches_all());
+    Ok(found.ok_or_else(|| Refused::NotFound("site", name.to_owned()))?)
+}
+
+/// The API's error for a site that has refused a request, or does not answer.
+pub(super) fn site_error(problem: Problem) -> ApiError {
+    match api_error(problem) {
+        error if error.status() != StatusCode::BAD_GATEWAY => error,
+        error => ApiError::new(Code::SiteUnreachable, error.detail()),
+    }
+}
+
+async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (now, sees_sites) = (context.now(), call.rights()?.reaches_all());
+    context.json(&context.view(|views| {
+        let sites = views.compute.sites().filter(|_| sees_sites);
+        List::whole(sites.map(|site| ComputeView::new(views, now).site(site)).collect(), views.applied(), now)
+    }))
+}
+
+async fn show_site(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (now, rights) = (context.now(), call.rights()?);
+    context.json(&context.view(|views| {
+        find_site(views, rights, call.path_value("site")).map(|site| ComputeView::new(views, now).site(site))
+    })?)
+}
+
+async fn list_points(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let (page, now, app) = (requested_page(&call)?, context.now(), call.app.clone());
+    let (rights, name) = (call.rights()?.clone(), call.path_value("site").to_owned());
+    let own = context.view(|views| {
+        let terms = find_site(views, &rights, &name)?.site.terms();
+        Ok::<_, ApiError>(terms.map(|terms| ComputeView::new(views, now).points_of_source(&name, terms)))
+    })?;
+    let mut points = match own {
+        Some(points) => points,
+        None => {
+            let inventory = app.ports.engines.inventory(name.clone()).await.map_err(site_error)?;
+            context.view(|views| ComputeView::new(views, now).points_at_target(&name, inventory))
+        }
+    };
+    points.items = points.items.into_iter().skip(page.skip).take(page.take).collect();
+    context.json(&points)
+}
+
+/// Checks what the leader will check, before a key is made or an invitation is used up. Returns the
+/// site that is paired again.
+async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<Option<Site>, ApiError> {
+    call.confirm_caller().await?;
+    call.catch_up_with_log().await;
+    let rights = call.rights()?;
+    rights.need(Privilege::HostMembers)?;
+    rights.need(Privilege::ReplicationEdit)?;
+    need_all_partitions(rights)?;
+    if !is_name(name) {
+        let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
+        return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice }.into());
+    }
+    if !call.app.ports.reads.views().compute.has_level_12() {
+        let detail = "not every host of this cluster knows sites; upgrade the others first".to_owned();
+        return Err(Refused::Conflict("needs_upgrade", detail).into());
+    }
+    let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
+    match known {
+        Some(site) if site.terms().is_some() != is_source => Err(Refused::Exists("site", site.name).into()),
+        known => Ok(known),
+    }
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostSiteInvitation {
+    /// The other cluster's name in this one. A source of that name is invited again: its former key
+    /// stops working, and its recovery points stay.
+    name: String,
+    /// The most bytes that its copies may take. 0, like the default, means no quota.
+    quota_bytes: Option<u64>,
+    /// For how many days the first recovery point of each day stays. Defaults to 7.
+    keep_days: Option<u16>,
+    /// The partition that owns the copies. Defaults to system.
+    partition: Option<String>,
+    /// The HOST:PORT at which the source reaches the host. Defaults to its cluster address.
+    address: Option<String>,
+    /// The host that receives the copies. Defaults to the one that has received them so far, or
+    /// else to the one that handles the request.
+    host: Option<String>,
+}
+
+async fn invite(mut call: Call) -> Result<Response, ApiError> {
+    // A repeated request makes another secret, so it must be a command of its own.
+    let PostSiteInvitation { name, quota_bytes, keep_days, partition, address, host } =
+        call.secret_json().await?;
+    let (before, app) = (check_pairing(&mut call, &name, true).await?, call.app.clone());
+    let former_host = before.as_ref().and_then(Site::terms).map(|terms| terms.host).filter(|_| host.is_none());
+    let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
+    let draft = app.ports.engines.draft_invitation(before.map(|site| site.id), host, address);
+    let draft = draft.await.map_err(api_error)?;
+    let new = NewInvitation {
+        name: name.clone(),
+        id: draft.id,
+        key: draft.key,
+        secret_hash: draft.secret_hash,
+        host,
+        partition: partition.as_deref().map(plain_name),
+        terms: SourceChange { quota_bytes, keep_days },
+    };
+    let index = call.submit(CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(new)))).await?;
+    let views = app.ports.reads.views();
+    let valid_until = views.compute.site(&name).and_then(|state| Some(state.site.terms()?.invitation?.1.into()));
+    let answer = SiteInvitation { log_index: index.get(), invitation: draft.text, valid_until };
+    respond::json(StatusCode::CREATED, &answer)
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostSite {
+    /// The site's name in this cluster. A site of that name is paired again.
+    name: String,
+    /// The invitation that the site has made. It works once.
+    invitation: String,
+}
+
+async fn add_site(mut call: Call) -> Result<Response, ApiError> {
+    let PostSite { name, invitation } = call.secret_json().await?;
+    let (before, app) = (check_pairing(&mut call, &name, false).await?, call.app.clone());
+    let pairing = app.ports.engines.pair(invitation.trim().to_owned(), before.map(|site| site.id));
+    let command = RemoteCommand::AddSite(name, pairing.await.map_err(site_error)?);
+    call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command)).await
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PatchSite {
+    /// The most bytes that the source's copies may take. 0 means no quota.
+    quota_bytes: Option<u64>,
+    /// For how many days the first recovery point of each day stays.
+    keep_days: Option<u16>,
+}
+
+async fn change_source(mut call: Call) -> Result<Response, ApiError> {
+    let PatchSite { quota_bytes, keep_days } = call.json().await?;
+    let name = call.path_value("site").to_owned();
+    let command = RemoteCommand::ChangeSource(name, SourceChange { quota_bytes, keep_days });
+    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemoveSiteQuery {
+    #[serde(default)]
+    with_points: bool,
+}
+
+async fn remove_site(call: Call) -> Result<Response, ApiError> {
+    let RemoveSiteQuery { with_points } = call.query()?;
+    let (name, app) = (call.path_value("site").to_owned(), call.app.clone());
+    let command = ComputeCommand::Remote(RemoteCommand::RemoveSite(name.clone(), with_points));
+    let index = call.submit(CommandBody::compute(command)).await?;
+    let compute = &app.ports.reads.views().compute;
+    let kept = compute.servers_of_source(&name).flat_map(|(id, _)| compute.points_from_site(id));
+    respond::json(StatusCode::OK, &SiteRemoval { log_index: index.get(), points_kept: kept.count() })
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutSiteNetwork {
+    /// The network of this cluster that stands for the source's network.
+    to: String,
+}
+
+async fn map_network(mut call: Call) -> Result<Response, ApiError> {
+    let PutSiteNetwork { to } = call.json().await?;
+    set_mapping(call, Some(to)).await
+}
+
+async fn unmap_network(call: Call) -> Result<Response, ApiError> {
+    set_mapping(call, None).await
+}
+
+async fn set_mapping(call: Call, to: Option<String>) -> Result<Response, ApiError> {
+    let [site, network] = ["site", "network"].map(|name| call.path_value(name).to_owned());
+    let command = RemoteCommand::MapNetwork(site, network, to);
+    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
+}

@@ -1,0 +1,233 @@
+//! Routes that drill and take over the servers of a source, and fetch them back from a site.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use ipnet::IpNet;
+use log_format::event::{AddressList, JobKind, Point, Privilege, Text};
+use log_format::ids::VpsId;
+use projections::decide::{
+    CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
+};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{find_site, site_error};
+use crate::app::App;
+use crate::dto::compute::{ComputeView, SiteTasksStarted, TakeoverChange};
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::compute::batch::{Batch, Next};
+use crate::routes::compute::find_by_prefix;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::write::IdempotentWrite;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::post("/sites/{site}/drill", |call| Box::pin(drill(call))).may(Privilege::VpsEdit),
+    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
+    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
+];
+
+/// How long the allowlist of a source applies here after a takeover: 30 days.
+const ALLOWED_SECONDS: u64 = 30 * 86_400;
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(in crate::routes) struct PostSiteServers {
+    /// The servers, by their ids here or their names at the source.
+    #[serde(default)]
+    vps: Vec<String>,
+    /// Whether all servers are meant.
+    #[serde(default)]
+    all: bool,
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(in crate::routes) struct PostSiteTakeover {
+    /// The servers, by their ids here or their names at the source.
+    #[serde(default)]
+    vps: Vec<String>,
+    /// Whether all servers are meant.
+    #[serde(default)]
+    all: bool,
+    /// Confirms that the servers do not run at the source. It must be true, and needs the privilege
+    /// vps.takeover.force.
+    #[serde(default)]
+    source_is_off: bool,
+    /// For one server: the id of the recovery point to start from. Defaults to the newest.
+    point: Option<String>,
+}
+
+/// The servers that a request names, each with its name.
+struct Chosen {
+    servers: Vec<(String, VpsId)>,
+    /// Whether one server was named, so that its refusal is the request's.
+    is_single: bool,
+}
+
+impl PostSiteServers {
+    /// Chooses among the servers in `known`. Of several with one name, the last one is meant.
+    /// `lack` says what is wrong with another name.
+    fn choose(&self, known: Vec<(String, VpsId)>, lack: &str) -> Result<Chosen, ApiError> {
+        if self.all != self.vps.is_empty() {
+            return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
+        }
+        let find = |typed: &String| {
+            let found = known.iter().rfind(|(name, id)| name == typed || VpsId::parse(typed) == Some(*id));
+            let missing = || Refused::Conflict("not_at_site", format!("{} {lack}", quoted(typed)));
+            found.cloned().ok_or_else(missing)
+        };
+        let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));
+        let named = if self.all { &names } else { &self.vps };
+        let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
+        servers.sort();
+        servers.dedup();
+        Ok(Chosen { servers, is_single: self.vps.len() == 1 })
+    }
+
+    /// Chooses among the servers of which this cluster keeps recovery points for a source.
+    fn of_source(&self, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
+        let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
+        if find_site(&views, call.rights()?, site)?.site.terms().is_none() {
+            let detail = format!("{site} keeps the copies of this cluster; run `palisade site {verb}` there");
+            return Err(Refused::Conflict("wrong_side", detail).into());
+        }
+        // A server that was deleted and made again at the source has its name twice.
+        let mut newest = Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
+        newest.sort_by_key(|point| point.taken_at);
+        let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
+        self.choose(known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
+    }
+}
+
+async fn start_for_each(
+    (app, write): (Arc<App>, IdempotentWrite),
+    chosen: &Chosen,
+    next: impl Fn(&Compute, VpsId) -> Result<Next, ApiError>,
+) -> Result<SiteTasksStarted, ApiError> {
+    let mut batch = Batch::begin(Arc::clone(&app), write).await;
+    for (name, id) in &chosen.servers {
+        let next = next(&app.ports.reads.views().compute, *id);
+        if chosen.is_single {
+            batch.start(*id, name, next?).await?;
+        } else {
+            batch.start_or_skip(*id, name, next).await?;
+        }
+    }
+    Ok(SiteTasksStarted { started: batch.finish(), ..SiteTasksStarted::default() })
+}
+
+/// Follows the server's open task that `does_it` selects, or else submits the command.
+fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> Next {
+    let open = compute.open_jobs().find(|job| job.vps() == Some(id) && does_it(job));
+    open.map_or_else(|| Next::Submit(Box::new(ComputeCommand::Remote(command))), |job| Next::Follow(job.id))
+}
+
+async fn drill(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostSiteServers = call.json().await?;
+    call.catch_up_with_log().await;
+    let (chosen, sender) = (form.of_source(&call, "drill")?, (call.app.clone(), call.write()?));
+    let started = start_for_each(sender, &chosen, |compute, id| {
+        let newest = compute.points_from_site(id).next_back();
+        let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
+        Ok(Next::Submit(Box::new(ComputeCommand::Check(newest.id))))
+    });
+    respond::json(StatusCode::ACCEPTED, &started.await?)
+}
+
+async fn take_over(mut call: Call) -> Result<Response, ApiError> {
+    let PostSiteTakeover { vps, all, source_is_off, point } = call.json().await?;
+    call.catch_up_with_log().await;
+    call.rights()?.need(Privilege::VpsTakeoverForce)?;
+    let chosen = PostSiteServers { vps, all }.of_source(&call, "takeover")?;
+    if !source_is_off {
+        let advice = "confirm that the servers do not run at the source, or else each runs twice";
+        return Err(ApiError::invalid_field("source_is_off", advice));
+    }
+    if point.is_some() && !chosen.is_single {
+        return Err(ApiError::invalid_field("point", "a recovery point belongs to one server; name that one"));
+    }
+    let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
+    let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
+        let ids = || compute.points_from_site(id).map(|point| point.id);
+        let point = point.as_ref().map(|typed| find_by_prefix("recovery point", ids(), typed)).transpose()?;
+        let is_takeover = |job: &Job| matches!(job.work, JobKind::Restore { .. });
+        Ok(follow_or(compute, id, is_takeover, RemoteCommand::TakeOver(id, point)))
+    })
+    .await?;
+    if !answer.started.tasks.is_empty() {
+        answer.changes = changes(&app.ports.reads.views().compute, &chosen);
+        (answer.allowed, answer.allowlist_problem) = allow_as_source_does(&app, &write, &site).await;
+    }
+    respond::json(StatusCode::ACCEPTED, &answer)
+}
+
+fn changes(compute: &Compute, chosen: &Chosen) -> Vec<TakeoverChange> {
+    let change = |id: VpsId| {
+        let restored = compute.jobs().filter(|job| job.vps() == Some(id)).filter_map(|job| {
+            if let JobKind::Restore { point, .. } = job.work { Some((job.started_at, point)) } else { None }
+        });
+        let (_, from) = restored.max()?;
+        let point: &Point = compute.points_from_site(id).find(|point| point.id == from)?;
+        TakeoverChange::between(&compute.spec_at_source(point), compute.vps(id)?)
+    };
+    chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()
+}
+
+/// Puts the allowlist of a source on this one, since its blocks apply here from now on. Returns the
+/// number of new entries, and the last refusal. An entry that is there already keeps its end.
+async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) -> (usize, Option<String>) {
+    let new: Vec<IpNet> = {
+        let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
+        let theirs = views.compute.site(site).into_iter().flat_map(|state| &state.allowlist).copied();
+        theirs.filter(|network| views.denylist.place(AddressList::Allow, *network, now).is_none()).collect()
+    };
+    let note = Text::new(format!("allowed at {site}, whose servers were taken over").as_bytes());
+    let item = |network: &IpNet| ListItem {
+        network: *network,
+        expiry: Expiry::After(ALLOWED_SECONDS),
+        note: note.clone(),
+    };
+    let (mut waiting, mut allowed, mut problem) = (Vec::from_iter(new.chunks(MAX_BATCH)), 0, None);
+    while let Some(networks) = waiting.pop() {
+        let items = networks.iter().map(item).collect();
+        let part = write.part_named(format!("{networks:?}").as_bytes());
+        match part.submit(&app.ports, CommandBody::ListNetworks { list: AddressList::Allow, items }).await {
+            Ok(_) => allowed += networks.len(),
+            Err(error) if ![StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY].contains(&error.status()) => {
+                return (allowed, Some(error.detail().to_owned()));
+            }
+            // One refused entry must not keep the others out.
+            Err(_) if 1 < networks.len() => waiting.extend(networks.chunks(1)),
+            Err(error) => problem = Some(error.detail().to_owned()),
+        }
+    }
+    (allowed, problem)
+}
+
+async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostSiteServers = call.json().await?;
+    call.catch_up_with_log().await;
+    let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
+    if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.terms().is_some() {
+        let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
+        return Err(Refused::Conflict("wrong_side", detail).into());
+    }
+    // This cluster may have come back a moment ago, and not know of the takeover yet.
+    app.ports.engines.refresh_site(site.clone()).await.map_err(site_error)?;
+    call.catch_up_with_log().await;
+    let chosen = {
+        let compute = &app.ports.reads.views().compute;
+        let is_there = |id| compute.taken_over_by(id).is_some_and(|away| away.site == site);
+        let known = compute.servers().filter(|vps| is_there(vps.id)).map(|vps| (vps.profile.name.clone(), vps.id));
+        form.choose(known.collect(), &format!("is no server that {site} has taken over; see `palisade site list`"))?
+    };
+    let started = start_for_each((app, write), &chosen, |compute, id| {
+        Ok(follow_or(compute, id, Job::is_failback, RemoteCommand::FailBack(id)))
+    });
+    respond::json(StatusCode::ACCEPTED, &started.await?)
+}
