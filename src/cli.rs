@@ -146,10 +146,10 @@ enum Command {
     Partners(partners::Command),
     /// Explain why an address is blocked, or why not
     Explain(explain::Arguments),
-    /// Create, run, clone and move virtual servers
+    /// Create, run, clone, move and export virtual servers
     #[command(subcommand)]
     Vps(compute::vps::Command),
-    /// Prepare a host for virtual servers, and list, grow and remove pools
+    /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
     #[command(subcommand)]
     Storage(compute::storage::Command),
     /// Show the hosts' memory for virtual servers, and set how far it may be overbooked
@@ -164,9 +164,12 @@ enum Command {
     /// List the templates of virtual servers
     #[command(subcommand)]
     Template(compute::storage::Templates),
-    /// Keep recovery points of virtual servers on other hosts
+    /// Keep recovery points of virtual servers on other hosts, or at a site
     #[command(subcommand)]
     Replication(compute::replication::Command),
+    /// Pair with another cluster that keeps copies and can take over alone
+    #[command(subcommand)]
+    Site(compute::site::Command),
     /// Back virtual servers up, and restore them
     #[command(subcommand)]
     Backup(compute::backup::Command),
@@ -371,6 +374,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Image(command) => compute::image::run(&command),
         Command::Template(command) => compute::storage::templates(&command),
         Command::Replication(command) => compute::replication::run(&command),
+        Command::Site(command) => compute::site::run(&command),
         Command::Backup(command) => compute::backup::run(&command),
         Command::Tasks(arguments) => compute::tasks::run(&arguments),
         Command::Settings(command) => settings::run(&command),
@@ -455,6 +459,7 @@ fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         ))),
         (400 | 422, _) => Err(Failure::Usage(text("detail"))),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(text("detail"))),
+        (_, "site_unreachable") => Err(Failure::Failed(anyhow::anyhow!(print::plain(&text("detail"))))),
         (status, code) => {
             Err(Failure::Failed(anyhow::anyhow!("the host answered {status} {code}: {}", text("detail"))))
         }

@@ -148,7 +148,8 @@ fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterV
     let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
     let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
     let back = is_back.then(|| format!("{} answers again", alert.subject.name));
-    let incident = Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{place}"), at, cluster) };
+    let incident =
+        Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{place}"), at, cluster) };
     Some(match back {
         Some(text) => Incident { kind: IncidentKind::HostActive.name().to_owned(), text, ..incident },
         None => incident,

@@ -6,8 +6,11 @@
 )]
 
 mod addresses;
+mod adoption;
+mod archives;
 pub(super) mod backup;
 mod copy;
+mod datasets;
 pub(super) mod drain;
 mod exec;
 mod failover;
@@ -24,6 +27,7 @@ mod rows;
 mod schedule;
 mod service;
 mod shown;
+pub(super) mod site;
 mod snapshots;
 pub(super) mod storage;
 mod switch;
@@ -67,6 +71,12 @@ pub(super) struct NameArguments {
 
 fn resource_path(folder: &str, name: &str) -> String {
     format!("/{folder}/{}", escaped(name))
+}
+
+/// The query of a request, with the parameters that have a value.
+fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
+    let given = parameters.iter().filter_map(|(name, value)| Some(format!("{name}={}", escaped((*value)?))));
+    given.collect::<Vec<_>>().join("&")
 }
 
 /// Deserializes an API response. The structs ignore unknown fields and default missing ones, so the

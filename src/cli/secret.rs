@@ -53,10 +53,14 @@ fn decoded<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>
 
 fn from_file(path: &Path) -> io::Result<String> {
     let file = File::open(path)?;
-    if file.metadata()?.permissions().mode() & 0o044 != 0 {
+    warn_if_readable_by_others(path);
+    first_line(crate::text_file::reader(file))
+}
+
+pub(super) fn warn_if_readable_by_others(path: &Path) {
+    if path.metadata().is_ok_and(|found| found.permissions().mode() & 0o044 != 0) {
         eprintln!("warning: other users can read {}", path.display());
     }
-    first_line(crate::text_file::reader(file))
 }
 
 /// Asks for it, and does not show what is typed.

@@ -185,8 +185,12 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
 }
 
 fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
-    let is_copy =
-        |point: &Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_));
+    let is_copy = |point: &Point| {
+        matches!(
+            point.keeper,
+            SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_)
+        )
+    };
     vps.profile.exclusion != BackupExclusion::Always
         && TIME_FOR_A_FIRST_COPY < shown.now.since(vps.created_at)
         && !shown.compute.points_of(vps.id).iter().any(is_copy)

@@ -57,6 +57,10 @@ fn late_source(shown: ComputeView<'_>, state: &SiteState, about: &About) -> Opti
     (is_expected && MAX_SILENCE_OF_SOURCE < shown.now.since(newest)).then(|| {
         let limit = seconds_in_words(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");
-        about.alert(AlertKind::SiteLate, &text, &format!("`palisade replication list` at {name} shows its jobs"))
+        about.alert(
+            AlertKind::SiteLate,
+            &text,
+            &format!("`palisade replication list` at {name} shows its jobs"),
+        )
     })
 }

@@ -32,10 +32,15 @@ pub use self::image::{Image, ImagePlace};
 pub use self::network::{MissingBridge, VpsNetwork};
 pub use self::point::{Point, PointCheck, VpsBackup, VpsExposure};
 pub use self::quota::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
-pub use self::schedule::{Dataset, DatasetRepository, DatasetWritten, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot};
+pub use self::schedule::{
+    Dataset, DatasetRepository, DatasetWritten, LinkMeasured, Run, RunStarted, RunWithTasks, Schedule, Slot,
+};
 pub use self::service::{Phone, PhoneList, Service, Trunk, VpsEndings};
 pub(crate) use self::site::site_of;
-pub use self::site::{Site, SiteInvitation, SiteNetwork, SitePoint, SitePoints, SiteRemoval, SiteServer, SiteTasksStarted, TakeoverChange};
+pub use self::site::{
+    Site, SiteInvitation, SiteNetwork, SitePoint, SitePoints, SiteRemoval, SiteServer, SiteTasksStarted,
+    TakeoverChange,
+};
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
 pub use self::task::{IdleWait, NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
 pub use self::vps::{

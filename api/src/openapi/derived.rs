@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 use super::Object;
 use crate::dto::alert::Alert;
 use crate::dto::compute::{
-    ClusterCapacity, DatasetWritten, PoolAdoption, Holding, HoldingAdopted, Site, SitePoints, SiteInvitation, SiteRemoval, SiteTasksStarted, Dataset, HostLoad, HostServers, HostStorage, HostTasksStarted, Image, LinkMeasured,
-    PartitionQuotas, PhoneList, Point, Run, RunStarted, RunWithTasks, Schedule, TemplateList, Vps,
-    VpsCreated, VpsHistory, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
+    ClusterCapacity, Dataset, DatasetWritten, Holding, HoldingAdopted, HostLoad, HostServers, HostStorage,
+    HostTasksStarted, Image, LinkMeasured, PartitionQuotas, PhoneList, Point, PoolAdoption, Run, RunStarted,
+    RunWithTasks, Schedule, Site, SiteInvitation, SitePoints, SiteRemoval, SiteTasksStarted, TemplateList,
+    Vps, VpsCreated, VpsHistory, VpsNetwork, VpsTask, VpsTaskStarted, VpsWithUsage,
 };
 use crate::dto::page::List;
 use crate::routes::COMPUTE_BODIES;

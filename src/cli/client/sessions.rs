@@ -58,7 +58,7 @@ impl Client {
     /// lost.
     pub(in crate::cli) async fn upload(
         &self,
-        path: &str,
+        (method, path): (&str, &str),
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,
     ) -> Result<Answer, ClientError> {
         let agreed = Arc::new(Notify::new());
@@ -68,7 +68,7 @@ impl Client {
             stream::poll_fn(move |context| parts.poll_recv(context))
         });
         let frames = frames.flatten().map(|part| part.map(|bytes| Frame::data(Bytes::from(bytes)))).boxed();
-        let mut request = self.request("PUT", path, None)?.map(|_| StreamBody::new(frames));
+        let mut request = self.request(method, path, None)?.map(|_| StreamBody::new(frames));
         request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         request.headers_mut().insert(EXPECT, HeaderValue::from_static("100-continue"));
         hyper::ext::on_informational(&mut request, move |_| notify.notify_one());

@@ -4,45 +4,23 @@ use api::compute::{Point, VpsTask};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::rows::TableLayout;
+use super::archives::Out;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, format_time, parse_items, resource_path, send, short_id, shown, snapshots, switch,
+    List, NameArguments, datasets, format_time, parse_items, resource_path, send, short_id, shown, snapshots,
+    switch,
 };
 use crate::cli::client::{escaped, named};
-use crate::cli::print::plain;
-use crate::cli::table::{all_pages, items};
+use crate::cli::table::all_pages;
 use crate::cli::{Failure, Host, ask};
-
-const DATASET_TABLE: TableLayout<api::compute::Dataset, 6> = TableLayout {
-    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
-    row: |dataset| {
-        let counts = [
-            (dataset.keep_last, "last"),
-            (dataset.keep_daily, "daily"),
-            (dataset.keep_weekly, "weekly"),
-            (dataset.keep_monthly, "monthly"),
-        ];
-        let keeps =
-            counts.iter().filter(|(count, _)| 0 < *count).map(|(count, name)| format!("{count} {name}"));
-        [
-            plain(&dataset.name),
-            plain(&dataset.host.name),
-            plain(&dataset.pool),
-            dataset.backups.to_string(),
-            keeps.collect::<Vec<_>>().join(", "),
-            if dataset.check { "yes" } else { "no" }.to_owned(),
-        ]
-    },
-    empty: "no datasets; `palisade backup dataset add NAME` adds one",
-};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
-    /// Manage datasets: the storage pools that hold backups, each with a retention rule
+    /// Manage datasets: the pools and restic repositories that hold backups, each with a retention
+    /// rule
     #[command(subcommand)]
-    Dataset(Dataset),
+    Dataset(datasets::Command),
     /// Manage the jobs that make backups
     #[command(subcommand)]
     Job(Job),
@@ -92,6 +70,13 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         wait: Wait,
     },
+    /// Write a backup with its server's settings into one .tar.zst, for `palisade vps import`
+    Export {
+        #[command(flatten)]
+        backup: Backup,
+        #[command(flatten)]
+        out: Out,
+    },
     /// Remove a backup
     Remove {
         /// The backup's id, or its first digits
@@ -109,48 +94,6 @@ pub(in crate::cli) struct Backup {
     backup: String,
     #[command(flatten)]
     host: Host,
-}
-
-#[derive(Subcommand)]
-pub(in crate::cli) enum Dataset {
-    /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
-    Add {
-        #[command(flatten)]
-        dataset: NameArguments,
-        /// The host that stores the backups, ideally one that runs none of the servers [default:
-        /// the host that receives this command]
-        #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
-        on: Option<String>,
-        /// The pool for the backups, of the same kind as the servers' pools [default: the host's
-        /// first]
-        #[arg(long, value_name = "NAME")]
-        pool: Option<String>,
-        /// Keep the N newest backups of each server
-        #[arg(long, visible_alias = "keep", value_name = "N")]
-        keep_last: Option<u16>,
-        /// Of older backups, keep the newest of each day for N days
-        #[arg(long, value_name = "N")]
-        keep_daily: Option<u16>,
-        /// Of older backups, keep the newest of each week for N weeks
-        #[arg(long, value_name = "N")]
-        keep_weekly: Option<u16>,
-        /// Of older backups, keep the newest of each month for N months
-        #[arg(long, value_name = "N")]
-        keep_monthly: Option<u16>,
-        /// Test-boot each new backup without a network, to check that it starts and answers SIP
-        #[arg(long)]
-        check: bool,
-    },
-    /// List the datasets
-    List(List),
-    /// Remove a dataset that no job uses
-    Remove {
-        #[command(flatten)]
-        dataset: NameArguments,
-        /// Also remove the backups in the dataset
-        #[arg(long)]
-        with_backups: bool,
-    },
 }
 
 #[derive(Subcommand)]
@@ -174,7 +117,7 @@ pub(in crate::cli) enum Job {
 
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Dataset(command) => run_dataset_command(command)?,
+        Command::Dataset(command) => datasets::run(command)?,
         Command::Job(Job::Add { job, dataset, every, options }) => {
             let mut form = options.request_body(Some(*every));
             (form["name"], form["dataset"]) = (json!(job.name), json!(dataset));
@@ -204,6 +147,12 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Check { backup, wait } => {
             backup.start_task("check", json!({}), *wait)?.iter().for_each(switch::print_test_boot_result)
         }
+        Command::Export { backup, out } => {
+            // Standard output may be the export.
+            let id = backup.find(false, |note| eprintln!("{note}"))?;
+            let url = format!("{}/export", resource_path("points", &id));
+            out.export(&backup.host, &url, &format!("the backup {}", short_id(&id)))?;
+        }
         Command::Remove { id, host } => {
             ask(host, "DELETE", &resource_path("points", id), None)?;
             println!("removed the backup {id}");
@@ -214,6 +163,13 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 impl Backup {
     fn start_task(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+        let id = self.find(verb == "restore", |note| println!("{note}"))?;
+        let path = format!("{}/{verb}", resource_path("points", &id));
+        wait.wait_for_task(&self.host, &send(&self.host, "POST", &path, form)?)
+    }
+
+    /// The id of the backup that is meant. For a server's name, `note` says which one that is.
+    fn find(&self, is_for_restore: bool, note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
         let of_server: Vec<Point> =
             parse_items(&all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?)?;
@@ -224,62 +180,26 @@ impl Backup {
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --vps {backup}`"
                 )));
             }
-            println!(
+            note(format!(
                 "the newest backup of {backup} is {}, of {}",
                 short_id(&newest.id),
                 format_time(&newest.taken_at)
-            );
-            if verb == "restore" && has_check_state(newest, "failed") {
+            ));
+            if is_for_restore && has_check_state(newest, "failed") {
                 let passed = of_server.iter().find(|other| has_check_state(other, "passed"));
                 let other =
                     passed.map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
-                println!("it has failed its check{}", other.unwrap_or_default());
+                note(format!("it has failed its check{}", other.unwrap_or_default()));
             }
         } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err(Failure::Refused(format!(
                 "there is no backup of a server called {backup}; `palisade backup list` shows all, each with its id"
             )));
         }
-        let path = format!("{}/{verb}", resource_path("points", newest.map_or(backup, |newest| &newest.id)));
-        wait.wait_for_task(host, &send(host, "POST", &path, form)?)
+        Ok(newest.map_or(backup, |newest| &newest.id).clone())
     }
 }
 
 fn has_check_state(point: &Point, state: &str) -> bool {
     point.check.as_ref().is_some_and(|check| check.state == state)
-}
-
-fn run_dataset_command(command: &Dataset) -> Result<(), Failure> {
-    match command {
-        Dataset::Add {
-            dataset: NameArguments { name, host },
-            on,
-            pool,
-            keep_last,
-            keep_daily,
-            keep_weekly,
-            keep_monthly,
-            check,
-        } => {
-            let form = json!({
-                "name": name, "host": on, "pool": pool, "check": check, "keep_last": keep_last,
-                "keep_daily": keep_daily, "keep_weekly": keep_weekly, "keep_monthly": keep_monthly,
-            });
-            send(host, "POST", "/datasets", form)?;
-            println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
-        }
-        Dataset::List(List { format, host }) => {
-            DATASET_TABLE.print(items(&ask(host, "GET", "/datasets", None)?), *format)?;
-        }
-        Dataset::Remove { dataset: NameArguments { name, host }, with_backups } => {
-            ask(
-                host,
-                "DELETE",
-                &format!("{}?with_backups={with_backups}", resource_path("datasets", name)),
-                None,
-            )?;
-            println!("removed the dataset {name}");
-        }
-    }
-    Ok(())
 }

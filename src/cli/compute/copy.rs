@@ -12,6 +12,7 @@ use std::thread;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
+use serde_json::Value;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -24,7 +25,7 @@ use crate::cli::{Failure, Host, block_on, checked};
 /// The bytes of one part of an upload.
 const PART_BYTES: usize = 128 << 10;
 /// The name of standard input or output in place of a file.
-const STANDARD_STREAM: &str = "-";
+pub(super) const STANDARD_STREAM: &str = "-";
 const INTERRUPTED: &str = "the copy was interrupted";
 
 #[derive(Args)]
@@ -89,7 +90,7 @@ pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
 }
 
 /// Runs a copy to its end, or until Ctrl-C or SIGTERM cuts it.
-fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
+pub(super) fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
     block_on(async {
         let listen = |kind| signal(kind).context("listen for signals");
         let mut interrupt = listen(SignalKind::interrupt())?;
@@ -116,37 +117,44 @@ impl Write for Parts {
     }
 }
 
+fn unreadable(source: &str, error: &io::Error) -> Failure {
+    Failure::Usage(format!("read '{}': {error}", plain(source)))
+}
+
 fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failure> {
-    let unreadable = |error| Failure::Usage(format!("read '{}': {error}", plain(source)));
-    let found =
-        (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose().map_err(unreadable)?;
-    let (client, (sender, parts), typed) = (host.client()?, mpsc::channel(2), PathBuf::from(source));
+    let found = (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose();
+    let (found, typed) = (found.map_err(|error| unreadable(source, &error))?, PathBuf::from(source));
+    let url = target.url(source);
+    let sending = send_stream(host, ("PUT", &url), source, move |out| match &found {
+        Some(found) => pack(found, &typed, out),
+        None => io::copy(&mut io::stdin(), out).map(drop),
+    });
+    // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
+    // could take that for the end of the file, and save half of it.
+    if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }.map(drop)
+}
+
+/// Sends what `write` reads from `source` as the body of a request, and returns the answer.
+pub(super) async fn send_stream(
+    host: &Host,
+    request: (&str, &str),
+    source: &str,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
+) -> Result<Value, Failure> {
+    let (client, (sender, parts)) = (host.client()?, mpsc::channel(2));
     let (failure, mut read_error) = tokio::sync::oneshot::channel();
     thread::spawn(move || {
         let mut out = BufWriter::with_capacity(PART_BYTES, Parts(sender.clone()));
-        let written = match &found {
-            Some(found) => pack(found, &typed, &mut out),
-            None => io::copy(&mut io::stdin(), &mut out).map(drop),
-        };
-        if let Err(error) = written.and_then(|()| out.flush()) {
+        if let Err(error) = write(&mut out).and_then(|()| out.flush()) {
             drop(failure.send(error));
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
-    let url = target.url(source);
-    let sending = client.upload(&url, parts);
-    // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
-    // could take that for the end of the file, and save half of it.
-    let answer = if source == STANDARD_STREAM {
-        block_on(async { Ok::<_, Failure>(sending.await) })?
-    } else {
-        until_signal(sending)?
-    };
-    let answer = answer.map_err(|error| match read_error.try_recv() {
-        Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(cause),
+    let answer = client.upload(request, parts).await.map_err(|error| match read_error.try_recv() {
+        Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(source, &cause),
         Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
     });
-    checked(answer?).map(drop)
+    checked(answer?)
 }
 
 /// Writes an archive whose one top entry has the name that was typed. Links inside stay links.

@@ -1,8 +1,8 @@
-//! `palisade replication`: second copies of virtual servers on other hosts.
+//! `palisade replication`: second copies of virtual servers on other hosts, or at a site.
 
 use api::compute::LinkMeasured;
-use clap::Subcommand;
-use serde_json::json;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
 
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
@@ -12,13 +12,12 @@ use crate::cli::{Failure, Host};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum Command {
-    /// Measure the link to a host, and add a job that copies virtual servers there
+    /// Measure the link to a host or a site, and add a job that copies virtual servers there
     Add {
         #[command(flatten)]
         job: NameArguments,
-        /// The host that keeps the copies
-        #[arg(long, value_name = "HOST")]
-        to: String,
+        #[command(flatten)]
+        to: Target,
         /// The interval between runs: 1h, 2h, 4h, 6h, 8h, 12h or 24h; or 1m, 5m, 15m or 30m
         #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: u16,
@@ -29,15 +28,14 @@ pub(in crate::cli) enum Command {
         failover: Failover,
         #[command(flatten)]
         options: Options,
-        /// Do not measure the transfer rate to the target host
+        /// Do not measure the transfer rate to the target
         #[arg(long)]
         no_measure: bool,
     },
-    /// Measure the transfer rate to a host, and estimate how long a full copy takes
+    /// Measure the transfer rate to a host or a site, and estimate how long a full copy takes
     Measure {
-        /// The host that would keep the copies
-        #[arg(long, value_name = "HOST")]
-        to: String,
+        #[command(flatten)]
+        to: Target,
         #[command(flatten)]
         host: Host,
     },
@@ -45,12 +43,31 @@ pub(in crate::cli) enum Command {
     Job(schedule::Command),
 }
 
+/// Where the copies go.
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+pub(in crate::cli) struct Target {
+    /// The host that keeps the copies
+    #[arg(long, value_name = "HOST")]
+    to: Option<String>,
+    /// The site of `palisade site list` that keeps the copies
+    #[arg(long, value_name = "SITE")]
+    to_site: Option<String>,
+}
+
+impl Target {
+    fn added_to(&self, mut form: Value) -> Value {
+        (form["to"], form["to_site"]) = (json!(self.to), json!(self.to_site));
+        form
+    }
+}
+
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { job, to, every, keep, failover, options, no_measure } => {
-            let (mut form, mut link) = (options.request_body(Some(*every)), options.selection());
-            (form["name"], form["to"], form["keep"], link["to"]) =
-                (json!(job.name), json!(to), json!(keep), json!(to));
+            let (mut form, link) =
+                (to.added_to(options.request_body(Some(*every))), to.added_to(options.selection()));
+            (form["name"], form["keep"]) = (json!(job.name), json!(keep));
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
             let measured =
@@ -65,7 +82,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Measure { to, host } => {
             print_link_rate(
-                &parse_response(&send(host, "POST", "/links/measure", json!({ "to": to }))?)?,
+                &parse_response(&send(host, "POST", "/links/measure", to.added_to(json!({})))?)?,
                 None,
             );
             Ok(())
@@ -76,6 +93,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
 
 fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     let (from, to, rate) = (plain(&link.from.name), plain(&link.to.name), &link.rate);
+    let to = if link.to_site.is_some() { format!("the site {to}") } else { to };
     let low =
         if rate.warning.is_none() { "" } else { ", less than the 25 Mbps that replication should have" };
     println!("the link from {from} to {to} carries {:.1} Mbps{low}", rate.link_mbps);

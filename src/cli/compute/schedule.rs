@@ -337,9 +337,10 @@ fn underscores_to_spaces(name: &str) -> String {
 
 fn format_target(job: &Schedule) -> String {
     let host = text_or_empty(job.to.as_ref().map(|to| &to.name));
-    match &job.dataset {
-        None => host,
-        Some(dataset) => format!("{} on {host}", plain(dataset)),
+    match (&job.dataset, &job.to_site) {
+        (None, None) => host,
+        (None, Some(site)) => format!("site {}", plain(site)),
+        (Some(dataset), _) => format!("{} on {host}", plain(dataset)),
     }
 }
 

@@ -36,7 +36,9 @@ pub(super) const SERVER_TABLE: TableLayout<Vps, 11> = TableLayout {
     row: |vps| {
         [
             plain(&vps.name),
-            plain(&vps.state),
+            vps.taken_over_by
+                .as_ref()
+                .map_or_else(|| plain(&vps.state), |site| format!("{}, at site {site}", vps.state)),
             plain(&vps.host.name),
             plain(&vps.engine),
             format_addresses(vps.address.as_ref(), all_addresses(vps)),
@@ -58,6 +60,8 @@ pub(super) const POINT_TABLE: TableLayout<Point, 9> = TableLayout {
             "replica" => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
             "backup" => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
             "snapshot" => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
+            "sent_to_site" => format!("base of the next copy to {}", text_or_empty(point.keeper.as_ref())),
+            "from_site" => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
             "base" => "base of the next copy".to_owned(),
             _ => "data left behind on a former host".to_owned(),
         };
@@ -68,7 +72,7 @@ pub(super) const POINT_TABLE: TableLayout<Point, 9> = TableLayout {
             format_time(&point.taken_at),
             if point.age_unknown { "unknown".to_owned() } else { format_seconds(point.age_seconds) },
             plain(&point.host.name),
-            plain(&point.pool),
+            if point.repository.is_some() { "(repository)".to_owned() } else { plain(&point.pool) },
             kept,
             format_bytes(point.size_bytes),
             text_or_empty(point.check.as_ref().map(|check| &check.state)),
@@ -129,13 +133,26 @@ fn format_recovery_age(recovery: &VpsRecovery) -> String {
 /// Formats the age of a server's newest recovery point, with the highest acceptable age.
 pub(super) fn format_recovery_status(recovery: &VpsRecovery) -> String {
     let goal = recovery.goal_seconds.map(|goal| format!(" (goal: {})", format_seconds(goal)));
-    format!("{}{}", format_recovery_age(recovery), goal.unwrap_or_default())
+    let site =
+        recovery.site.as_ref().map(|site| format!(", at the site {}", plain(site))).unwrap_or_default();
+    format!("{}{site}{}", format_recovery_age(recovery), goal.unwrap_or_default())
 }
 
 /// The hosts that get a server's next copies; `None` if no job replicates it.
 pub(super) fn format_copy_hosts(vps: &Vps) -> Option<String> {
     let hosts = Vec::from_iter(vps.recovery.as_ref()?.copied_to.iter().map(|host| plain(&host.name)));
     (!hosts.is_empty()).then(|| hosts.join(", "))
+}
+
+/// The other cluster, while a site runs a server in place of its source.
+fn format_takeover(vps: &Vps) -> String {
+    plain(&match (&vps.taken_over_by, &vps.from_site) {
+        (Some(site), _) => {
+            format!("by the site {site}; to go back: palisade site failback {site} {}", vps.name)
+        }
+        (None, Some(source)) => format!("from the source {source}"),
+        (None, None) => String::new(),
+    })
 }
 
 pub(super) fn format_stop(stop: &VpsStop) -> String {
@@ -173,6 +190,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("id", plain(&vps.id)),
         ("state", format!("{} since {}", plain(&vps.state), format_time(&vps.since))),
         ("problem", problem_text(vps.problem.as_ref())),
+        ("taken over", format_takeover(vps)),
     ];
     let place = vec![
         ("attention", text_or_empty(vps.exposure.as_ref().map(|exposure| &exposure.detail))),
@@ -202,6 +220,10 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),
         ("replication", vps.replication_jobs.join(",")),
         ("copied to", format_copy_hosts(vps).unwrap_or_default()),
+        (
+            "copied to sites",
+            vps.recovery.as_ref().map(|own| plain(&own.copied_to_sites.join(", "))).unwrap_or_default(),
+        ),
         ("recovery point", vps.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
         ("last drill", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
         ("backup", vps.backup_jobs.join(",")),

@@ -15,6 +15,7 @@ use log_format::event::HostCapabilities;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::adoption::{self, Adopt};
 use super::rows::TableLayout;
 use super::tasks::Wait;
 use super::{
@@ -69,6 +70,12 @@ const TEMPLATE_TABLE: TableLayout<Template, 3> = TableLayout {
 pub(in crate::cli) enum Command {
     /// Start this host's engine service, which needs root, and make a pool for virtual servers
     Init(Init),
+    /// Take in a pool that another cluster has used, with its servers, snapshots and backups
+    ///
+    /// `palisade storage adopt --path /mnt/old/pool` starts the servers with the settings that lie
+    /// beside their data. For a pool of an earlier version it asks for them. It can be repeated, and
+    /// then adopts what was left out. The other cluster must not use the pool any more.
+    Adopt(Adopt),
     /// List the pools of all hosts, and what each host lacks to run virtual servers
     List(List),
     /// Make a pool in a loop file larger, while its servers run
@@ -125,6 +132,7 @@ pub(in crate::cli) struct Init {
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
+        Command::Adopt(arguments) => adoption::run(arguments),
         Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
             let form = json!({ "host": on, "loop_bytes": to });
             let started = send(host, "PATCH", &resource_path("storage/pools", pool), form)?;
@@ -216,7 +224,7 @@ fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
 
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
 /// and otherwise directly. Returns the capabilities that the service reports.
-fn ensure_engine_service_runs(
+pub(super) fn ensure_engine_service_runs(
     Config { data, engines: own, .. }: &Config,
 ) -> Result<HostCapabilities, Failure> {
     let (client, (unit, folder)) = (Client::at(own.clone()), ENGINE_UNIT_AND_DIRECTORY);

@@ -30,7 +30,8 @@ const MAX_FAILED_POLLS: u32 = 60;
 const TABLE: TableLayout<VpsTask, 7> = TableLayout {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
-        let of = plain(task.vps.as_ref().map(|vps| &vps.name).or(task.image.as_ref()).unwrap_or(&task.pool));
+        let of = task.vps.as_ref().map(|vps| &vps.name).or(task.image.as_ref()).or(task.repository.as_ref());
+        let of = plain(of.unwrap_or(&task.pool));
         let [kind, state] = [&task.kind, &task.state].map(|name| plain(name).replace('_', " "));
         [
             short_id(&task.id),
@@ -119,6 +120,8 @@ fn show(task: &VpsTask) {
         ("steps", steps.collect::<Vec<_>>().join(", ")),
         ("host", plain(&task.host.name)),
         ("to", text_or_empty(task.to.as_ref().map(|to| &to.name))),
+        ("site", text_or_empty(task.site.as_ref())),
+        ("repository", text_or_empty(task.repository.as_ref())),
         ("by", plain(&task.by)),
         ("started", format_time(&task.started_at)),
         ("took", format_millis(task.duration_ms)),
@@ -191,7 +194,7 @@ pub(super) fn clear_status_line() {
     show_status_line("");
 }
 
-fn show_status_line(line: &str) {
+pub(super) fn show_status_line(line: &str) {
     if std::io::stderr().is_terminal() {
         eprint!("\r\x1b[K{line:.110}");
     }
@@ -225,7 +228,7 @@ pub(super) fn poll<T: DeserializeOwned>(
 }
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
-fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
+pub(super) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
     let mut notes = Notes::default();
     let waiting = |task: &VpsTask| {
         format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
@@ -250,6 +253,9 @@ pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
         _ if task.kind == "rollback" => Err(anyhow!("task {id} failed: {problem}").into()),
         (_, Some("invalid")) => Err(Failure::Usage(problem)),
         (_, Some("missing")) => Err(Failure::Refused(problem)),
+        _ if task.kind == "tidy_repository" => {
+            Err(anyhow!("the repository cannot be used: {problem}").into())
+        }
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),
     }
 }

@@ -13,8 +13,8 @@ use super::limits::{self, Limits};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, copy, exec, figures, get, image, logs, parse_response, parse_size, power,
-    resource_path, send, shown, snapshots, switch,
+    List, NameArguments, addresses, archives, copy, exec, figures, get, image, logs, parse_response,
+    parse_size, power, resource_path, send, shown, snapshots, switch,
 };
 use crate::cli::address::seconds;
 use crate::cli::client::named;
@@ -124,6 +124,8 @@ pub(in crate::cli) enum Command {
         target: VpsWaitArguments,
     },
     #[command(flatten)]
+    Archives(archives::Command),
+    #[command(flatten)]
     Switch(switch::Command),
 }
 
@@ -221,7 +223,7 @@ pub(in crate::cli) struct CloneVps {
     new: String,
     #[command(flatten)]
     card: NicArguments,
-    /// Include the clone in this replication job
+    /// Include the clone in this replication job, to a host or to a site
     #[arg(long, value_name = "JOB")]
     replicate: Option<String>,
     /// When backup jobs leave the clone out [default: never]
@@ -357,6 +359,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
         Command::Delete { yes, target } => delete(target, *yes),
+        Command::Archives(command) => archives::run(command),
         Command::Switch(command) => switch::run(command),
     }
 }

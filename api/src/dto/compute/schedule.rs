@@ -7,7 +7,9 @@ use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
 use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, Time, TransferRate, VpsName, VpsProblem, VpsTask, escape_for_display, site_of};
+use super::{
+    ComputeView, HostName, Time, TransferRate, VpsName, VpsProblem, VpsTask, escape_for_display, site_of,
+};
 
 /// How far into the future a job's upcoming runs are listed.
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);

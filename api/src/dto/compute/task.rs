@@ -287,7 +287,11 @@ fn can_cancel(job: &Job) -> bool {
         && (job.awaits_idle()
             || !matches!(
                 job.work,
-                JobKind::Delete | JobKind::MakePool { .. } | JobKind::AdoptPool(_) | JobKind::ChangePool(_) | JobKind::Restart
+                JobKind::Delete
+                    | JobKind::MakePool { .. }
+                    | JobKind::AdoptPool(_)
+                    | JobKind::ChangePool(_)
+                    | JobKind::Restart
             ))
 }
 

@@ -314,7 +314,8 @@ impl ComputeView<'_> {
     /// A point at a site counts only without one in the cluster, since no failover can use it.
     pub(crate) fn recovery_status(self, vps: &decide::Vps) -> Option<VpsRecovery> {
         let plans = |is_to_site: bool| {
-            let own = self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            let own =
+                self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
             own.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, vps)));

@@ -2,7 +2,9 @@
 
 use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress};
 use http::StatusCode;
-use log_format::event::{BackupExclusion, LeftoverKind, OwnRules, PoolRef, Privilege, SnapshotPurpose, VpsSpec};
+use log_format::event::{
+    BackupExclusion, LeftoverKind, OwnRules, PoolRef, Privilege, SnapshotPurpose, VpsSpec,
+};
 use log_format::ids::{PointId, VpsId};
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundCopy, Newcomer, NicRequest, Refused,
@@ -23,7 +25,8 @@ use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/storage/adoptions", |call| Box::pin(adopt_pool(call))).may(Privilege::StorageEdit),
-    Route::get("/storage/pools/{name}/holdings", |call| Box::pin(list_holdings(call))).may(Privilege::StorageEdit),
+    Route::get("/storage/pools/{name}/holdings", |call| Box::pin(list_holdings(call)))
+        .may(Privilege::StorageEdit),
     Route::post("/storage/pools/{name}/holdings/{id}", |call| Box::pin(adopt_holding(call)))
         .may(Privilege::StorageEdit),
 ];
@@ -58,15 +61,21 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
         let pools = views.compute.host(host).map(|known| known.survey.pools.clone()).unwrap_or_default();
         (PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() }, pools)
     };
-    if let Some(pool) = pools.iter().find(|pool| pool.location.trim_end_matches('/') == path.trim_end_matches('/')) {
+    if let Some(pool) =
+        pools.iter().find(|pool| pool.location.trim_end_matches('/') == path.trim_end_matches('/'))
+    {
         return respond::json(StatusCode::ACCEPTED, &PoolAdoption { pool: pool.name.clone(), ..answer });
     }
-    let mut usual = std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
+    let mut usual =
+        std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
     let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
     answer.pool = name.or(free).unwrap_or_default();
     let command = RemoteCommand::AdoptPool(PoolRef { host, pool: answer.pool.clone() }, path);
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
-    respond::json(StatusCode::ACCEPTED, &PoolAdoption { log_index: started.log_index, task: started.task, ..answer })
+    respond::json(
+        StatusCode::ACCEPTED,
+        &PoolAdoption { log_index: started.log_index, task: started.task, ..answer },
+    )
 }
 
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an image
@@ -128,7 +137,8 @@ impl<'a> Found<'a> {
 
     /// Whether the pool has a volume that the cluster is neither removing nor test-booting.
     fn has_volume(self) -> bool {
-        let mut left = self.compute.leftovers().map(|(left, _)| left).filter(|left| left.vps == self.held.vps);
+        let mut left =
+            self.compute.leftovers().map(|(left, _)| left).filter(|left| left.vps == self.held.vps);
         self.held.copies.iter().any(|copy| copy.point.is_none())
             && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
             && self.compute.open_jobs().all(|job| job.id.get() != self.held.vps.get())
@@ -164,15 +174,22 @@ impl<'a> Found<'a> {
     /// The first label of the guest's host name, if that is a name and is free.
     fn proposed_name(self) -> String {
         let own = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
-        let own = own.map(str::to_ascii_lowercase).filter(|name| is_name(name) && self.compute.named(name).is_none());
+        let own = own
+            .map(str::to_ascii_lowercase)
+            .filter(|name| is_name(name) && self.compute.named(name).is_none());
         own.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.vps.to_string()))
     }
 
     fn network(self, own: &ManifestAddress) -> HoldingNetwork {
-        let holds_address = self.compute.networks().any(|network| network.range.contains(&own.address.addr()));
+        let holds_address =
+            self.compute.networks().any(|network| network.range.contains(&own.address.addr()));
         HoldingNetwork {
             // People paste this name into a shell.
-            name: if is_name(&own.network.to_ascii_lowercase()) { own.network.clone() } else { ADOPTED.to_owned() },
+            name: if is_name(&own.network.to_ascii_lowercase()) {
+                own.network.clone()
+            } else {
+                ADOPTED.to_owned()
+            },
             range: own.address.trunc().to_string(),
             gateway: own.gateway.map(|gateway| gateway.to_string()),
             exists: holds_address || self.compute.network(&own.network).is_some(),
@@ -181,7 +198,8 @@ impl<'a> Found<'a> {
 
     fn shown(self) -> dto::Holding {
         let (spec, cards) = (self.spec(), self.manifest().into_iter().flat_map(|manifest| &manifest.cards));
-        let mut networks = Vec::from_iter(cards.flat_map(|card| &card.addresses).map(|own| self.network(own)));
+        let mut networks =
+            Vec::from_iter(cards.flat_map(|card| &card.addresses).map(|own| self.network(own)));
         networks.dedup();
         dto::Holding {
             id: self.held.vps.to_string(),
@@ -236,7 +254,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
     let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
     let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
-    let held = held.ok_or_else(|| Refused::NotFound("virtual server", typed))?;
+    let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
     let (mut spec, is_new_server, mut index) = {
         let views = app.ports.reads.views();
         let found = Found { compute: &views.compute, place: &place, held };
@@ -246,7 +264,8 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
     // The server comes first: its labelled snapshots would become backups without it.
     if is_new_server {
-        let card = card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
+        let card =
+            card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
         let new = Newcomer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
         let command = RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new));
         index = write.submit(&app.ports, body(command)).await?;
@@ -258,11 +277,15 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     };
     for chunk in copies.chunks(FoundCopy::MAX) {
         let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
-        index = part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
+        index =
+            part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
     }
     let listed = count_listed(&app.ports.reads.views().compute, &place, &copies);
     let name = dto::escape_for_display(&spec.name);
-    respond::json(StatusCode::OK, &HoldingAdopted { log_index: index.get(), name, server: is_new_server, ..listed })
+    respond::json(
+        StatusCode::OK,
+        &HoldingAdopted { log_index: index.get(), name, server: is_new_server, ..listed },
+    )
 }
 
 /// Counts what the log has made of these copies.

@@ -44,7 +44,8 @@ struct ExportQuery {
 async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     if let ExportQuery { point: Some(typed) } = call.query()? {
         call.catch_up_with_log().await;
-        let point = readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
+        let point =
+            readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
         return export_point(call, point).await;
     }
     let visit = ServerAccess::of_server(&mut call).await?;
@@ -77,7 +78,8 @@ async fn export_point(mut call: Call, point: Point) -> Result<Response, ApiError
         let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());
         Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
     };
-    let (name, pool) = (format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string()), point.place.pool.clone());
+    let (name, pool) =
+        (format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string()), point.place.pool.clone());
     visit.record(GuestAccess::Export(Some(point.id))).await?;
     let request = match visit.repository_of(&point).await? {
         Some(access) => SessionRequest::Repository(access, RepositorySession::Export(pool, manifest)),
@@ -102,7 +104,11 @@ struct ImportQuery {
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
-pub(super) fn card_for(had_card: bool, wanted: NicRequest, isolated: bool) -> Result<Option<NicRequest>, ApiError> {
+pub(super) fn card_for(
+    had_card: bool,
+    wanted: NicRequest,
+    isolated: bool,
+) -> Result<Option<NicRequest>, ApiError> {
     let is_chosen = wanted != NicRequest::default();
     if isolated && is_chosen {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
@@ -167,20 +173,23 @@ async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), Api
     head.finish().map_err(no_export)
 }
 
-async fn send_archive(
-    call: &mut Call,
-    job: JobId,
-    body: &mut BodyParts,
-) -> Result<(), ApiError> {
-    let found = call.app.ports.reads.views().compute.job(job).and_then(|job| {
-        Some((job.subject.clone()?, job.at.clone(), job.epoch))
-    });
+async fn send_archive(call: &mut Call, job: JobId, body: &mut BodyParts) -> Result<(), ApiError> {
+    let found = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .job(job)
+        .and_then(|job| Some((job.subject.clone()?, job.at.clone(), job.epoch)));
     let (subject, at, epoch) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
     let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::VpsEdit);
     let request = ArchiveSession::Import(at.pool, Fence { vps: subject.id, epoch });
     let session = visit.open(SessionRequest::Archive(request)).await?;
-    send_body(&visit, session, body).await?.map_err(|problem| match problem.code {
-        ProblemCode::CorruptStream => api_error(Problem { code: ProblemCode::Invalid, ..problem }),
-        _other => api_error(problem),
+    send_body(&visit, session, body).await?.map_err(|problem| {
+        // A damaged file is the caller's input, and no failure of the host.
+        let code =
+            if problem.code == ProblemCode::CorruptStream { ProblemCode::Invalid } else { problem.code };
+        api_error(Problem { code, ..problem })
     })
 }

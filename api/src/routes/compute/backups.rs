@@ -41,7 +41,11 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let (now, sees_all) = (context.now(), call.rights()?.reaches_all());
     context.json(&context.view(|views| {
         let is_seen = |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
-        let items = views.compute.datasets().filter(is_seen).map(|dataset| ComputeView::new(views, now).dataset(dataset));
+        let items = views
+            .compute
+            .datasets()
+            .filter(is_seen)
+            .map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
     }))
 }
@@ -75,7 +79,11 @@ pub(super) struct PostDataset {
 /// The name of a host's first pool; empty if it has none, which the rules then say.
 pub(super) fn first_pool(app: &App, host: HostId) -> String {
     let views = app.ports.reads.views();
-    views.compute.host(host).and_then(|known| Some(known.survey.pools.first()?.name.clone())).unwrap_or_default()
+    views
+        .compute
+        .host(host)
+        .and_then(|known| Some(known.survey.pools.first()?.name.clone()))
+        .unwrap_or_default()
 }
 
 async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
@@ -97,10 +105,16 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
         return repositories::add(call, dataset, new).await;
     }
     if password.is_some() || variables.is_some() || with_state {
-        return Err(ApiError::invalid_field("restic", "a password, variables and the state need a repository"));
+        return Err(ApiError::invalid_field(
+            "restic",
+            "a password, variables and the state need a repository",
+        ));
     }
     let index = call.submit(CommandBody::compute(ComputeCommand::AddDataset(dataset))).await?;
-    respond::json(StatusCode::CREATED, &DatasetWritten { log_index: index.get(), ..DatasetWritten::default() })
+    respond::json(
+        StatusCode::CREATED,
+        &DatasetWritten { log_index: index.get(), ..DatasetWritten::default() },
+    )
 }
 
 #[derive(Deserialize)]

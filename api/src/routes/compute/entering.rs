@@ -129,7 +129,10 @@ impl ServerAccess {
             else {
                 return ApiError::new(
                     Code::Unauthenticated,
-                    format!("your session or token has ended, or has lost the privilege {}", self.privilege.name()),
+                    format!(
+                        "your session or token has ended, or has lost the privilege {}",
+                        self.privilege.name()
+                    ),
                 );
             };
             if rights.user.is_some() && MAX_TIME_WITHOUT_LEADER <= self.app.ports.reads.cluster().staleness {

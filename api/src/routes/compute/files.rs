@@ -80,15 +80,26 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         None => (ServerAccess::of_server(&mut call).await?, None),
         Some(typed) => {
             call.catch_up_with_log().await;
-            let point = readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
-            (ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?, Some(point))
+            let point = readable_point(
+                &call.app.ports.reads.views(),
+                call.rights()?,
+                call.path_value("vps"),
+                &typed,
+            )?;
+            (
+                ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?,
+                Some(point),
+            )
         }
     };
     let path = required_path(path)?;
     let name = path.rsplit('/').find(|part| !part.is_empty()).unwrap_or("root");
     let name = format!("{name}{}", if archive { ".tar" } else { "" });
-    visit.record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) }).await?;
-    let (file, cut) = (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.cut);
+    visit
+        .record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) })
+        .await?;
+    let (file, cut) =
+        (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.cut);
     if let Some(point) = &point
         && let Some(access) = visit.repository_of(point).await?
     {
@@ -96,7 +107,8 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         let session = visit.open(SessionRequest::Repository(access, request)).await?;
         return attachment(visit, session, cut, &name).await;
     }
-    let session = visit.open(SessionRequest::Download(file, point.map(|point| (point.place.pool, point.id)))).await?;
+    let session =
+        visit.open(SessionRequest::Download(file, point.map(|point| (point.place.pool, point.id)))).await?;
     Ok(named(stream_output(visit, (None, session), cut), &name))
 }
 
@@ -106,8 +118,11 @@ fn named(mut response: Response, name: &str) -> Response {
         .into_iter()
         .find_map(|ending| Some((name.strip_suffix(ending)?, ending)))
         .unwrap_or((name, ""));
-    let disposition = format!("attachment; filename*=UTF-8''{}{ending}", utf8_percent_encode(stem, NON_ALPHANUMERIC));
-    response.headers_mut().extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
+    let disposition =
+        format!("attachment; filename*=UTF-8''{}{ending}", utf8_percent_encode(stem, NON_ALPHANUMERIC));
+    response
+        .headers_mut()
+        .extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
     response
 }
 
@@ -137,7 +152,12 @@ fn ended_by_host() -> ApiError {
 
 /// Finds the snapshot to read from, preferring a copy on a host that answers. A backup is also
 /// found by the name or the id of its deleted server.
-pub(super) fn readable_point(views: &ReadModels, rights: &Rights, server: &str, typed: &str) -> Result<Point, ApiError> {
+pub(super) fn readable_point(
+    views: &ReadModels,
+    rights: &Rights,
+    server: &str,
+    typed: &str,
+) -> Result<Point, ApiError> {
     let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
     let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
         Some(Ok(id)) => id,
@@ -154,7 +174,10 @@ pub(super) fn readable_point(views: &ReadModels, rights: &Rights, server: &str, 
     let copies = views.compute.points().filter(|point| point.id == id).filter(is_of_server);
     // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.
     let best = copies.min_by_key(|point| {
-        (!shown.is_active(point.place.host), matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
+        (
+            !shown.is_active(point.place.host),
+            matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)),
+        )
     });
     Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
 }
@@ -217,7 +240,10 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 }
 
 pub(super) fn discard_rest(mut parts: BodyParts) {
-    tokio::spawn(timeout(FAILED_UPLOAD_DRAIN_TIME, async move { while let Some(Ok(_)) = parts.next().await {} }));
+    tokio::spawn(timeout(
+        FAILED_UPLOAD_DRAIN_TIME,
+        async move { while let Some(Ok(_)) = parts.next().await {} },
+    ));
 }
 
 /// Sends a request's body into a session. The inner result is that of the engine service.
@@ -239,18 +265,15 @@ pub(super) async fn send_body(
 }
 
 /// The next part of a request's body; `None` at its end.
-pub(super) async fn next_part(
-    parts: &mut BodyParts,
-) -> Result<Option<Bytes>, ApiError> {
+pub(super) async fn next_part(parts: &mut BodyParts) -> Result<Option<Bytes>, ApiError> {
     let part = timeout(MAX_UPLOAD_PAUSE, parts.next()).await.ok().and_then(|part| part.transpose().ok());
-    part.ok_or_else(|| ApiError::new(Code::IncompleteBody, "the copy was interrupted, and nothing was changed"))
+    part.ok_or_else(|| {
+        ApiError::new(Code::IncompleteBody, "the copy was interrupted, and nothing was changed")
+    })
 }
 
 /// Forwards a request's body to the engine service. Returns only if the body is cut short.
-async fn forward_body(
-    parts: &mut BodyParts,
-    input: mpsc::Sender<Frame>,
-) -> ApiError {
+async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
     loop {
         let frames = match next_part(parts).await {
             Ok(Some(part)) => Vec::from_iter(part.chunks(MAX_BODY).map(|bytes| Frame::Data(bytes.to_vec()))),

@@ -12,7 +12,7 @@ use warp::reply::Response;
 use super::batch::{Batch, Next};
 use super::idle::{PostWhenIdle, command_for, fetch_calls};
 use super::switch::takeover_target;
-use super::{find_host, quoted};
+use super::{find_host, quoted, request_missing_bridge_reports};
 use crate::dto::compute::{ComputeView, has_left};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;

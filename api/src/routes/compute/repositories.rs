@@ -57,7 +57,8 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
     let made = password.is_none().then(|| auth::draw_password(&app.ports.random)).transpose()?;
     let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
-    let secrets = seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;
+    let secrets =
+        seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;
     let command = RemoteCommand::AddRepository(dataset, Repository { location, secrets, keeps_state });
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     let answer = DatasetWritten { log_index: started.log_index, task: started.task, password: made };
@@ -97,7 +98,12 @@ impl PatchDataset {
             monthly: self.keep_monthly.unwrap_or(before.retention.monthly),
         };
         let place = PoolRef { host, pool: self.pool.clone().unwrap_or(usual_pool) };
-        Ok(Dataset { name: before.name, place, retention, is_checked: self.check.unwrap_or(before.is_checked) })
+        Ok(Dataset {
+            name: before.name,
+            place,
+            retention,
+            is_checked: self.check.unwrap_or(before.is_checked),
+        })
     }
 }
 
@@ -122,7 +128,8 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         (Some(password), Some(variables)) => Some(RepositorySecrets { password, variables }),
         (password, variables) => {
             let old = open(&app, repository.secrets.clone()).await?;
-            let (password, variables) = (password.unwrap_or(old.password), variables.unwrap_or(old.variables));
+            let (password, variables) =
+                (password.unwrap_or(old.password), variables.unwrap_or(old.variables));
             Some(RepositorySecrets { password, variables })
         }
     };
@@ -131,7 +138,10 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     }
     let command = ComputeCommand::Remote(RemoteCommand::ChangeRepository(dataset, repository));
     let started = start_task(&app, &write, command).await?;
-    respond::json(StatusCode::OK, &DatasetWritten { log_index: started.log_index, task: started.task, password: None })
+    respond::json(
+        StatusCode::OK,
+        &DatasetWritten { log_index: started.log_index, task: started.task, password: None },
+    )
 }
 
 /// restic drops the white space around a password that it reads from a file, but not from a

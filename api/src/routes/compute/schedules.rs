@@ -265,7 +265,8 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let (before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
     let failover = form.changed_failover(&before.destination, policy)?;
-    let fixed = [("name", &form.name), ("to", &form.to), ("to_site", &form.to_site), ("dataset", &form.dataset)];
+    let fixed =
+        [("name", &form.name), ("to", &form.to), ("to_site", &form.to_site), ("dataset", &form.dataset)];
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
         return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
     }
@@ -331,7 +332,8 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
     let servers: Vec<(HostId, VpsId)> = {
         let views = app.ports.reads.views();
-        let selected = views.compute.servers().filter(|vps| Some(vps.place.host) != to && vps.is_in(&selection));
+        let selected =
+            views.compute.servers().filter(|vps| Some(vps.place.host) != to && vps.is_in(&selection));
         selected.map(|vps| (vps.place.host, vps.id)).collect()
     };
     let (from, measured) = match (to, &to_site) {
@@ -341,7 +343,10 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
                 let advice = format!("{} sends its copies here and keeps none; measure there", quoted(site));
                 return Err(ApiError::invalid_field("to_site", advice));
             }
-            (app.ports.reads.cluster().this, app.ports.engines.measure_site(site.clone()).await.map_err(site_error)?)
+            (
+                app.ports.reads.cluster().this,
+                app.ports.engines.measure_site(site.clone()).await.map_err(site_error)?,
+            )
         }
         _ => return Err(ApiError::invalid_field("to", "give a host or a site")),
     };
@@ -373,7 +378,11 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Measures from the host that has most of these servers, and returns that host too.
-async fn measure_to_host(app: &App, servers: &[(HostId, VpsId)], to: HostId) -> Result<(HostId, Rate), ApiError> {
+async fn measure_to_host(
+    app: &App,
+    servers: &[(HostId, VpsId)],
+    to: HostId,
+) -> Result<(HostId, Rate), ApiError> {
     let mut counts = BTreeMap::<HostId, usize>::new();
     servers.iter().for_each(|(host, _)| *counts.entry(*host).or_default() += 1);
     let from = counts

@@ -100,7 +100,8 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     rights.need(Privilege::ReplicationEdit)?;
     need_all_partitions(rights)?;
     if !is_name(name) {
-        let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
+        let advice =
+            format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
         return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice }.into());
     }
     if !call.app.ports.reads.views().compute.has_level_12() {
@@ -139,7 +140,8 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     let PostSiteInvitation { name, quota_bytes, keep_days, partition, address, host } =
         call.secret_json().await?;
     let (before, app) = (check_pairing(&mut call, &name, true).await?, call.app.clone());
-    let former_host = before.as_ref().and_then(Site::terms).map(|terms| terms.host).filter(|_| host.is_none());
+    let former_host =
+        before.as_ref().and_then(Site::terms).map(|terms| terms.host).filter(|_| host.is_none());
     let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
     let draft = app.ports.engines.draft_invitation(before.map(|site| site.id), host, address);
     let draft = draft.await.map_err(api_error)?;
@@ -154,7 +156,8 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     };
     let index = call.submit(CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(new)))).await?;
     let views = app.ports.reads.views();
-    let valid_until = views.compute.site(&name).and_then(|state| Some(state.site.terms()?.invitation?.1.into()));
+    let valid_until =
+        views.compute.site(&name).and_then(|state| Some(state.site.terms()?.invitation?.1.into()));
     let answer = SiteInvitation { log_index: index.get(), invitation: draft.text, valid_until };
     respond::json(StatusCode::CREATED, &answer)
 }

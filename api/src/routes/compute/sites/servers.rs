@@ -97,10 +97,14 @@ impl PostSiteServers {
             return Err(Refused::Conflict("wrong_side", detail).into());
         }
         // A server that was deleted and made again at the source has its name twice.
-        let mut newest = Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
+        let mut newest =
+            Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
         newest.sort_by_key(|point| point.taken_at);
         let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
-        self.choose(known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
+        self.choose(
+            known.collect(),
+            &format!("has no recovery point here; see `palisade site points {site}`"),
+        )
     }
 }
 
@@ -149,7 +153,10 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("source_is_off", advice));
     }
     if point.is_some() && !chosen.is_single {
-        return Err(ApiError::invalid_field("point", "a recovery point belongs to one server; name that one"));
+        return Err(ApiError::invalid_field(
+            "point",
+            "a recovery point belongs to one server; name that one",
+        ));
     }
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
@@ -198,7 +205,9 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
         let part = write.part_named(format!("{networks:?}").as_bytes());
         match part.submit(&app.ports, CommandBody::ListNetworks { list: AddressList::Allow, items }).await {
             Ok(_) => allowed += networks.len(),
-            Err(error) if ![StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY].contains(&error.status()) => {
+            Err(error)
+                if ![StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY].contains(&error.status()) =>
+            {
                 return (allowed, Some(error.detail().to_owned()));
             }
             // One refused entry must not keep the others out.
@@ -223,8 +232,12 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let chosen = {
         let compute = &app.ports.reads.views().compute;
         let is_there = |id| compute.taken_over_by(id).is_some_and(|away| away.site == site);
-        let known = compute.servers().filter(|vps| is_there(vps.id)).map(|vps| (vps.profile.name.clone(), vps.id));
-        form.choose(known.collect(), &format!("is no server that {site} has taken over; see `palisade site list`"))?
+        let known =
+            compute.servers().filter(|vps| is_there(vps.id)).map(|vps| (vps.profile.name.clone(), vps.id));
+        form.choose(
+            known.collect(),
+            &format!("is no server that {site} has taken over; see `palisade site list`"),
+        )?
     };
     let started = start_for_each((app, write), &chosen, |compute, id| {
         Ok(follow_or(compute, id, Job::is_failback, RemoteCommand::FailBack(id)))

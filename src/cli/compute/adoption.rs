@@ -1,0 +1,253 @@
+//! `palisade storage adopt`: takes in the pool of another cluster, with its servers and backups.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it asks, and looks for files")]
+
+use std::collections::BTreeSet;
+use std::io::IsTerminal;
+use std::path::Path;
+
+use api::compute::{Holding, HoldingAdopted, PoolAdoption};
+use clap::Args;
+use engine_protocol::bytes_in_words;
+use serde_json::{Value, json};
+
+use super::storage::ensure_engine_service_runs;
+use super::tasks::wait_until_task_ends;
+use super::{parse_items, parse_response, parse_size, query_string, resource_path, send, short_id, shown};
+use crate::cli::client::{escaped, named};
+use crate::cli::print::{counted, plain};
+use crate::cli::table::items;
+use crate::cli::{Failure, Host, ask};
+
+/// The answer that gives a server no network card.
+const NO_NETWORK: &str = "none";
+/// How often a question is asked before its server is left out.
+const MAX_TRIES: usize = 3;
+
+#[derive(Args)]
+pub(in crate::cli) struct Adopt {
+    /// The pool's folder or loop file, or for zfs its dataset
+    #[arg(long, value_name = "PATH", value_parser = named)]
+    path: String,
+    /// The name that the pool gets [default: adopted]
+    #[arg(long)]
+    name: Option<String>,
+    /// The host that has the pool. Its engine service must run [default: the host that receives
+    /// this command]
+    #[arg(long = "host", value_name = "HOST")]
+    on: Option<String>,
+    /// Adopt only this server, by its name or the first digits of its id
+    #[arg(long, value_name = "NAME", value_parser = named)]
+    vps: Option<String>,
+    /// With --vps, the name that the server gets [default: the name that it had]
+    #[arg(long = "as", value_name = "NAME", requires = "vps")]
+    new_name: Option<String>,
+    /// The memory of the servers that the pool does not describe, or of the one in --vps [default:
+    /// 512M]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    memory: Option<u64>,
+    /// The servers' network [default: the network that each had]
+    #[arg(long, value_name = "NAME")]
+    network: Option<String>,
+    /// Adopt the servers without a network card
+    #[arg(long, conflicts_with = "network")]
+    isolated: bool,
+    /// Do not start the servers
+    #[arg(long)]
+    no_start: bool,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
+    let (host, pool) = (&arguments.host, adopt_pool(arguments)?);
+    let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
+    let listed =
+        ask(host, "GET", &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])), None)?;
+    let mut new = chosen(parse_items(items(&listed))?, arguments.vps.as_deref())?;
+    new.retain(|held| is_new_server(held) || 0 < held.new_copies);
+    if new.is_empty() {
+        println!("it holds no server and no backup that the cluster lacks");
+    }
+    let (mut left_out, mut started) = (Vec::new(), Vec::new());
+    for held in &new {
+        let adopted = arguments.form_for(held).and_then(|mut form| {
+            form["host"] = json!(pool.host.id);
+            parse_response::<HoldingAdopted>(&send(
+                host,
+                "POST",
+                &format!("{path}/{}", escaped(&held.id)),
+                form,
+            )?)
+        });
+        match adopted {
+            Ok(adopted) => {
+                println!("{}", format_adopted(&adopted, held));
+                started.extend(adopted.server.then_some(held));
+            }
+            Err(Failure::Refused(why) | Failure::Usage(why)) => {
+                println!("{} ({}) is left out: {}", plain(&held.name), short_id(&held.id), plain(&why));
+                left_out.push(held);
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    let settle = |held: &&Holding| {
+        shown::wait_until_settled(host, &held.id).map(|vps| println!("{}", shown::format_location(&vps)))
+    };
+    let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
+    if !left_out.is_empty() {
+        missing_networks(&left_out).iter().for_each(|command| println!("{command}"));
+        let count = counted(left_out.len() as u64, "server is", "servers are");
+        failures.push(Failure::Refused(format!(
+            "{count} left out; nothing is lost, and this command can be repeated"
+        )));
+    }
+    let last = failures.pop();
+    failures.iter().for_each(Failure::print);
+    last.map_or(Ok(()), Err)
+}
+
+fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption, Failure> {
+    let mut path = path.clone();
+    if on.is_none() && !host.is_remote() {
+        ensure_engine_service_runs(&host.load()?)?;
+        // A name that is no file here is that of a ZFS dataset.
+        if let Ok(found) = Path::new(&path).canonicalize() {
+            path = found.to_string_lossy().into_owned();
+        }
+    }
+    let form = json!({ "path": path, "name": name, "host": on });
+    let pool: PoolAdoption = parse_response(&send(host, "POST", "/storage/adoptions", form)?)?;
+    let (name, on) = (plain(&pool.pool), plain(&pool.host.name));
+    match &pool.task {
+        Some(task) => {
+            wait_until_task_ends(host, task).map(|_| println!("adopted the pool {name} on {on}"))?
+        }
+        None => println!("{on} has this pool already, as {name}"),
+    }
+    Ok(pool)
+}
+
+/// The server that `--vps` names, or else all.
+fn chosen(all: Vec<Holding>, typed: Option<&str>) -> Result<Vec<Holding>, Failure> {
+    let Some(typed) = typed else { return Ok(all) };
+    let has_name = all.iter().any(|held| held.name == typed);
+    let is_meant = |held: &&Holding| if has_name { held.name == typed } else { held.id.starts_with(typed) };
+    let found = Vec::from_iter(all.iter().filter(is_meant).cloned());
+    if found.len() == 1 {
+        return Ok(found);
+    }
+    let names =
+        Vec::from_iter(all.iter().map(|held| format!("{} ({})", plain(&held.name), short_id(&held.id))));
+    let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    Err(Failure::Refused(format!("'{}' names no single server of this pool; it has {names}", plain(typed))))
+}
+
+const fn is_new_server(held: &Holding) -> bool {
+    held.has_volume && !held.known
+}
+
+impl Adopt {
+    /// What the request says about a server. A terminal is asked for what neither the pool nor the
+    /// options say.
+    fn form_for(&self, held: &Holding) -> Result<Value, Failure> {
+        let mut form = json!({
+            "name": self.new_name, "network": self.network, "isolated": self.isolated, "start": !self.no_start,
+            "memory_bytes": self.memory.filter(|_| !held.described || self.vps.is_some()),
+        });
+        if held.described || self.network.is_some() || self.isolated {
+            return Ok(form);
+        }
+        if !std::io::stdin().is_terminal() {
+            let advice = format!(
+                "the pool does not describe it; add `--vps {} --as NAME --memory SIZE`, and `--network NAME` or `--isolated`",
+                short_id(&held.id)
+            );
+            return if is_new_server(held) { Err(Failure::Refused(advice)) } else { Ok(form) };
+        }
+        eprintln!("The pool does not describe {} ({}).", plain(&held.name), short_id(&held.id));
+        if self.new_name.is_none() {
+            form["name"] = json!(question("Its name", Some(&held.name), |name| Ok(name.to_owned()))?);
+        }
+        if self.memory.is_none() {
+            form["memory_bytes"] =
+                json!(question("Its memory", Some(&bytes_in_words(held.memory_bytes)), parse_size)?);
+        }
+        if is_new_server(held) {
+            match question(&format!("Its network, or {NO_NETWORK}"), None, |name| Ok(named(name)?))? {
+                none if none == NO_NETWORK => form["isolated"] = json!(true),
+                network => form["network"] = json!(network),
+            }
+        }
+        Ok(form)
+    }
+}
+
+fn question<T>(
+    text: &str,
+    usual: Option<&str>,
+    parse: impl Fn(&str) -> Result<T, String>,
+) -> Result<T, Failure> {
+    for _ in 0..MAX_TRIES {
+        eprint!("{text}{}: ", usual.map(|usual| format!(" [{}]", plain(usual))).unwrap_or_default());
+        let mut typed = String::new();
+        if std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)? == 0 {
+            break;
+        }
+        let answer = Some(typed.trim()).filter(|typed| !typed.is_empty()).or(usual).unwrap_or_default();
+        match parse(answer) {
+            Ok(value) => return Ok(value),
+            Err(why) => eprintln!("'{}': {why}", plain(answer)),
+        }
+    }
+    Err(Failure::Refused("a question about it has no answer".to_owned()))
+}
+
+fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
+    let dataset = plain(adopted.dataset.as_deref().unwrap_or_default());
+    let parts = [
+        adopted.server.then(|| "the server".to_owned()),
+        (0 < adopted.snapshots).then(|| counted(adopted.snapshots as u64, "snapshot", "snapshots")),
+        (0 < adopted.backups)
+            .then(|| format!("{} in {dataset}", counted(adopted.backups as u64, "backup", "backups"))),
+    ];
+    let restore = adopted.newest_backup.as_ref().filter(|_| !adopted.server && !held.known);
+    let restore = restore
+        .map(|id| format!("; `palisade backup restore {}` makes a server of the newest", short_id(id)));
+    let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+    format!("{}: adopted {parts}{}", plain(&adopted.name), restore.unwrap_or_default())
+}
+
+/// The commands that add the networks which these servers had.
+fn missing_networks(servers: &[&Holding]) -> BTreeSet<String> {
+    let networks = servers.iter().flat_map(|held| &held.networks).filter(|network| !network.exists);
+    let command = networks.filter_map(|network| {
+        let [name, range, gateway] =
+            [&network.name, &network.range, network.gateway.as_ref()?].map(|text| plain(text));
+        Some(format!(
+            "to add the network {name} as it was: palisade network add {name} {range} --gateway {gateway}"
+        ))
+    });
+    command.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_chosen_by_its_name_or_else_by_its_id() {
+        let held = |(id, name): (&str, &str)| Holding {
+            id: id.to_owned(),
+            name: name.to_owned(),
+            ..Holding::default()
+        };
+        let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(held));
+        let choose = |typed| chosen(all.clone(), Some(typed)).map(|found| found[0].id.clone());
+        assert_eq!([choose("ab02").unwrap(), choose("ab").unwrap()], ["ab02", "cd03"]);
+        for typed in ["pbx1", "ab0", "other"] {
+            assert!(choose(typed).unwrap_err().to_string().ends_with("pbx1 (ab01), pbx1 (ab02), ab (cd03)"));
+        }
+    }
+}

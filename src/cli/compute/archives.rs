@@ -1,0 +1,224 @@
+//! `palisade vps export` and `vps import`: a server as one `.tar.zst`. The data travels part by
+//! part, and an export gets its name only once it is whole.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
+
+use std::fs::{self, File};
+use std::io::{self, IsTerminal, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::anyhow;
+use clap::{Args, Subcommand};
+use engine_protocol::bytes_in_words;
+
+use super::copy::{STANDARD_STREAM, interrupted, send_stream, until_signal};
+use super::tasks::{Wait, clear_status_line, show_status_line};
+use super::{NameArguments, query_string, resource_path, shown};
+use crate::cli::client::{ClientError, named};
+use crate::cli::print::plain;
+use crate::cli::{Failure, Host, block_on, checked};
+
+/// The status line changes after this many bytes.
+const PROGRESS_STEP: u64 = 4 << 20;
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Write a virtual server with its settings into one .tar.zst, while it runs
+    ///
+    /// `palisade vps export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It holds
+    /// the server's passwords, and is not encrypted.
+    Export {
+        #[command(flatten)]
+        vps: NameArguments,
+        #[command(flatten)]
+        out: Out,
+        /// Export the snapshot with this label, or the recovery point or backup with this id
+        #[arg(long, value_name = "SNAPSHOT")]
+        from: Option<String>,
+    },
+    /// Make a virtual server from an export, in any kind of pool, and start it
+    ///
+    /// `palisade vps export pbx1 --out - | ssh other palisade vps import -` copies a server to
+    /// another cluster.
+    Import(Import),
+}
+
+/// Where an export goes.
+#[derive(Args)]
+pub(in crate::cli) struct Out {
+    /// The file to write, or - for standard output
+    #[arg(long, value_name = "FILE", value_parser = named)]
+    out: String,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Import {
+    /// The export, or - for standard input
+    #[arg(value_parser = named)]
+    file: String,
+    /// The new server's name [default: the name in the export]
+    #[arg(long = "as", visible_alias = "name", value_name = "NAME")]
+    name: Option<String>,
+    /// The new server's network [default: the network that it had]
+    #[arg(long, value_name = "NAME")]
+    network: Option<String>,
+    /// The new server's IP address [default: the address that it had, if that is free]
+    #[arg(long)]
+    address: Option<String>,
+    /// Import the server without a network card
+    #[arg(long, conflicts_with_all = ["network", "address"])]
+    isolated: bool,
+    /// The host that runs the server [default: as for `palisade vps create`]
+    #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
+    on: Option<String>,
+    /// The storage pool for the server's volume [default: the host's first]
+    #[arg(long, value_name = "NAME")]
+    pool: Option<String>,
+    /// The partition that owns the server [default: the one that it had, if you have that]
+    #[arg(long, value_name = "NAME")]
+    partition: Option<String>,
+    /// Do not start the server after importing it
+    #[arg(long)]
+    no_start: bool,
+    #[command(flatten)]
+    host: Host,
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Export { vps: NameArguments { name, host }, out, from } => {
+            let query = query_string(&[("point", from.as_deref())]);
+            out.export(host, &format!("{}/export?{query}", resource_path("vps", name)), name)
+        }
+        Command::Import(arguments) => import(arguments),
+    }
+}
+
+/// Counts what is written, and shows that on a terminal.
+struct Counted<W> {
+    inner: W,
+    bytes: u64,
+    verb: &'static str,
+}
+
+impl<W: Write> Write for Counted<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let (written, steps) = (self.inner.write(bytes)?, self.bytes / PROGRESS_STEP);
+        self.bytes += written as u64;
+        if steps != self.bytes / PROGRESS_STEP {
+            show_status_line(&format!("{} {}", self.verb, bytes_in_words(self.bytes)));
+        }
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+/// A private file beside its destination. Dropping it removes the file, unless it has its name.
+struct Draft {
+    file: File,
+    path: PathBuf,
+    destination: PathBuf,
+}
+
+impl Draft {
+    fn beside(typed: &Path) -> io::Result<Self> {
+        let destination = fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?;
+        let path = destination.with_file_name(format!(".palisade-export-{}.part", std::process::id()));
+        let file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+        Ok(Self { file, path, destination })
+    }
+
+    fn commit(self) -> io::Result<()> {
+        self.file.sync_all()?;
+        fs::rename(&self.path, &self.destination)
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        drop(fs::remove_file(&self.path));
+    }
+}
+
+impl Out {
+    /// Writes the export at this path of the API. `what` names it for the user.
+    pub(super) fn export(&self, host: &Host, url: &str, what: &str) -> Result<(), Failure> {
+        if let Some(stream) = self.stream()? {
+            // A signal ends this process as it ends the rest of its pipeline.
+            return block_on(self.fetch(host, url, &stream)).map(drop);
+        }
+        let draft = Draft::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
+        let bytes = until_signal(self.fetch(host, url, &draft.file))??;
+        draft.commit().map_err(|error| self.unwritable(&error))?;
+        println!("exported {} to {}: {}", plain(what), plain(&self.out), bytes_in_words(bytes));
+        Ok(())
+    }
+
+    /// Opens standard output, a named pipe or a device; `None` for a regular file.
+    fn stream(&self) -> Result<Option<File>, Failure> {
+        let usage =
+            |why: &str| Err(Failure::Usage(format!("{why}; name a file, such as --out pbx1.tar.zst")));
+        let opened = match fs::metadata(&self.out) {
+            _ if self.out == STANDARD_STREAM => io::stdout().as_fd().try_clone_to_owned().map(File::from),
+            Ok(found) if found.is_dir() => return usage(&format!("'{}' is a folder", plain(&self.out))),
+            Ok(found) if !found.is_file() => File::options().write(true).open(&self.out),
+            Ok(_) | Err(_) => return Ok(None),
+        };
+        match opened.map_err(|error| self.unwritable(&error))? {
+            stream if stream.is_terminal() => usage("a terminal cannot show an export"),
+            stream => Ok(Some(stream)),
+        }
+    }
+
+    /// Returns the number of bytes.
+    async fn fetch(&self, host: &Host, url: &str, file: &File) -> Result<u64, Failure> {
+        let mut out = Counted { inner: file, bytes: 0, verb: "exported" };
+        let answer = host.client()?.fetch_file(url, &mut out).await;
+        clear_status_line();
+        checked(answer.map_err(|error| match error {
+            ClientError::Body(cause) => self.unwritable(&cause),
+            other => interrupted(other, "the export was interrupted, and is not whole"),
+        })?)?;
+        Ok(out.bytes)
+    }
+
+    fn unwritable(&self, cause: &dyn std::fmt::Display) -> Failure {
+        anyhow!("write the export to '{}': {cause}", plain(&self.out)).into()
+    }
+}
+
+fn import(arguments: &Import) -> Result<(), Failure> {
+    let Import { file, name, network, address, isolated, on, pool, partition, no_start, host } = arguments;
+    let opened = if file == STANDARD_STREAM {
+        io::stdin().as_fd().try_clone_to_owned().map(File::from)
+    } else {
+        File::open(file)
+    };
+    let mut input = opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", plain(file))))?;
+    if input.is_terminal() {
+        return Err(Failure::Usage("an export cannot be typed; name its file, or pipe it in".to_owned()));
+    }
+    let query = query_string(&[
+        ("name", name.as_deref()),
+        ("network", network.as_deref()),
+        ("address", address.as_deref()),
+        ("isolated", isolated.then_some("true")),
+        ("host", on.as_deref()),
+        ("pool", pool.as_deref()),
+        ("partition", partition.as_deref()),
+        ("start", no_start.then_some("false")),
+    ]);
+    let copy = move |inner: &mut dyn Write| {
+        io::copy(&mut input, &mut Counted { inner, bytes: 0, verb: "imported" }).map(drop)
+    };
+    let url = format!("/vps-imports?{query}");
+    let started = block_on(send_stream(host, ("POST", &url), file, copy));
+    clear_status_line();
+    let task = Wait { no_wait: false }.wait_for_task(host, &started?)?;
+    task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
+}

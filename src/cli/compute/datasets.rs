@@ -1,0 +1,265 @@
+//! `palisade backup dataset`: the pools and restic repositories that hold backups.
+
+mod env_file;
+
+use std::path::PathBuf;
+
+use api::compute::{Dataset, DatasetWritten};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::rows::TableLayout;
+use super::tasks::wait_until_task_ends;
+use super::{
+    List, NameArguments, format_time, parse_items, parse_response, problem_text, resource_path, send,
+};
+use crate::cli::print::{counted, plain};
+use crate::cli::table::items;
+use crate::cli::{Failure, Format, Host, ask, secret};
+
+const TABLE: TableLayout<Dataset, 6> = TableLayout {
+    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
+    row: |dataset| {
+        let counts = [
+            (dataset.keep_last, "last"),
+            (dataset.keep_daily, "daily"),
+            (dataset.keep_weekly, "weekly"),
+            (dataset.keep_monthly, "monthly"),
+        ];
+        let keeps =
+            counts.iter().filter(|(count, _)| 0 < *count).map(|(count, name)| format!("{count} {name}"));
+        [
+            plain(&dataset.name),
+            plain(&dataset.host.name),
+            plain(&dataset.pool),
+            dataset.backups.to_string(),
+            keeps.collect::<Vec<_>>().join(", "),
+            if dataset.check { "yes" } else { "no" }.to_owned(),
+        ]
+    },
+    empty: "no datasets; `palisade backup dataset add NAME` adds one",
+};
+
+/// The table if any dataset is in a repository.
+const REPOSITORY_TABLE: TableLayout<Dataset, 8> = TableLayout {
+    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED", "REPOSITORY", "CLUSTER STATE"],
+    row: |dataset| {
+        let ([name, host, pool, backups, keeps, checked], repository) =
+            ((TABLE.row)(dataset), dataset.repository.as_ref());
+        let location = repository.map(|own| plain(&own.location)).unwrap_or_default();
+        let state = repository
+            .filter(|own| own.with_state)
+            .map(|own| own.state_backed_up_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time));
+        [name, host, pool, backups, keeps, checked, location, state.unwrap_or_default()]
+    },
+    empty: TABLE.empty,
+};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
+    ///
+    /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file keys.env`
+    /// keeps them in a restic repository, which is made if there is none. The backups that it has
+    /// already are listed, so a new cluster can restore them.
+    Add {
+        #[command(flatten)]
+        dataset: NameArguments,
+        /// The host that stores the backups, ideally one that runs none of the servers [default:
+        /// the host that receives this command]
+        #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
+        on: Option<String>,
+        /// The pool for the backups, of the same kind as the servers' pools. With --restic it only
+        /// restores and checks them [default: the host's first]
+        #[arg(long, value_name = "NAME")]
+        pool: Option<String>,
+        #[command(flatten)]
+        keep: Keep,
+        /// Test-boot each new backup without a network, to check that it starts and answers SIP
+        #[arg(long)]
+        check: bool,
+        /// Keep the backups in this restic repository: a full path, s3:URL/BUCKET,
+        /// sftp:USER@HOST:PATH or rest:URL. Without a password a new one is made, and shown once
+        #[arg(long, value_name = "REPOSITORY")]
+        restic: Option<String>,
+        #[command(flatten)]
+        keys: Keys,
+        /// Back the cluster's users, settings, lists and jobs up in the repository too
+        #[arg(long, requires = "restic")]
+        with_state: bool,
+    },
+    /// Change the settings or keys of a dataset in a restic repository, and open the repository
+    /// again
+    Set {
+        #[command(flatten)]
+        dataset: NameArguments,
+        /// The host that tidies the repository, and restores and checks its backups
+        #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
+        on: Option<String>,
+        /// The pool that restores and checks the backups
+        #[arg(long, value_name = "NAME")]
+        pool: Option<String>,
+        #[command(flatten)]
+        keep: Keep,
+        /// Whether each new backup is test-booted without a network
+        #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
+        check: Option<String>,
+        #[command(flatten)]
+        keys: Keys,
+        /// Whether the cluster's users, settings, lists and jobs are backed up there too
+        #[arg(long, value_parser = ["on", "off"], num_args = 0..=1, default_missing_value = "on", value_name = "STATE")]
+        with_state: Option<String>,
+    },
+    /// List the datasets
+    List(List),
+    /// Remove a dataset that no job uses. The backups in a restic repository stay there
+    Remove {
+        #[command(flatten)]
+        dataset: NameArguments,
+        /// Also remove the backups in the dataset
+        #[arg(long)]
+        with_backups: bool,
+    },
+}
+
+/// Which backups a dataset keeps.
+#[derive(Args)]
+pub(in crate::cli) struct Keep {
+    /// Keep the N newest backups of each server
+    #[arg(long = "keep-last", visible_alias = "keep", value_name = "N")]
+    last: Option<u16>,
+    /// Of older backups, keep the newest of each day for N days
+    #[arg(long = "keep-daily", value_name = "N")]
+    daily: Option<u16>,
+    /// Of older backups, keep the newest of each week for N weeks
+    #[arg(long = "keep-weekly", value_name = "N")]
+    weekly: Option<u16>,
+    /// Of older backups, keep the newest of each month for N months
+    #[arg(long = "keep-monthly", value_name = "N")]
+    monthly: Option<u16>,
+}
+
+impl Keep {
+    fn request_body(&self) -> Value {
+        json!({
+            "keep_last": self.last, "keep_daily": self.daily, "keep_weekly": self.weekly, "keep_monthly": self.monthly,
+        })
+    }
+}
+
+/// What opens a repository.
+#[derive(Args)]
+pub(in crate::cli) struct Keys {
+    /// Read the repository's password from standard input
+    #[arg(long)]
+    password_stdin: bool,
+    /// A file of NAME=VALUE lines with all keys for the repository's server, such as
+    /// AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It may have RESTIC_PASSWORD
+    #[arg(long, value_name = "FILE")]
+    env_file: Option<PathBuf>,
+}
+
+impl Keys {
+    fn add_to(&self, form: &mut Value) -> Result<(), Failure> {
+        let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
+        // A file that was written for restic itself has these two.
+        let [in_file, _] =
+            ["RESTIC_PASSWORD", "RESTIC_REPOSITORY"].map(|name| variables.as_mut()?.remove(name));
+        let typed = self.password_stdin.then(|| secret::read("repository's password", None)).transpose()?;
+        (form["password"], form["variables"]) = (json!(typed.or(in_file)), json!(variables));
+        Ok(())
+    }
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Add { dataset, on, pool, keep, check, restic, keys, with_state } => {
+            if restic.is_none() && (keys.password_stdin || keys.env_file.is_some()) {
+                return Err(Failure::Usage(
+                    "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
+                ));
+            }
+            let mut form = keep.request_body();
+            (form["name"], form["host"], form["pool"]) = (json!(dataset.name), json!(on), json!(pool));
+            (form["check"], form["restic"], form["with_state"]) =
+                (json!(check), json!(restic), json!(with_state.then_some(true)));
+            keys.add_to(&mut form)?;
+            add(dataset, form)?;
+        }
+        Command::Set { dataset: NameArguments { name, host }, on, pool, keep, check, keys, with_state } => {
+            let [check, with_state] =
+                [check, with_state].map(|state| json!(state.as_ref().map(|state| state == "on")));
+            let mut form = keep.request_body();
+            (form["host"], form["pool"], form["check"], form["with_state"]) =
+                (json!(on), json!(pool), check, with_state);
+            keys.add_to(&mut form)?;
+            let written: DatasetWritten =
+                parse_response(&send(host, "PATCH", &resource_path("datasets", name), form)?)?;
+            println!("changed the dataset {name}");
+            if let Some(task) = &written.task {
+                wait_until_task_ends(host, task)?;
+                println!(
+                    "its repository opens, and has {}",
+                    counted(count_backups(host, name)?, "backup", "backups")
+                );
+            }
+        }
+        Command::List(List { format, host }) => list(host, *format)?,
+        Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
+            let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
+            ask(host, "DELETE", &path, None)?;
+            println!("removed the dataset {name}");
+        }
+    }
+    Ok(())
+}
+
+fn add(NameArguments { name, host }: &NameArguments, form: Value) -> Result<(), Failure> {
+    let written: DatasetWritten = parse_response(&send(host, "POST", "/datasets", form)?)?;
+    // The task goes on if this command is interrupted, so the password is printed first.
+    if let Some(password) = &written.password {
+        println!("the password of the new repository, shown only now: {}", plain(password));
+        println!(
+            "keep it outside this cluster; without it no backup can be restored once the cluster is lost"
+        );
+    }
+    if let Some(task) = &written.task {
+        wait_until_task_ends(host, task).inspect_err(|_| {
+            if written.password.is_some() {
+                eprintln!("a repository that exists already needs its own password: add --password-stdin");
+            }
+        })?;
+        if let found @ 1.. = count_backups(host, name)? {
+            println!(
+                "the repository has {}; `palisade backup list --dataset {name}` shows each",
+                counted(found, "backup", "backups")
+            );
+        }
+    }
+    println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
+    Ok(())
+}
+
+fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
+    let all: Vec<Dataset> = parse_items(items(&ask(host, "GET", "/datasets", None)?))?;
+    Ok(all.iter().filter(|dataset| dataset.name == name).map(|dataset| dataset.backups as u64).sum())
+}
+
+fn list(host: &Host, format: Format) -> Result<(), Failure> {
+    let listed = ask(host, "GET", "/datasets", None)?;
+    let all: Vec<Dataset> = parse_items(items(&listed))?;
+    if format == Format::Jsonl || all.iter().all(|dataset| dataset.repository.is_none()) {
+        return TABLE.print(items(&listed), format);
+    }
+    REPOSITORY_TABLE.print_text(&all);
+    for dataset in &all {
+        if let Some(problem) = dataset.repository.as_ref().and_then(|own| own.problem.as_ref()) {
+            println!(
+                "the repository of {} has a problem: {}",
+                plain(&dataset.name),
+                problem_text(Some(problem))
+            );
+        }
+    }
+    Ok(())
+}

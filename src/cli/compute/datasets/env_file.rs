@@ -1,0 +1,59 @@
+//! Reads the variables for restic from a file of `NAME=VALUE` lines, as a shell or systemd has it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::cli::print::plain;
+use crate::cli::{Failure, secret};
+
+pub(super) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
+    let unusable =
+        |why: String| Failure::Usage(format!("read '{}': {why}", plain(&path.display().to_string())));
+    let bytes = crate::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    secret::warn_if_readable_by_others(path);
+    parse(&String::from_utf8(bytes).map_err(|_| unusable(crate::text_file::NOT_UTF8.to_owned()))?)
+        .map_err(unusable)
+}
+
+/// An error names the line and quotes nothing of it, since it may be a key.
+fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
+    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
+    let variables = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
+        variable(line).ok_or_else(|| {
+            format!("line {number} is not NAME=VALUE, as in AWS_ACCESS_KEY_ID=abc; give a key file as one line, from `base64 -w0 FILE`")
+        })
+    });
+    variables.collect()
+}
+
+fn variable(line: &str) -> Option<(String, String)> {
+    let (name, value) = line.strip_prefix("export ").unwrap_or(line).split_once('=')?;
+    let (name, value) = (name.trim(), value.trim());
+    let is_name = name.starts_with(|first: char| first.is_ascii_uppercase())
+        && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_');
+    let value = match ['"', '\''].into_iter().find_map(|quote| Some((quote, value.strip_prefix(quote)?))) {
+        Some((quote, rest)) => rest.strip_suffix(quote)?,
+        None => value,
+    };
+    is_name.then(|| (name.to_owned(), value.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_are_read_as_a_shell_or_an_editor_writes_them() {
+        let read = parse("\u{feff}# keys\r\nexport A_1='x y'\r\n\r\nB = \"c=#d\"\nC=e==\n").unwrap();
+        let pairs = Vec::from_iter(read.iter().map(|(name, value)| [name.as_str(), value]));
+        assert_eq!(pairs, [["A_1", "x y"], ["B", "c=#d"], ["C", "e=="]]);
+    }
+
+    #[test]
+    fn an_error_names_the_line_and_quotes_no_secret() {
+        for line in ["s3cret", "s3cret==", "KEY=\"s3cret", "=s3cret"] {
+            let error = parse(&format!("A=b\n{line}")).unwrap_err();
+            assert!(error.starts_with("line 2 ") && !error.contains("s3cret"), "{error}");
+        }
+    }
+}

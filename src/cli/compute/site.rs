@@ -1,0 +1,208 @@
+//! `palisade site`: pairs this cluster with another one, which keeps its copies or sends its own.
+
+mod servers;
+mod shown;
+
+use api::compute::{Site, SiteInvitation, SiteRemoval};
+use clap::{ArgGroup, Args, Subcommand};
+use serde_json::json;
+
+use super::{List, format_time, get, parse_response, parse_size_or_zero, resource_path, send};
+use crate::cli::client::named;
+use crate::cli::print::{counted, plain};
+use crate::cli::{DocumentFormat, Failure, Host, ask, secret};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// At the site: invite another cluster to send its copies here, and print the invitation
+    ///
+    /// `palisade site invite main --quota 500G > invitation` writes it to a file for `palisade site
+    /// add`. It works once. Inviting a source again voids its key, and keeps its recovery points.
+    Invite(Invite),
+    /// At the source: pair with a site. Its invitation is read from standard input
+    ///
+    /// After `palisade site add offsite < invitation`, a job copies there: `palisade replication add
+    /// geo --to-site offsite --every 4h`.
+    Add(SiteArguments),
+    /// List the sites that keep copies of this cluster, and the sources that send theirs here
+    List(List),
+    /// Show a site or a source, with its servers and networks
+    Show {
+        #[command(flatten)]
+        site: SiteArguments,
+        /// Output format
+        #[arg(long, value_enum, default_value = "text")]
+        format: DocumentFormat,
+    },
+    /// At the site: change the quota of a source, or how long its recovery points stay
+    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["quota", "keep_days"]))]
+    Set {
+        #[command(flatten)]
+        site: SiteArguments,
+        #[command(flatten)]
+        terms: Terms,
+    },
+    /// At the site: say which network stands for a network of the source after a takeover
+    ///
+    /// After `palisade site map main LAN --to DR`, the server 10.1.0.7 of LAN, 10.1.0.0/24, becomes
+    /// 10.9.0.7 in DR, 10.9.0.0/24, if that address is free.
+    Map {
+        #[command(flatten)]
+        site: SiteArguments,
+        /// The network's name at the source
+        #[arg(value_parser = named)]
+        network: String,
+        /// The network of this cluster
+        #[arg(long, value_name = "NETWORK", required_unless_present = "remove")]
+        to: Option<String>,
+        /// Remove the mapping instead
+        #[arg(long, conflicts_with = "to")]
+        remove: bool,
+    },
+    /// List the recovery points that a site keeps, the newest first
+    Points {
+        /// The name of the other cluster [default: all]
+        #[arg(value_parser = named)]
+        site: Option<String>,
+        #[command(flatten)]
+        list: List,
+    },
+    #[command(flatten)]
+    Servers(servers::Command),
+    /// End a pairing. The site keeps the recovery points that it has
+    Remove {
+        #[command(flatten)]
+        site: SiteArguments,
+        /// At the site: also remove the source's recovery points
+        #[arg(long)]
+        with_points: bool,
+    },
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct SiteArguments {
+    /// The name of the other cluster in this one
+    #[arg(value_name = "SITE", value_parser = named)]
+    name: String,
+    #[command(flatten)]
+    host: Host,
+}
+
+impl SiteArguments {
+    fn path(&self) -> String {
+        resource_path("sites", &self.name)
+    }
+}
+
+/// What a site grants a source.
+#[derive(Args)]
+#[group(skip)]
+pub(in crate::cli) struct Terms {
+    /// The most room that the source's copies may take, such as 500G; 0 means no limit, as at first
+    #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
+    quota: Option<u64>,
+    /// Keep the first recovery point of each day for N days, whatever the source asks; 7 at first
+    #[arg(long, value_name = "N")]
+    keep_days: Option<u16>,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Invite {
+    #[command(flatten)]
+    site: SiteArguments,
+    #[command(flatten)]
+    terms: Terms,
+    /// The partition that owns the copies [default: system]
+    #[arg(long, value_name = "NAME")]
+    partition: Option<String>,
+    /// The host that receives the copies [default: the one that has so far, or else the host that
+    /// receives this command]
+    #[arg(long = "host", value_name = "HOST")]
+    on: Option<String>,
+    /// Where the source reaches that host's cluster port, if that is behind NAT [default: the host's
+    /// cluster address]
+    #[arg(long, value_name = "HOST:PORT")]
+    address: Option<String>,
+}
+
+pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Invite(arguments) => invite(arguments)?,
+        Command::Add(SiteArguments { name, host }) => {
+            send(
+                host,
+                "POST",
+                "/sites",
+                json!({ "name": name, "invitation": secret::read("invitation", None)? }),
+            )?;
+            println!(
+                "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` copies there"
+            );
+        }
+        Command::List(List { format, host }) => shown::print_sites(host, *format)?,
+        Command::Show { site, format } => {
+            let found = ask(&site.host, "GET", &site.path(), None)?;
+            match format {
+                DocumentFormat::Text => shown::print_site(&parse_response(&found)?),
+                DocumentFormat::Json => println!("{found:#}"),
+            }
+        }
+        Command::Set { site, terms } => {
+            let form = json!({ "quota_bytes": terms.quota, "keep_days": terms.keep_days });
+            send(&site.host, "PATCH", &site.path(), form)?;
+            let changed: Site = get(&site.host, &site.path())?;
+            let (used, keeps) =
+                (shown::format_use(changed.used_bytes, changed.quota_bytes), shown::format_keeps(&changed));
+            println!("changed the source {}: it uses {used}; it keeps {keeps}", site.name);
+        }
+        Command::Map { site, network, to, .. } => map(site, network, to.as_deref())?,
+        Command::Points { site, list: List { format, host } } => {
+            shown::print_points(host, site.as_deref(), *format)?
+        }
+        Command::Servers(command) => servers::run(command)?,
+        Command::Remove { site, with_points } => {
+            let (name, path) = (&site.name, format!("{}?with_points={with_points}", site.path()));
+            match parse_response::<SiteRemoval>(&ask(&site.host, "DELETE", &path, None)?)?.points_kept {
+                0 => println!("removed the site {name}"),
+                kept => println!(
+                    "{name} can send no more copies; it stays listed with {}, until `palisade site remove {name} --with-points`",
+                    counted(kept as u64, "recovery point", "recovery points")
+                ),
+            }
+        }
+    }
+    Ok(())
+}
+
+fn invite(
+    Invite { site: SiteArguments { name, host }, terms, partition, on, address }: &Invite,
+) -> Result<(), Failure> {
+    let form = json!({
+        "name": name, "quota_bytes": terms.quota, "keep_days": terms.keep_days,
+        "partition": partition, "host": on, "address": address,
+    });
+    let made: SiteInvitation = parse_response(&send(host, "POST", "/site-invitations", form)?)?;
+    println!("{}", plain(&made.invitation));
+    let until =
+        made.valid_until.as_ref().map(|end| format!(", until {}", format_time(end))).unwrap_or_default();
+    eprintln!(
+        "this invitation is a secret, and works once{until}; give it to `palisade site add NAME` at {name}"
+    );
+    Ok(())
+}
+
+fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Failure> {
+    let (name, path) = (&site.name, site.path() + &resource_path("networks", network));
+    match to {
+        Some(to) => {
+            send(&site.host, "PUT", &path, json!({ "to": to }))?;
+            println!("after a takeover, the servers in {network} of {name} run in {to}");
+        }
+        None => {
+            ask(&site.host, "DELETE", &path, None)?;
+            println!("no network stands for {network} of {name} now");
+        }
+    }
+    shown::print_attention(&get(&site.host, &site.path())?);
+    Ok(())
+}

@@ -1,0 +1,165 @@
+//! `palisade site drill`, `takeover` and `failback`: a task for each chosen server.
+
+use anyhow::anyhow;
+use api::compute::{SiteTasksStarted, TakeoverChange, VpsTask};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::SiteArguments;
+use crate::cli::Failure;
+use crate::cli::client::named;
+use crate::cli::compute::tasks::{Wait, server_name, wait_until_task_ends};
+use crate::cli::compute::{parse_response, send, short_id, shown, switch};
+use crate::cli::print::{counted, plain};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum Command {
+    /// At the site: test-boot the newest recovery points of a source without a network
+    ///
+    /// `palisade site drill main --all` checks that a takeover would work. The source notices
+    /// nothing.
+    Drill(Chosen),
+    /// At the site: run the servers of a source from their recovery points, without the source
+    ///
+    /// `palisade site takeover main --all --i-know-the-source-is-off` starts all of them, with the
+    /// source's blocks and allowlist. What they have written since their last copy is left behind.
+    Takeover {
+        #[command(flatten)]
+        chosen: Chosen,
+        /// Confirm that the source is off. If it is not, each server runs twice until the source
+        /// reaches the site again
+        #[arg(long)]
+        i_know_the_source_is_off: bool,
+        /// For one server, the recovery point of `palisade site points` [default: the newest]
+        #[arg(long, value_name = "ID", conflicts_with = "all")]
+        point: Option<String>,
+    },
+    /// At the source: fetch servers back from the site, with all that they have written there
+    ///
+    /// `palisade site failback offsite --all` copies only the changes. Each server is stopped only
+    /// while its last changes are copied.
+    Failback(Chosen),
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct Chosen {
+    #[command(flatten)]
+    site: SiteArguments,
+    /// The virtual servers, by their names at the source
+    #[arg(value_parser = named, required_unless_present = "all")]
+    vps: Vec<String>,
+    /// All servers
+    #[arg(long, conflicts_with = "vps")]
+    all: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Drill(chosen) => {
+            let started = chosen.start("drill", json!({}))?;
+            chosen.follow("drill", &started, |task| {
+                switch::print_test_boot_result(task);
+                Ok(())
+            })
+        }
+        Command::Takeover { i_know_the_source_is_off: false, chosen, .. } => Err(Failure::Usage(format!(
+            "if {} is still on, a takeover runs each server twice; make sure that it is off, and add --i-know-the-source-is-off",
+            plain(&chosen.site.name)
+        ))),
+        Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
+        Command::Failback(chosen) => {
+            let started = chosen.start("failback", json!({}))?;
+            chosen.follow("failback", &started, |task| {
+                shown::wait_and_print_location(&chosen.site.host, task)?;
+                if let Some(label) =
+                    task.label.as_ref().filter(|_| task.steps.iter().any(|step| step == "last_snapshot"))
+                {
+                    println!("the data that {} had here is the snapshot {}", server_name(task), plain(label));
+                }
+                Ok(())
+            })
+        }
+    }
+}
+
+fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
+    let started = chosen.start("takeover", json!({ "source_is_off": true, "point": point }))?;
+    let (name, mut runs_any) = (plain(&chosen.site.name), false);
+    if 0 < started.allowed {
+        let entries = counted(started.allowed as u64, "entry", "entries");
+        println!("the allowlist has got {entries} of {name} for 30 days");
+    }
+    if let Some(problem) = &started.allowlist_problem {
+        println!("attention: a part of the allowlist of {name} does not apply here: {}", plain(problem));
+    }
+    let followed = chosen.follow("takeover", &started, |task| {
+        let vps = shown::wait_until_settled(&chosen.site.host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
+        println!("{}", shown::format_location(&vps));
+        started.changes.iter().filter(|change| change.vps.id == vps.id).for_each(print_change);
+        runs_any = true;
+        Ok(())
+    });
+    if runs_any {
+        println!("to go back with all new data, run `palisade site failback SITE --all` at {name}");
+    }
+    followed
+}
+
+fn print_change(TakeoverChange { vps, former_name, former_mac, former_addresses }: &TakeoverChange) {
+    let parts = [
+        former_name.as_ref().map(|name| format!("the name {name}")),
+        (!former_addresses.is_empty()).then(|| former_addresses.join(", ")),
+        former_mac.as_ref().map(|mac| format!("the MAC address {mac}")),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten()).join(" and ");
+    println!("at its source {} had {}", plain(&vps.name), plain(&parts));
+}
+
+impl Chosen {
+    fn start(&self, verb: &str, mut form: Value) -> Result<SiteTasksStarted, Failure> {
+        (form["vps"], form["all"]) = (json!(self.vps), json!(self.all));
+        parse_response(&send(&self.site.host, "POST", &format!("{}/{verb}", self.site.path()), form)?)
+    }
+
+    /// Waits for each task, and calls `print` for those that complete. The tasks run side by side.
+    fn follow(
+        &self,
+        verb: &str,
+        SiteTasksStarted { started, .. }: &SiteTasksStarted,
+        mut print: impl FnMut(&VpsTask) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        if started.tasks.is_empty() && started.skipped.is_empty() {
+            let name = plain(&self.site.name);
+            if verb != "failback" {
+                return Err(Failure::Refused(format!("{name} has sent no recovery point yet")));
+            }
+            println!("{name} runs no server of this cluster");
+        }
+        for vps in &started.skipped {
+            println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
+        }
+        // A repeated takeover finds the servers that the first one has started.
+        let refused = started.skipped.iter().filter(|vps| verb != "takeover" || vps.code != "taken_over");
+        let mut failed = Vec::from_iter(refused.map(|vps| plain(&vps.name)));
+        for task in &started.tasks {
+            if self.wait.no_wait {
+                println!("{}: started task {}", server_name(task), short_id(&task.id));
+            } else if let Err(failure) =
+                wait_until_task_ends(&self.site.host, &task.id).and_then(|task| print(&task))
+            {
+                if self.vps.len() == 1 {
+                    return Err(failure);
+                }
+                println!("{}: {failure}", server_name(task));
+                failed.push(server_name(task));
+            }
+        }
+        if failed.is_empty() {
+            Ok(())
+        } else {
+            Err(anyhow!("the {verb} has failed for {}", failed.join(", ")).into())
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Formats sites and their recovery points as text.
+
+use api::compute::{Site, SitePoint, SitePoints, SiteServer};
+use engine_protocol::bytes_in_words;
+use serde_json::Value;
+
+use crate::cli::compute::rows::TableLayout;
+use crate::cli::compute::{
+    format_seconds, format_time, parse_items, parse_response, print_name_value_rows, problem_text,
+    resource_path, short_id, text_or_empty,
+};
+use crate::cli::print::{counted, plain};
+use crate::cli::table::{items, pages};
+use crate::cli::{Failure, Format, Host, ask};
+
+const SITE_TABLE: TableLayout<Site, 8> = TableLayout {
+    headings: ["SITE", "ROLE", "STATE", "ADDRESS", "JOBS", "SERVERS", "NEWEST POINT", "USED"],
+    row: |site| {
+        [
+            plain(&site.name),
+            plain(&site.role),
+            plain(&site.state),
+            text_or_empty(site.address.as_ref()),
+            plain(&site.jobs.join(",")),
+            site.servers.len().to_string(),
+            site.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
+            format_use(site.used_bytes, site.quota_bytes),
+        ]
+    },
+    empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the copies",
+};
+
+const SERVER_TABLE: TableLayout<SiteServer, 5> = TableLayout {
+    headings: ["SERVER", "NEWEST POINT", "POINTS", "DRILL", "TAKEN OVER"],
+    row: |vps| {
+        let taken_over = match &vps.running_as {
+            Some(name) if *name != vps.name => format!("yes, as {}", plain(name)),
+            Some(_) | None => if vps.taken_over { "yes" } else { "no" }.to_owned(),
+        };
+        [
+            plain(&vps.name),
+            vps.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
+            vps.points.map(|count| count.to_string()).unwrap_or_default(),
+            text_or_empty(vps.check.as_ref().map(|check| &check.state)),
+            taken_over,
+        ]
+    },
+    empty: "no servers yet",
+};
+
+const POINT_TABLE: TableLayout<SitePoint, 7> = TableLayout {
+    headings: ["POINT", "SITE", "SERVER", "TAKEN", "AGE", "HELD UNTIL", "DRILL"],
+    row: |point| {
+        [
+            short_id(&point.id),
+            plain(&point.site),
+            plain(&point.vps.name),
+            format_time(&point.taken_at),
+            format_seconds(point.age_seconds),
+            format_time(&point.held_until),
+            text_or_empty(point.check.as_ref()),
+        ]
+    },
+    empty: "no recovery points",
+};
+
+/// The room that a source's copies take; empty if that is unknown.
+pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
+    let of = quota.map(|quota| format!(" of {}", bytes_in_words(quota))).unwrap_or_default();
+    used.map(|used| bytes_in_words(used) + &of).unwrap_or_default()
+}
+
+pub(super) fn format_keeps(site: &Site) -> String {
+    let days = site.keep_days.map(|days| counted(days.into(), "day", "days"));
+    days.map(|days| format!("the first point of each hour for a day, and of each day for {days}"))
+        .unwrap_or_default()
+}
+
+pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
+    let listed = ask(host, "GET", "/sites", None)?;
+    SITE_TABLE.print(items(&listed), format)?;
+    if format == Format::Text {
+        parse_items(items(&listed))?.iter().for_each(print_attention);
+    }
+    Ok(())
+}
+
+pub(super) fn print_site(site: &Site) {
+    let role = match site.role.as_str() {
+        "target" => "target: it keeps copies of this cluster".to_owned(),
+        "source" => "source: it sends its copies here".to_owned(),
+        newer => plain(newer),
+    };
+    let until =
+        site.invited_until.as_ref().map(|end| format!(" until {}", format_time(end))).unwrap_or_default();
+    let mapped =
+        site.networks.iter().filter_map(|own| Some(format!("{} to {}", own.network, own.to.as_ref()?)));
+    print_name_value_rows(&[
+        ("site", plain(&site.name)),
+        ("role", role),
+        ("state", plain(&site.state) + &until),
+        ("address", text_or_empty(site.address.as_ref())),
+        ("jobs", plain(&site.jobs.join(","))),
+        ("host", text_or_empty(site.host.as_ref().map(|host| &host.name))),
+        ("partition", text_or_empty(site.partition.as_ref())),
+        ("used", format_use(site.used_bytes, site.quota_bytes)),
+        ("keeps", format_keeps(site)),
+        ("networks", plain(&mapped.collect::<Vec<_>>().join(", "))),
+    ]);
+    println!("");
+    SERVER_TABLE.print_text(&site.servers);
+    print_attention(site);
+}
+
+/// Prints what a person has to do about a site.
+pub(super) fn print_attention(site: &Site) {
+    let name = plain(&site.name);
+    if let Some(since) = &site.problem_since {
+        println!(
+            "{name} has not answered since {}: {}",
+            format_time(since),
+            problem_text(site.problem.as_ref())
+        );
+    }
+    for network in site.networks.iter().filter(|own| own.to.is_none()).map(|own| plain(&own.network)) {
+        println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
+    }
+    let taken = Vec::from_iter(site.servers.iter().filter(|vps| vps.taken_over).map(|vps| plain(&vps.name)));
+    match (taken.join(", "), site.role.as_str()) {
+        (none, _) if none.is_empty() => {}
+        (taken, "target") => {
+            println!("{name} has taken over {taken}; to go back: palisade site failback {name} --all")
+        }
+        (taken, _) => println!("taken over from {name}: {taken}"),
+    }
+}
+
+/// Prints the points of one site or of all. A site that does not answer hides no other's points.
+pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> Result<(), Failure> {
+    let names = match site {
+        Some(name) => vec![name.to_owned()],
+        None => parse_items::<Site>(items(&ask(host, "GET", "/sites", None)?))?
+            .into_iter()
+            .map(|site| site.name)
+            .collect(),
+    };
+    let (mut points, mut uses, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    for name in names {
+        match fetch_points(host, &name) {
+            Ok((own, used)) => {
+                points.extend(own);
+                uses.push(format!("used with {}: {used}", plain(&name)));
+            }
+            Err(failure) => failures.push(failure),
+        }
+    }
+    if !uses.is_empty() || failures.is_empty() {
+        POINT_TABLE.print(&points, format)?;
+    }
+    uses.iter().filter(|_| format == Format::Text).for_each(|line| println!("{line}"));
+    let last = failures.pop();
+    failures.iter().for_each(Failure::print);
+    last.map_or(Ok(()), Err)
+}
+
+/// All points of a site, and the room that they take.
+fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Value>, String), Failure> {
+    let used = std::cell::Cell::new(String::new());
+    let points = pages(|page| {
+        let answer = ask(host, "GET", &format!("{}/points?{page}", resource_path("sites", name)), None)?;
+        let SitePoints { used_bytes, quota_bytes, .. } = parse_response(&answer)?;
+        used.set(format_use(Some(used_bytes), quota_bytes));
+        Ok(answer)
+    })?;
+    Ok((points, used.into_inner()))
+}
