@@ -2,20 +2,20 @@
 //! real engines; here the test reports for the host.
 
 use engine_protocol::session::{Frame, SessionRequest};
-use engine_protocol::{Holding, Process, Progress, RepositoryAccess, Space, Usage};
+use engine_protocol::{ArchiveSession, Process, Progress, Space, Usage};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{ClusterId, HostId, JobId, PairingId, PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, Pairing, Report};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::host::Host;
 use crate::dto::compute::{TransferRate, VpsWithUsage};
-use crate::ports::{DraftInvitation, Engines, GuestSession, Reads, Remotes, SiteInventory};
+use crate::ports::{Engines, GuestSession, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
 
@@ -33,7 +33,12 @@ impl Engines for Figures {
     ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
         let ((input, mut inputs), (outputs, output)) = (mpsc::channel(1), mpsc::channel(4));
         tokio::spawn(async move {
-            if matches!(request, SessionRequest::Exec(..) | SessionRequest::Upload(_)) {
+            if matches!(
+                request,
+                SessionRequest::Exec(..)
+                    | SessionRequest::Upload(_)
+                    | SessionRequest::Archive(ArchiveSession::Import(..))
+            ) {
                 while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
                     if matches!(request, SessionRequest::Exec(..)) {
                         outputs.send(frame).await?;
@@ -76,55 +81,7 @@ impl Engines for Figures {
     }
 }
 
-fn unreachable<T: Send + 'static>() -> BoxFuture<'static, Result<T, Problem>> {
-    async { Err(Problem::new(ProblemCode::TargetUnreachable, "nothing lies outside this test")) }.boxed()
-}
-
-/// A cluster that reaches nothing outside itself.
-impl Remotes for Figures {
-    fn cluster(&self) -> ClusterId {
-        ClusterId::parse(&"7".repeat(32)).unwrap()
-    }
-
-    fn draft_invitation(
-        &self,
-        _: Option<PairingId>,
-        _: HostId,
-        _: Option<String>,
-    ) -> BoxFuture<'_, Result<DraftInvitation, Problem>> {
-        unreachable()
-    }
-
-    fn pair(&self, _: String, _: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
-        unreachable()
-    }
-
-    fn inventory(&self, _: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
-        unreachable()
-    }
-
-    fn refresh_site(&self, _: String) -> BoxFuture<'_, Result<(), Problem>> {
-        unreachable()
-    }
-
-    fn measure_site(&self, _: String) -> BoxFuture<'_, Result<Rate, Problem>> {
-        unreachable()
-    }
-
-    fn check_repository(&self, _: String) -> BoxFuture<'_, Result<(), Problem>> {
-        async { Ok(()) }.boxed()
-    }
-
-    fn repository_access(&self, _: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
-        unreachable()
-    }
-
-    fn holdings(&self, _: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>> {
-        async { Ok(Vec::new()) }.boxed()
-    }
-}
-
-fn report(host: &Host, report: Report) {
+pub(super) fn report(host: &Host, report: Report) {
     host.world.submit_command(CommandBody::compute(ComputeCommand::Report(report)));
 }
 
@@ -139,7 +96,7 @@ pub(super) fn work(host: &Host) {
 }
 
 pub(super) fn output_of(step: Step) -> Output {
-    if matches!(step, Step::Send | Step::SecondSend | Step::LastSend) {
+    if matches!(step, Step::Send | Step::SecondSend | Step::LastSend | Step::SendToSite) {
         let base = (step != Step::Send).then_some(PointId::new([1; 16]));
         Output::Sent(Transfer { base, fallback: None, resumed_from: 0, rate: SLOW })
     } else if step == Step::Unpack {

@@ -183,7 +183,7 @@ impl Client {
             .await
     }
 
-    pub(super) async fn send(&self, method: Method, path: &str, body: &str) -> Answer {
+    pub(super) async fn send(&self, method: Method, path: &str, body: impl AsRef<[u8]>) -> Answer {
         let response = self.open(method, path, body).await;
         let (status, headers) = (response.status(), response.headers().clone());
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
@@ -192,7 +192,12 @@ impl Client {
 
     /// Sends a request and leaves the answer's body to the caller.
     #[expect(clippy::disallowed_methods, reason = "a connection needs a task that drives it")]
-    pub(super) async fn open(&self, method: Method, path: &str, body: &str) -> http::Response<Incoming> {
+    pub(super) async fn open(
+        &self,
+        method: Method,
+        path: &str,
+        body: impl AsRef<[u8]>,
+    ) -> http::Response<Incoming> {
         let stream = self.connect().await;
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
@@ -204,7 +209,7 @@ impl Client {
         for (name, value) in &self.headers {
             request = request.header(name, value);
         }
-        let body = Full::new(Bytes::copy_from_slice(body.as_bytes()));
+        let body = Full::new(Bytes::copy_from_slice(body.as_ref()));
         sender.send_request(request.body(body).unwrap()).await.unwrap()
     }
 }

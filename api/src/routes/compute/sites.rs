@@ -106,7 +106,7 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     }
     if !call.app.ports.reads.views().compute.has_level_12() {
         let detail = "not every host of this cluster knows sites; upgrade the others first".to_owned();
-        return Err(Refused::Conflict("needs_upgrade", detail).into());
+        return Err(Refused::Conflict("older_host", detail).into());
     }
     let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
     match known {
