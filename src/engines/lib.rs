@@ -18,6 +18,7 @@ mod problem;
 mod process;
 mod qemu;
 mod records;
+mod restic;
 mod service;
 pub mod session;
 mod spawn;

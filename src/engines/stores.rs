@@ -41,6 +41,7 @@ pub use context::CallContext;
 pub(crate) use files::{failed, modified_at};
 pub use inbox::Inbox;
 pub use pools::Pools;
+pub(crate) use pools::folder_flaw;
 pub(crate) use qcow2::convert as convert_disk;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 

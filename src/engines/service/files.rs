@@ -31,6 +31,7 @@ use crate::engine::InstanceDir;
 use crate::lxc::attach::RunningContainer;
 use crate::lxc::files::GuestFiles;
 use crate::problem::{failed, invalid, missing, quoted};
+use crate::stores::CallContext;
 
 /// The most bytes of a path, as in Linux.
 const MAX_PATH_BYTES: usize = 4_095;
@@ -64,6 +65,24 @@ impl Service {
             return Ok(());
         }
         Err(failed(format!("the server changed while {} was copied; try again", quoted(path.display()))))
+    }
+
+    /// Sends a file or a folder of a backup. `fetch` restores the path into an empty draft.
+    pub(super) fn download_fetched(
+        &self,
+        (pool, file): (&str, &GuestPath),
+        session: &Session,
+        fetch: impl FnOnce(&Path, &Path, &CallContext) -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let path = checked_path(&file.path)?;
+        if self.pools.get(pool)?.kind().engine() != EngineKind::Lxc {
+            return Err(invalid(MACHINES_NOT_SUPPORTED));
+        }
+        let draft = session.cancelling(|context| {
+            let draft = self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
+            fetch(draft.path(), path, context).map(|()| draft)
+        })?;
+        download::send(&GuestFiles::of_volume(draft.path())?, file, session)
     }
 
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<(), Problem> {

@@ -1,29 +1,108 @@
 //! Serves the requests about restic repositories.
 
-use engine_protocol::{EngineResponse, RepositoryAccess, RepositoryRequest, RepositorySession};
-use log_format::event::Problem;
+use std::net::Shutdown;
 
-use super::Service;
+use engine_protocol::{
+    Contents, EngineResponse, Fence, GuestSetup, RepositoryAccess, RepositoryRequest, RepositorySession,
+};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::PointId;
+
+use super::images::Draft;
 use super::session::Session;
-use crate::problem::missing;
+use super::{Service, folder};
+use crate::engine::VolumeSource;
+use crate::problem::{invalid, quoted};
+use crate::restic::{Backup, Repository};
 use crate::stores::CallContext;
 
 impl Service {
     pub(super) fn execute_in_repository(
         &self,
-        _access: &RepositoryAccess,
-        _request: RepositoryRequest,
-        _context: &CallContext,
+        access: &RepositoryAccess,
+        request: RepositoryRequest,
+        context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        Err(missing("this service has no repositories"))
+        let may_create = matches!(request, RepositoryRequest::Tidy { may_create: true, .. });
+        let pools = may_create.then(|| self.pools.survey().into_iter().map(|pool| pool.location).collect());
+        let repository = Repository::open(access, &self.places.directory, pools, context)?;
+        match request {
+            RepositoryRequest::Tidy { expired, may_create } => {
+                repository.tidy(&expired, may_create).map(EngineResponse::Backups)
+            }
+            RepositoryRequest::Upload { pool, snapshot, manifest, limit_mbps } => {
+                let copy = self.open_snapshot(&pool, (manifest.id, snapshot), context)?;
+                repository.back_up(copy.path(), &manifest, limit_mbps).map(EngineResponse::Bytes)
+            }
+            RepositoryRequest::Restore { fence, pool, point } => {
+                self.restore(&repository, (fence, &pool), point, context).map(|()| EngineResponse::Done)
+            }
+        }
     }
 
     pub(super) fn serve_repository(
         &self,
-        _access: &RepositoryAccess,
-        _request: RepositorySession,
-        _session: &Session,
+        access: &RepositoryAccess,
+        request: RepositorySession,
+        session: &Session,
     ) -> Result<(), Problem> {
-        Err(missing("this service has no repositories"))
+        let directory = &self.places.directory;
+        match request {
+            RepositorySession::Download(pool, file, point) => {
+                self.download_fetched((&pool, &file), session, |draft, path, context| {
+                    let repository = Repository::open(access, directory, None, context)?;
+                    repository.restore_path(&self.backup_for(&repository, point, &pool)?, draft, path)
+                })
+            }
+            RepositorySession::Export(pool, manifest) => {
+                let point = manifest.point.ok_or_else(|| invalid("the manifest names no backup"))?;
+                let draft = session.cancelling(|context| {
+                    let repository = Repository::open(access, directory, None, context)?;
+                    let backup = self.backup_for(&repository, point, &pool)?;
+                    let draft = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+                    repository.restore(&backup, draft.path()).map(|()| draft)
+                })?;
+                self.send_archive(draft.path(), &manifest, session)
+            }
+            RepositorySession::StoreState => session.cancelling(|context| {
+                let repository = Repository::open(access, directory, None, context)?;
+                session.accept()?;
+                repository.store_state(session.input(), || session.shut_down(Shutdown::Read))
+            }),
+        }
+    }
+
+    fn restore(
+        &self,
+        repository: &Repository<'_>,
+        (fence, pool): (Fence, &str),
+        point: PointId,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let draft = || {
+            let backup = self.backup_for(repository, point, pool)?;
+            let folder = self.pools.get(pool)?.draft(fence.vps, None, context)?;
+            repository.restore(&backup, &folder).map(|()| Draft { folder, is_from_image: false })
+        };
+        // The engine checks the restored files as it checks those of a snapshot from another host.
+        let source = VolumeSource {
+            contents: &Contents::Point { of: fence.vps, point },
+            password: None,
+            setup: &GuestSetup::default(),
+            reader: self.user,
+            cache: &self.places.directory.join(folder::CACHE),
+        };
+        self.make_volume((fence, pool), &draft, &source, context)
+    }
+
+    /// Finds a backup, and refuses it if this pool cannot hold its kind of server.
+    fn backup_for(&self, repository: &Repository<'_>, point: PointId, pool: &str) -> Result<Backup, Problem> {
+        let (store, backup) = (self.pools.get(pool)?, repository.find(point)?);
+        let need = match backup.stored.manifest.engine {
+            engine if engine == store.kind().engine() => return Ok(backup),
+            EngineKind::Lxc => "a container, which needs a pool of btrfs or ZFS",
+            EngineKind::Qemu => "a virtual machine, which needs a pool of qcow2",
+        };
+        Err(invalid(format!("the backup does not suit the pool {}: it is of {need}", quoted(pool))))
     }
 }

@@ -8,6 +8,7 @@ use engine_protocol::{EngineRequest, EngineResponse, Fence, RunConfig, Running, 
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
 use log_format::ids::{PointId, VpsId};
 
+use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, runs};
@@ -56,7 +57,8 @@ impl Service {
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
-                self.make_volume(fence, &pool, &source, context).map(done)
+                let draft = || self.make_draft(fence.vps, &pool, &source, context);
+                self.make_volume((fence, &pool), &draft, &source, context).map(done)
             }
             EngineRequest::ReplaceVolume { fence, pool, point } => {
                 self.replace_volume(fence, &pool, point, context).map(done)
@@ -118,10 +120,11 @@ impl Service {
         self.fences.admit(fence).map(|_| lock)
     }
 
-    fn make_volume(
+    /// Makes a server's volume from the draft that `draft` begins, unless this epoch has made it.
+    pub(super) fn make_volume(
         &self,
-        fence: Fence,
-        pool: &str,
+        (fence, pool): (Fence, &str),
+        draft: &dyn Fn() -> Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -140,19 +143,18 @@ impl Service {
             )));
         }
         self.fences.record_volume(fence, Some(pool))?;
-        self.with_room(pool, context, || self.fill_and_finish_volume(fence, pool, source, context))
+        self.with_room(pool, context, || self.fill_and_finish_volume((fence, pool), draft(), source, context))
     }
 
     /// Makes a server's volume. After a failure no draft is left.
     fn fill_and_finish_volume(
         &self,
-        fence: Fence,
-        pool: &str,
+        (fence, pool): (Fence, &str),
+        draft: Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (vps, store) = (fence.vps, self.pools.get(pool)?);
-        let draft = self.make_draft(vps, pool, source, context);
         // If the draft failed because a finished volume exists, that volume must not be wiped
         // below.
         let is_own = draft.is_ok() || store.volume(vps) == Ok(None);

@@ -16,6 +16,7 @@ use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use self::site::Site;
+pub(crate) use self::site::folder_flaw;
 use super::files::{self, failed};
 use super::program::is_installed;
 use super::{CallContext, VolumeStore, manifests, zfs};

@@ -289,6 +289,11 @@ pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     (!path.ancestors().all(is_safe)).then_some("can be changed by other users")
 }
 
+/// Why root cannot keep data in a folder. `taken` has the folders that are in use.
+pub(crate) fn folder_flaw(text: &str, taken: &[String]) -> Option<&'static str> {
+    flaw_of(text, taken).or_else(|| (!Path::new(text).is_dir()).then_some("is not a folder, or leads through a link"))
+}
+
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.
 fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
     let refuse = |why: &str| {
@@ -297,11 +302,8 @@ fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
         )))
     };
     let folder = Path::new(text);
-    if let Some(why) = flaw_of(text, taken) {
+    if let Some(why) = folder_flaw(text, taken) {
         return refuse(why);
-    }
-    if !folder.is_dir() {
-        return refuse("is not a folder, or leads through a link");
     }
     if folder.join(HOME).join("volumes").is_dir() {
         return refuse(

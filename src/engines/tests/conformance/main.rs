@@ -31,6 +31,7 @@ mod pairs;
 mod ports;
 mod questions;
 mod quotas;
+mod restic;
 mod rollback;
 mod service;
 mod session;

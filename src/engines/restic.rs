@@ -1,0 +1,178 @@
+//! Keeps backups in a restic repository, through the program `restic` from version 0.14 on.
+//!
+//! Neither the address nor the repository's contents are trusted. docs/internals/sites.md gives
+//! the reasons.
+
+mod backup;
+mod call;
+mod failure;
+mod location;
+mod restore;
+mod sandbox;
+mod snapshots;
+mod state;
+
+use std::fs::{self, DirBuilder};
+use std::net::ToSocketAddrs;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use engine_protocol::{RepositoryAccess, StoredBackup};
+use log_format::event::Problem;
+use log_format::ids::PointId;
+
+use self::call::Call;
+use self::failure::{Cause, Failure, PATIENCE};
+use self::location::{Location, Place};
+pub(crate) use self::snapshots::Backup;
+use self::snapshots::Listing;
+use crate::problem::{IoContext, failed, invalid, missing, quoted};
+use crate::process::wait_for;
+use crate::stores::{CallContext, folder_flaw, program};
+
+/// The subfolder of the service's folder that has the two below.
+const HOME_FOLDER: &str = "restic";
+/// restic's copies of indexes and trees, which are encrypted.
+const CACHE_FOLDER: &str = "cache";
+const ROOT_FOLDER: &str = "root";
+/// What `restic init` makes in a folder, and what a new file system has.
+const REPOSITORY_ENTRIES: [&str; 7] = ["config", "data", "index", "keys", "locks", "snapshots", "lost+found"];
+/// The pause before a repository that another restic has locked is tried again.
+const LOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The most snapshots that one call removes, so that their ids fit on a command line.
+const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
+
+/// A repository whose address is checked, for the time of one request.
+pub(crate) struct Repository<'a> {
+    location: Location,
+    program: PathBuf,
+    home: PathBuf,
+    context: &'a CallContext,
+}
+
+impl<'a> Repository<'a> {
+    /// Checks the address, and that this host can use it. `service` is the service's folder. With
+    /// `pools`, the places of the host's pools, a missing folder is made outside of them.
+    pub(crate) fn open(
+        access: &RepositoryAccess,
+        service: &Path,
+        pools: Option<Vec<String>>,
+        context: &'a CallContext,
+    ) -> Result<Self, Problem> {
+        let location = Location::parse(access)?;
+        let lacks =
+            |program, package| missing(format!("{program} is not installed; run `apt install {package}`"));
+        let program = program::find("restic").ok_or_else(|| lacks("restic", "restic"))?;
+        match &location.place {
+            Place::Folder(folder) => check_folder(folder, service, pools)?,
+            Place::Ssh(_) if !program::is_installed("ssh") => return Err(lacks("ssh", "openssh-client")),
+            Place::Ssh(host) | Place::Web(host) => check_host(host)?,
+        }
+        let home = service.join(HOME_FOLDER);
+        for name in [CACHE_FOLDER, ROOT_FOLDER] {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(home.join(name))
+                .doing("make restic's cache")?;
+        }
+        Ok(Self { location, program, home, context })
+    }
+
+    /// Removes these backups and lists the others. It makes the repository only if the server says
+    /// that there is none.
+    pub(crate) fn tidy(&self, expired: &[PointId], may_create: bool) -> Result<Vec<StoredBackup>, Problem> {
+        let Listing { backups, waste } = match self.list(snapshots::TAG) {
+            Err(Failure { cause: Cause::Absent, .. }) if may_create => {
+                self.run(&Call::writing(&["init"]), &mut |_| {})?;
+                return Ok(Vec::new());
+            }
+            listed => listed?,
+        };
+        let is_expired =
+            |backup: &Backup| backup.stored.manifest.point.is_some_and(|id| expired.contains(&id));
+        let (old, kept): (Vec<_>, Vec<_>) = backups.into_iter().partition(is_expired);
+        let forgotten: Vec<_> =
+            waste.iter().chain(old.iter().map(|old| &old.id)).map(String::as_str).collect();
+        self.run(&Call::writing(&["unlock", "--cleanup-cache"]), &mut |_| {})?;
+        for ids in forgotten.chunks(MAX_FORGOTTEN_PER_CALL) {
+            self.run_when_unlocked(&Call::writing(&[&["forget", "--prune"], ids].concat()), &mut |_| {})?;
+        }
+        Ok(kept.into_iter().map(|backup| backup.stored).collect())
+    }
+
+    /// The backup with this id.
+    pub(crate) fn find(&self, point: PointId) -> Result<Backup, Problem> {
+        self.lookup(point)?.ok_or_else(|| {
+            missing(format!("the repository {} has no backup {point}", quoted(&self.location.shown)))
+        })
+    }
+
+    fn lookup(&self, point: PointId) -> Result<Option<Backup>, Failure> {
+        Ok(self.list(&snapshots::point_tag(point))?.backups.into_iter().next())
+    }
+
+    fn list(&self, tag: &str) -> Result<Listing, Failure> {
+        let mut listing = None;
+        self.run(&Call::reading(&["snapshots", "--json", "--tag", tag]), &mut |line| {
+            if let Ok(found) = serde_json::from_slice::<Option<Vec<_>>>(line) {
+                listing = Some(Listing::of(&found.unwrap_or_default()));
+            }
+        })?;
+        Ok(listing.ok_or_else(|| failed("restic has printed no list of snapshots that can be read"))?)
+    }
+
+    /// Like [`Self::run`], but removes stale locks that are in the way, and waits for live ones.
+    fn run_when_unlocked(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
+        let began = Instant::now();
+        loop {
+            match self.run(call, read) {
+                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < PATIENCE => {
+                    self.run(&Call::writing(&["unlock"]), &mut |_| {})?;
+                    wait_for(LOCK_RETRY_DELAY, || self.context.check().is_err());
+                }
+                ended => return ended,
+            }
+        }
+    }
+}
+
+/// Accepts a folder that only root can change, and that is empty or a repository.
+fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Result<(), Problem> {
+    let (shown, may_create) = (quoted(folder.display()), pools.is_some());
+    let taken = [pools.unwrap_or_default(), vec![service.display().to_string()]].concat();
+    let refuse = |why: &str| {
+        invalid(format!("{shown} {why}; name an empty folder that only root can change, such as /srv/restic"))
+    };
+    let flaw = |folder: &Path| folder_flaw(&folder.to_string_lossy(), &taken);
+    if fs::symlink_metadata(folder).is_err() {
+        let Some(parent) = folder.parent().filter(|parent| may_create && parent.is_dir()) else {
+            return Err(missing(format!(
+                "this host has no folder {shown}; a repository in a folder must be mounted at the same \
+                 path on every host that uses it"
+            )));
+        };
+        flaw(parent).map_or(Ok(()), |why| Err(refuse(&format!("is in a folder that {why}"))))?;
+        DirBuilder::new().mode(0o700).create(folder).doing(format_args!("make {shown}"))?;
+    }
+    flaw(folder).map_or(Ok(()), |why| Err(refuse(why)))?;
+    let is_repository = folder.join("config").is_file() && folder.join("keys").is_dir();
+    let mut entries = fs::read_dir(folder).doing(format_args!("read {shown}"))?.flatten();
+    if is_repository || entries.all(|entry| REPOSITORY_ENTRIES.iter().any(|name| entry.file_name() == *name))
+    {
+        return Ok(());
+    }
+    Err(refuse("is neither empty nor a restic repository"))
+}
+
+/// Refuses a server at a forbidden address. restic itself reports a name that has no address.
+fn check_host(host: &str) -> Result<(), Problem> {
+    let mut addresses = (host, 0).to_socket_addrs().into_iter().flatten().map(|found| found.ip());
+    addresses.find(|address| location::is_forbidden(*address)).map_or(Ok(()), |address| {
+        Err(invalid(format!(
+            "{} has the address {address}, which is link-local or reserved; name the backup server's own",
+            quoted(host)
+        )))
+    })
+}

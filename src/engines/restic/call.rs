@@ -1,0 +1,202 @@
+//! Runs restic once, and ends it when the call is cancelled or makes no progress.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::fd::OwnedFd;
+use std::path::Path;
+use std::process::{Child, ChildStdin};
+use std::sync::mpsc::Sender;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::OFlags;
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::Repository;
+use super::failure::{Failure, Messages, PATIENCE};
+use super::location::Place;
+use super::sandbox::{self, Mounts};
+use crate::problem::IoContext;
+use crate::process::{Process, wait_for};
+
+/// The longest line of output. A list of snapshots is one line, with about 2 KiB for each.
+const MAX_LINE_BYTES: usize = 128 << 20;
+const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+/// How often restic's progress is measured.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// How long restic gets to remove its lock before it is killed.
+const GRACE_PERIOD: Duration = Duration::from_secs(3);
+/// The bytes read or written that count as progress. Retries and locks take fewer.
+const PROGRESS_BYTES: u64 = 128 << 10;
+/// The processor time that counts as progress, in ticks of 10 ms.
+const PROGRESS_TICKS: u64 = 300;
+
+/// One call of restic.
+#[derive(Default)]
+pub(super) struct Call<'a> {
+    pub(super) arguments: Vec<String>,
+    /// Whether the call changes the repository. Any other takes no lock, so it works on a full one.
+    pub(super) writes: bool,
+    /// The folder that restic sees as [`sandbox::SERVER`].
+    pub(super) folder: Option<&'a Path>,
+    /// Gets restic's standard input once restic runs.
+    pub(super) input: Option<Sender<ChildStdin>>,
+    /// Gets the bytes that restic has written so far. Its error ends the call.
+    pub(super) watch: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
+}
+
+/// A restic that is ended when this is dropped.
+struct Running(Child);
+
+/// One of restic's outputs.
+struct Lines {
+    /// `None`: the output has ended.
+    pipe: Option<File>,
+    unfinished: Vec<u8>,
+    total_bytes: u64,
+}
+
+/// How much restic had done when it last made progress.
+struct Work {
+    at: Instant,
+    bytes: u64,
+    ticks: u64,
+}
+
+impl Call<'_> {
+    pub(super) fn reading(arguments: &[&str]) -> Self {
+        Self { arguments: arguments.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
+    }
+
+    pub(super) fn writing(arguments: &[&str]) -> Self {
+        Self { writes: true, ..Self::reading(arguments) }
+    }
+}
+
+impl Repository<'_> {
+    /// Runs restic to its end, and passes each line of its output to `read`.
+    pub(super) fn run(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
+        let mut running = self.start(call)?;
+        let mut output = Lines::of(running.0.stdout.take()).doing("read from restic")?;
+        let mut errors = Lines::of(running.0.stderr.take()).doing("read from restic")?;
+        let (began, mut messages) = (Instant::now(), Messages::new(&self.location));
+        let (mut work, mut checked_at) = (Work { at: began, bytes: 0, ticks: 0 }, began);
+        let mut is_released = false;
+        loop {
+            self.context.check()?;
+            // Asked before the last read, so that no output is lost.
+            let end = running.0.try_wait().doing("wait for restic")?;
+            for line in output.take(end.is_some()).doing("read from restic")? {
+                if is_released {
+                    read(&line);
+                } else if line == sandbox::READY {
+                    let files = self.location.files.iter().map(|(path, text)| (*path, text.as_bytes()));
+                    let input = sandbox::release(&mut running.0, files).doing("start restic")?;
+                    let _unwanted = call.input.as_ref().map(|taker| taker.send(input));
+                    is_released = true;
+                }
+            }
+            for line in errors.take(end.is_some()).doing("read from restic")? {
+                if messages.add(&String::from_utf8_lossy(&line), began.elapsed()) {
+                    return Err(messages.failure(None));
+                }
+            }
+            if let Some(status) = end {
+                return if status.success() { Ok(()) } else { Err(messages.failure(status.code())) };
+            }
+            if checked_at.elapsed() >= CHECK_INTERVAL {
+                checked_at = Instant::now();
+                let written = work.measure(running.0.id(), output.total_bytes + errors.total_bytes);
+                call.watch.map_or(Ok(()), |watch| watch(written))?;
+                if work.at.elapsed() >= PATIENCE {
+                    return Err(messages.stall());
+                }
+            }
+            wait_for_output([&output, &errors], &mut running.0);
+        }
+    }
+
+    fn start(&self, call: &Call<'_>) -> Result<Running, Problem> {
+        let mut command = sandbox::command(&Mounts {
+            root: &self.home.join(super::ROOT_FOLDER),
+            program: &self.program,
+            cache: &self.home.join(super::CACHE_FOLDER),
+            server: call.folder,
+            repository: if let Place::Folder(folder) = &self.location.place { Some(folder) } else { None },
+            may_write_repository: call.writes,
+        });
+        command.envs(self.location.environment.iter().cloned()).env("RESTIC_PROGRESS_FPS", "2");
+        command.args(&call.arguments).args((!call.writes).then_some("--no-lock"));
+        command.spawn().map(Running).doing("start restic")
+    }
+}
+
+fn wait_for_output(outputs: [&Lines; 2], child: &mut Child) {
+    let pipes = outputs.iter().filter_map(|lines| lines.pipe.as_ref());
+    let mut open: Vec<_> = pipes.map(|pipe| PollFd::new(pipe, PollFlags::IN)).collect();
+    if open.is_empty() {
+        wait_for(CHECK_INTERVAL, || !matches!(child.try_wait(), Ok(None)));
+    } else {
+        let _interrupted = poll(&mut open, Some(&POLL_INTERVAL));
+    }
+}
+
+impl Lines {
+    fn of(pipe: Option<impl Into<OwnedFd>>) -> io::Result<Self> {
+        let pipe = File::from(pipe.ok_or(io::ErrorKind::BrokenPipe)?.into());
+        rustix::fs::fcntl_setfl(&pipe, OFlags::NONBLOCK)?;
+        Ok(Self { pipe: Some(pipe), unfinished: Vec::new(), total_bytes: 0 })
+    }
+
+    /// The lines that have arrived. After restic's end, the last one needs no line break.
+    fn take(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
+        let mut new = Vec::new();
+        match self.pipe.as_ref().map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut new)) {
+            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
+            Some(Ok(_)) => self.pipe = None,
+            Some(Err(_)) | None => {}
+        }
+        self.total_bytes += new.len() as u64;
+        let mut lines = Vec::new();
+        for piece in new.split_inclusive(|byte| *byte == b'\n') {
+            self.unfinished.extend(piece.strip_suffix(b"\n").unwrap_or(piece));
+            if self.unfinished.len() >= MAX_LINE_BYTES {
+                return Err(io::Error::other("a line of its output is longer than 128 MiB"));
+            }
+            lines.extend(piece.ends_with(b"\n").then(|| std::mem::take(&mut self.unfinished)));
+        }
+        lines
+            .extend((has_ended && !self.unfinished.is_empty()).then(|| std::mem::take(&mut self.unfinished)));
+        Ok(lines)
+    }
+}
+
+impl Work {
+    /// Notes whether the process has made progress, and returns the bytes that it has written. The
+    /// kernel's counters serve for every command and version; restic's own reports do not.
+    fn measure(&mut self, process: u32, printed_bytes: u64) -> u64 {
+        let Some(process) = Process::open(process) else { return 0 };
+        let counters = process.read("io").unwrap_or_default();
+        let counter = |name: &str| {
+            counters.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok()).unwrap_or(0)
+        };
+        let written = counter("wchar:").saturating_sub(printed_bytes);
+        let (bytes, ticks) = (counter("rchar:") + written, process.stat().map_or(0, |stat| stat.cpu_ticks));
+        if bytes >= self.bytes + PROGRESS_BYTES || ticks >= self.ticks + PROGRESS_TICKS {
+            *self = Self { at: Instant::now(), bytes, ticks };
+        }
+        written
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        if matches!(self.0.try_wait(), Ok(None)) {
+            let _ended = kill_process(Pid::from_child(&self.0), Signal::INT);
+            wait_for(GRACE_PERIOD, || !matches!(self.0.try_wait(), Ok(None)));
+        }
+        let _ended = self.0.kill();
+        let _ended = self.0.wait();
+    }
+}

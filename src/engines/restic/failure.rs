@@ -1,0 +1,219 @@
+//! Reads restic's error messages. Versions before 0.17 end nearly every failure with the exit code
+//! 1, so the words decide.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use log_format::event::{Problem, ProblemCode};
+
+use super::location::Location;
+use crate::problem::quoted;
+
+/// How long restic may make no progress, or retry one request. By itself it retries for 15 minutes.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+/// How often the first request to a repository may fail.
+const MAX_TRIES_TO_OPEN: u32 = 2;
+const MAX_LINES: usize = 16;
+const MAX_LINE_CHARACTERS: usize = 300;
+const MAX_RETRIED_REQUESTS: usize = 256;
+/// A shorter secret is not hidden: the gaps that it left in ordinary words would give it away.
+const MIN_HIDDEN_BYTES: usize = 4;
+/// restic's exit code for a snapshot that lacks files.
+const INCOMPLETE: i32 = 3;
+const RETRY: &str = " returned error, retrying";
+/// How restic reports a file that it could not restore, in text and in JSON.
+const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
+
+/// The kinds of failure with their words in lower case. The first match counts.
+const SIGNS: [(Cause, &[&str]); 7] = [
+    (Cause::WrongPassword, &["wrong password or no key found"]),
+    (
+        Cause::Full,
+        &["no space left", "quota exceeded", "insufficient storage", "(507)", "storage backend has reached"],
+    ),
+    (Cause::Locked, &["repository is already locked"]),
+    (Cause::Untrusted, &["host key verification failed", "x509:"]),
+    (
+        Cause::Refused,
+        &[
+            "(401)",
+            "(403)",
+            "access denied",
+            "accessdenied",
+            "access key id",
+            "signature we calculated",
+            "permission denied (",
+        ],
+    ),
+    (
+        Cause::Unreachable,
+        &[
+            "dial tcp",
+            "connection refused",
+            "connection reset",
+            "connection lost",
+            "connection closed",
+            "timed out",
+            "timeout",
+            "no route to host",
+            "network is unreachable",
+            "could not resolve",
+        ],
+    ),
+    (
+        Cause::Absent,
+        &[
+            "repository does not exist",
+            "<config/> does not exist",
+            "config file: stat: the specified key does not exist",
+            "config file: stat: the specified bucket does not exist",
+            "config file: lstat: file does not exist",
+            "/repository/config: no such file",
+        ],
+    ),
+];
+
+/// Why a call of restic has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    WrongPassword,
+    Full,
+    Locked,
+    /// The server's key or certificate is not the expected one.
+    Untrusted,
+    /// The server does not accept the keys.
+    Refused,
+    Unreachable,
+    /// The server has answered that there is no repository.
+    Absent,
+    Stalled,
+    /// A snapshot was saved without some files.
+    Incomplete,
+    Other,
+}
+
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) cause: Cause,
+    pub(super) problem: Problem,
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self { cause: Cause::Other, problem }
+    }
+}
+
+impl From<Failure> for Problem {
+    fn from(failure: Failure) -> Self {
+        failure.problem
+    }
+}
+
+/// The last error messages of one call, without its secrets.
+pub(super) struct Messages<'a> {
+    location: &'a Location,
+    lines: VecDeque<(Option<Cause>, String)>,
+    /// For each request that restic retries: when it first failed, and how often.
+    retried: BTreeMap<String, (Duration, u32)>,
+}
+
+impl<'a> Messages<'a> {
+    pub(super) const fn new(location: &'a Location) -> Self {
+        Self { location, lines: VecDeque::new(), retried: BTreeMap::new() }
+    }
+
+    /// Notes a line that came at this time. Returns whether waiting for restic is pointless now.
+    pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
+        let lower = line.to_lowercase();
+        let sign = SIGNS.iter().find(|(_, signs)| signs.iter().any(|words| lower.contains(words)));
+        let cause = sign.map(|(cause, _)| *cause);
+        let secrets = self.location.secrets.iter().filter(|secret| secret.len() >= MIN_HIDDEN_BYTES);
+        let text = secrets.fold(text_of(line), |text, secret| text.replace(secret, "***"));
+        if self.lines.len() >= MAX_LINES {
+            self.lines.pop_front();
+        }
+        if !text.trim().is_empty() {
+            self.lines.push_back((cause, text.trim().chars().take(MAX_LINE_CHARACTERS).collect()));
+        }
+        let Some((request, _)) = line.split_once(RETRY) else {
+            return SKIPPED_FILE.iter().any(|words| line.contains(words));
+        };
+        if self.retried.len() >= MAX_RETRIED_REQUESTS {
+            self.retried.pop_last();
+        }
+        let (since, tries) = self.retried.entry(request.to_owned()).or_insert((now, 0));
+        *tries += 1;
+        matches!(cause, Some(Cause::Full | Cause::Refused | Cause::Untrusted))
+            || (request.contains("<config/") && *tries >= MAX_TRIES_TO_OPEN)
+            || (*tries > MAX_TRIES_TO_OPEN && now.saturating_sub(*since) >= PATIENCE / 2)
+    }
+
+    /// The failure of a call that has ended with this exit code, or that was ended.
+    pub(super) fn failure(&self, exit_code: Option<i32>) -> Failure {
+        let line_of = |cause| self.lines.iter().rev().find(|(own, _)| *own == Some(cause));
+        match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
+            _ if exit_code == Some(INCOMPLETE) => self.explain(Cause::Incomplete, &self.last_lines()),
+            Some((Some(cause), line)) => self.explain(*cause, line),
+            Some(_) | None => self.explain(Cause::Other, &self.last_lines()),
+        }
+    }
+
+    pub(super) fn stall(&self) -> Failure {
+        self.explain(Cause::Stalled, &self.last_lines())
+    }
+
+    fn last_lines(&self) -> String {
+        // A stack trace may follow the message that matters.
+        let is_fatal = |(_, line): &&(_, String)| line.starts_with("Fatal:");
+        let last = self.lines.iter().rev().find(is_fatal).or(self.lines.front());
+        last.map_or_else(|| "no message".to_owned(), |(_, line)| line.clone())
+    }
+
+    fn explain(&self, cause: Cause, said: &str) -> Failure {
+        let place = quoted(&self.location.shown);
+        let (code, detail) = match cause {
+            Cause::WrongPassword => {
+                (ProblemCode::Invalid, format!("the password does not open the repository {place}"))
+            }
+            Cause::Full => (ProblemCode::NoSpace, format!("the repository {place} is full; make room there")),
+            Cause::Locked => (
+                ProblemCode::EngineFailed,
+                format!(
+                    "another restic has locked the repository {place}; the lock of one that was killed \
+                     ends after 30 minutes"
+                ),
+            ),
+            Cause::Untrusted => (
+                ProblemCode::Invalid,
+                format!(
+                    "the server of {place} is not trusted; check SFTP_HOST_KEY or CA_CERTIFICATE: {said}"
+                ),
+            ),
+            Cause::Refused => (
+                ProblemCode::Invalid,
+                format!("the server of {place} refuses the keys or the request: {said}"),
+            ),
+            Cause::Unreachable => {
+                (ProblemCode::TargetUnreachable, format!("cannot reach the repository {place}: {said}"))
+            }
+            Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {place}")),
+            Cause::Stalled => (
+                ProblemCode::CopyTimeout,
+                format!("the repository {place} has been silent for {} s: {said}", PATIENCE.as_secs()),
+            ),
+            Cause::Incomplete => {
+                (ProblemCode::EngineFailed, format!("restic could not read all files of the server: {said}"))
+            }
+            Cause::Other => (ProblemCode::EngineFailed, format!("restic failed in {place}: {said}")),
+        };
+        Failure { cause, problem: Problem::new(code, detail) }
+    }
+}
+
+/// The message in a line, which newer versions wrap in JSON.
+fn text_of(line: &str) -> String {
+    let json: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
+    let message = ["/message", "/error/message"].iter().find_map(|path| json.pointer(path)?.as_str());
+    message.unwrap_or(line).to_owned()
+}

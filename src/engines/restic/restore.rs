@@ -1,0 +1,166 @@
+//! Fetches a backup, or one path of it, into an empty draft. The backup may be hostile.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown};
+use std::path::{Component, Path, PathBuf};
+
+use engine_protocol::Manifest;
+use log_format::event::{EngineKind, Problem, ProblemCode};
+use serde::Deserialize;
+
+use super::call::Call;
+use super::failure::{Cause, Failure};
+use super::snapshots::Backup;
+use super::{Repository, sandbox};
+use crate::engine::FIRST_ID;
+use crate::images::root::Root;
+use crate::lxc::ROOTFS;
+use crate::problem::{IoContext, invalid, quoted};
+use crate::records;
+use crate::stores::{Capacity, RAW_DISK, program};
+
+/// The owner that a container sees on a file of the host's root.
+const UNKNOWN_ID: u32 = 65_534;
+/// The most files beside a container's root folder or a machine's disk.
+const MAX_TOP_FILES: usize = 32;
+/// The most links that are followed on the way to one file. Each costs two calls of restic.
+const MAX_LINKS: usize = 8;
+
+/// A line of `restic ls --json`.
+#[derive(Deserialize)]
+struct Node {
+    path: PathBuf,
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+impl Repository<'_> {
+    /// Fills an empty draft with the volume in a backup.
+    pub(crate) fn restore(&self, backup: &Backup, draft: &Path) -> Result<(), Problem> {
+        self.fetch(backup, draft, None)?;
+        records::remove(&draft.join(Manifest::FILE)).doing("remove the manifest")?;
+        let is_container = backup.stored.manifest.engine == EngineKind::Lxc;
+        take_top_files(draft, is_container)?;
+        if !is_container {
+            return Ok(());
+        }
+        // The only owner outside the container that the sandbox can give a file is the host's root.
+        let (mut find, unknown) = (program::command("find"), (FIRST_ID + UNKNOWN_ID).to_string());
+        find.current_dir(draft).args([ROOTFS, "-uid", "0", "-exec", "chown", "-h", &unknown, "{}", "+", ","]);
+        find.args(["-gid", "0", "-exec", "chgrp", "-h", &unknown, "{}", "+"]);
+        program::run(&mut find, self.context).map(drop)
+    }
+
+    /// Fetches one file or folder of a container, and the links that lead to it. The draft lacks
+    /// the path afterwards if the backup does.
+    pub(crate) fn restore_path(&self, backup: &Backup, draft: &Path, path: &Path) -> Result<(), Problem> {
+        let top = Path::new("/").join(ROOTFS);
+        fs::create_dir(draft.join(ROOTFS)).doing("make the root folder")?;
+        let mut wanted = resolved(Path::new(""), path);
+        for _ in 0..=MAX_LINKS {
+            let Some(link) = self.first_link(backup, &top.join(&wanted))? else {
+                return self.fetch(backup, draft, Some(&top.join(&wanted)));
+            };
+            self.fetch(backup, draft, Some(&link))?;
+            let link = link.strip_prefix(&top).unwrap_or(&link);
+            let spot = Root::open(&draft.join(ROOTFS))?.resolve(link);
+            let target =
+                spot.and_then(|spot| fs::read_link(&spot.path)).doing("read a link in the backup")?;
+            let rest = wanted.strip_prefix(link).unwrap_or(Path::new(""));
+            wanted = resolved(link.parent().unwrap_or(link), &target.join(rest));
+        }
+        Err(invalid(format!("{} leads through more than {MAX_LINKS} links", quoted(path.display()))))
+    }
+
+    /// The first part of a path in a backup that is a link.
+    fn first_link(&self, backup: &Backup, path: &Path) -> Result<Option<PathBuf>, Problem> {
+        let mut call = Call::reading(&["ls", "--json", &backup.id]);
+        call.arguments.extend(path.ancestors().skip(1).map(|folder| folder.display().to_string()));
+        let mut link = None;
+        self.run(&call, &mut |line| {
+            let node = serde_json::from_slice::<Node>(line).ok();
+            let found = node.filter(|node| node.kind == "symlink" && path.starts_with(&node.path));
+            link = link.take().or(found.map(|node| node.path));
+        })?;
+        Ok(link)
+    }
+
+    fn fetch(&self, backup: &Backup, draft: &Path, only: Option<&Path>) -> Result<(), Problem> {
+        let close = || {
+            lchown(draft, Some(0), Some(0))?;
+            fs::set_permissions(draft, Permissions::from_mode(0o700))
+        };
+        close().doing("close the volume")?;
+        let total = backup.stored.bytes.filter(|_| only.is_none());
+        let watch = |written: u64| {
+            self.context.report(written.min(total.unwrap_or(written)), total);
+            Capacity::of(draft)?.admit("the backup", 0)
+        };
+        let arguments = ["restore", &backup.id, "--target", sandbox::SERVER];
+        let mut call = Call { folder: Some(draft), watch: Some(&watch), ..Call::reading(&arguments) };
+        call.arguments.extend(only.map(|path| format!("--include={}", pattern(path))));
+        call.arguments.extend(self.can_restore_holes()?.then(|| "--sparse".to_owned()));
+        let fetched = self.run(&call, &mut |_| {});
+        // A link in the backup may have led restic to the draft's own folder.
+        close().doing("close the volume")?;
+        match fetched {
+            Err(Failure { cause: Cause::Full, .. }) => Err(Problem::new(
+                ProblemCode::NoSpace,
+                "the backup does not fit into the pool; make room in the pool, or choose a larger one",
+            )),
+            other => Ok(other?),
+        }
+    }
+
+    /// Whether restic has the option `--sparse`, as it does from 0.15 on.
+    fn can_restore_holes(&self) -> Result<bool, Problem> {
+        let help = program::run(program::command(&self.program).args(["restore", "--help"]), self.context)?;
+        Ok(help.contains("--sparse"))
+    }
+}
+
+/// Gives the files beside the root folder back to the host. Refuses anything but plain files
+/// there: through a second name, a guest could change its own `launch.json`.
+fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
+    let what = "read the restored files";
+    for (count, entry) in fs::read_dir(draft).doing(what)?.enumerate() {
+        let entry = entry.doing(what)?;
+        let (name, found) = (entry.file_name(), entry.metadata().doing(what)?);
+        if is_container && name == ROOTFS && found.is_dir() {
+            continue;
+        }
+        if count >= MAX_TOP_FILES
+            || !found.is_file()
+            || found.nlink() > 1
+            || name == ROOTFS
+            || name == RAW_DISK
+        {
+            let name = quoted(name.to_string_lossy().escape_debug());
+            return Err(invalid(format!("the backup holds {name}, which no volume has")));
+        }
+        lchown(entry.path(), Some(0), Some(0)).doing(what)?;
+        fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).doing(what)?;
+    }
+    Ok(())
+}
+
+/// Where `path` leads from `folder`, relative to the container's root, which it never leaves.
+fn resolved(folder: &Path, path: &Path) -> PathBuf {
+    let mut result = folder.to_owned();
+    for part in path.components() {
+        match part {
+            Component::RootDir => result.clear(),
+            Component::ParentDir => drop(result.pop()),
+            Component::Normal(name) => result.push(name),
+            Component::CurDir | Component::Prefix(_) => {}
+        }
+    }
+    result
+}
+
+/// The pattern of restic that matches only this path.
+fn pattern(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let escaped = |letter| r"\*?[]".contains(letter).then_some('\\').into_iter().chain([letter]);
+    text.trim_end_matches('/').chars().flat_map(escaped).collect()
+}

@@ -1,0 +1,64 @@
+//! Saves the state of a cluster. It has the keys of all secrets, so it passes through no file.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::process::ChildStdin;
+use std::sync::mpsc;
+use std::thread;
+
+use engine_protocol::session::MAX_BODY;
+use log_format::event::Problem;
+use log_format::ids::ClusterId;
+
+use super::Repository;
+use super::call::Call;
+use super::failure::Failure;
+use crate::problem::{IoContext, invalid};
+
+/// The tag and the host name of every state of a cluster.
+const STATE_TAG: &str = "palisade-state";
+/// Which states of one cluster are kept.
+const RETENTION: [&str; 2] = ["--keep-last=3", "--keep-within=14d"];
+/// The most bytes of a state's first line, whose last word is the cluster's id.
+const MAX_HEADING_BYTES: u64 = 128;
+
+impl Repository<'_> {
+    /// Stores a state as the file `state`, and forgets that cluster's older ones. A new cluster
+    /// never displaces the states of a lost one. `interrupt` makes a read of `state` fail.
+    pub(crate) fn store_state(
+        &self,
+        state: impl Read + Send,
+        interrupt: impl FnOnce(),
+    ) -> Result<(), Problem> {
+        let (mut state, mut heading) = (BufReader::with_capacity(MAX_BODY, state), String::new());
+        state.by_ref().take(MAX_HEADING_BYTES).read_line(&mut heading).doing("receive the state")?;
+        let cluster = heading.split_whitespace().next_back().and_then(ClusterId::parse);
+        let cluster =
+            cluster.ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
+        let (host, tags) = (format!("--host={STATE_TAG}"), format!("--tag={STATE_TAG},cluster={cluster}"));
+        let (sender, started) = mpsc::channel::<ChildStdin>();
+        // restic saves what it has when its input ends. So after a failure the input stays open
+        // until restic is ended.
+        let feed = move || {
+            let mut input = started.recv().ok()?;
+            let fed = input.write_all(heading.as_bytes()).and_then(|()| io::copy(&mut state, &mut input));
+            if fed.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::BrokenPipe) {
+                self.context.cancel();
+            }
+            fed.err().map(|_| input)
+        };
+        thread::scope(|scope| {
+            let feeder = thread::Builder::new().spawn_scoped(scope, feed).doing("start a thread")?;
+            let call = Call::writing(&["backup", "--stdin", "--stdin-filename=state", &host, &tags]);
+            let saved = self.run(&Call { input: Some(sender), ..call }, &mut |_| {});
+            interrupt();
+            let _open_until_now = feeder.join();
+            saved
+        })?;
+        // A backup may have begun meanwhile, or the server may allow no removal.
+        let forget = Call::writing(&[&["forget", &host, &tags][..], &RETENTION].concat());
+        if let Err(Failure { problem, .. }) = self.run(&forget, &mut |_| {}) {
+            tracing::info!("older states of the cluster stay in the repository for now: {problem}");
+        }
+        Ok(())
+    }
+}
