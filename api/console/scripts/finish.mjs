@@ -14,6 +14,8 @@ const FIRST_PAGE = 'src/pages/Dashboard.svelte';
 const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */
 const TEXTS = {
+  adoption: ['compute', 'adoption'],
+  archives: ['compute', 'archives'],
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
   endpoints: ['endpoints', 'service'],
@@ -21,6 +23,7 @@ const TEXTS = {
   partitions: ['access', 'compute', 'partitions'],
   replication: ['compute', 'jobs'],
   service: ['alerts', 'service'],
+  sites: ['compute', 'jobs', 'sites'],
   storage: ['compute', 'storage'],
   vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],

@@ -15,6 +15,7 @@ import KeyRound from '@lucide/svelte/icons/key-round';
 import LayoutDashboard from '@lucide/svelte/icons/layout-dashboard';
 import ListChecks from '@lucide/svelte/icons/list-checks';
 import Mail from '@lucide/svelte/icons/mail';
+import MapPin from '@lucide/svelte/icons/map-pin';
 import PhoneCall from '@lucide/svelte/icons/phone';
 import Rss from '@lucide/svelte/icons/rss';
 import ScrollText from '@lucide/svelte/icons/scroll-text';
@@ -68,9 +69,15 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
     name: words.nav.compute,
     places: [
       { path: '/vps', name: words.titles.servers, Icon: Box, load: withWords(['compute', 'vps'], () => import('./pages/vps/Servers.svelte')), key: 'v', needs: 'vps.read' },
-      { path: '/replication', name: words.titles.replication, Icon: Copy, load: withWords(['compute', 'jobs'], () => import('./pages/replication/Replication.svelte')), key: 'j', needs: 'host.read' },
       { path: '/backups', name: words.titles.backups, Icon: Archive, load: withWords(['compute', 'jobs', 'backups'], () => import('./pages/backups/Backups.svelte')), key: 'y', needs: 'vps.read' },
       { path: '/storage', name: words.titles.storage, Icon: Database, load: withWords(['compute', 'storage'], () => import('./pages/storage/Storage.svelte')), key: 'w', needs: 'vps.read' },
+    ],
+  },
+  {
+    name: words.nav.geo,
+    places: [
+      { path: '/sites', name: words.titles.sites, Icon: MapPin, load: withWords(['compute', 'jobs', 'sites'], () => import('./pages/sites/Sites.svelte')), key: 'x', needs: 'host.read' },
+      { path: '/replication', name: words.titles.replication, Icon: Copy, load: withWords(['compute', 'jobs'], () => import('./pages/replication/Replication.svelte')), key: 'j', needs: 'host.read' },
     ],
   },
   {
@@ -109,6 +116,7 @@ const PLACES = GROUPS.flatMap(({ places }) => places);
 const OTHERS: readonly (Page & { path: RegExp })[] = [
   { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log', 'partners'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
   { path: /^\/vps\/[^/]+$/, load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')), needs: 'vps.read' },
+  { path: /^\/sites\/[^/]+$/, load: withWords(['compute', 'jobs', 'sites'], () => import('./pages/sites/Site.svelte')), needs: 'host.read' },
   { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')), needs: 'settings.edit' },
   { path: /^\/users\/[^/]+$/, load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')), needs: 'user.read' },
   { path: /^\/account$/, load: withWords(['access', 'profile'], () => import('./pages/profile/Profile.svelte')) },
@@ -129,8 +137,8 @@ export function groups(): typeof GROUPS {
 export function destination(path: string): string {
   if (sessions.me?.must_set_up_second_factor) return '/account';
   if (path !== '/') return path;
-  // Replication needs only what Hosts needs, which is the better start.
-  return PLACES.find(({ path, needs }) => needs !== undefined && may(needs) && path !== '/replication')?.path ?? '/account';
+  // Sites and Replication need only what Hosts needs, which is the better start.
+  return PLACES.find(({ path, needs }) => needs !== undefined && may(needs) && path !== '/sites' && path !== '/replication')?.path ?? '/account';
 }
 
 /** The page of `path`; null if there is none. */

@@ -98,8 +98,6 @@
 
   fieldset {
     margin: 12px 0 16px;
-    padding: 0;
-    border: 0;
   }
 
   legend {

@@ -10,7 +10,7 @@
 <script lang="ts">
   import type { Sending } from '../state/sending.svelte';
 
-  let { name, label, hint, value = $bindable(), sending }: { name: string; label: string; hint: string; value: string; sending: Sending } = $props();
+  let { name, label, hint, rows = 2, value = $bindable(), sending }: { name: string; label: string; hint: string; rows?: number; value: string; sending: Sending } = $props();
 
   const id = $props.id();
 
@@ -21,7 +21,7 @@
 
 <div>
   <label for={id}>{label}</label>
-  <textarea {id} {name} class="field mono" rows="2" autocapitalize="off" autocomplete="off" spellcheck="false" aria-invalid={sending.isWrong(name)} aria-describedby="{id}-hint" bind:value {@attach focusIfWrong}></textarea>
+  <textarea {id} {name} class="field mono" {rows} autocapitalize="off" autocomplete="off" spellcheck="false" aria-invalid={sending.isWrong(name)} aria-describedby="{id}-hint" bind:value {@attach focusIfWrong}></textarea>
   <p id="{id}-hint" class="dim small">{hint}</p>
 </div>
 

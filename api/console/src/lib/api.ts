@@ -38,7 +38,7 @@ interface Send {
 }
 
 /** What only the present has. */
-const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|images|networks|schedules|datasets|backups|alerts|phones)\b/;
+const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|images|networks|schedules|datasets|backups|sites|alerts|phones)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
 /** What it answers meanwhile: `busy` until it has found the moment in its log. */
@@ -68,7 +68,7 @@ export function write<Answer>(method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path:
 }
 
 /** Sends a file, which the browser reads from disk as it goes. */
-export const upload = (path: string, params: Params, file: Blob, signal: AbortSignal) => send<void>('PUT', path + query(params), { body: file, signal });
+export const upload = <Answer>(method: 'POST' | 'PUT', path: string, params: Params, file: Blob, signal: AbortSignal) => send<Answer>(method, path + query(params), { body: file, signal });
 
 /** Reads an answer of the present piece by piece. Leaving the loop early ends the request. */
 export async function* stream(path: string, params: Params, signal: AbortSignal): AsyncGenerator<Uint8Array<ArrayBuffer>> {

@@ -82,3 +82,8 @@ export function may(privilege: Privilege): boolean {
 export function isProvider(): boolean {
   return sessions.me?.partitions.includes('system') ?? false;
 }
+
+/** Whether the user reaches every partition, also future ones. */
+export function reachesAll(): boolean {
+  return sessions.me?.all_partitions ?? false;
+}

@@ -2,5 +2,5 @@
 
 import { loadWords, type Part } from './index';
 
-const PARTS: readonly Part[] = ['alerts', 'attack-log', 'compute', 'endpoints', 'events', 'failover', 'feeds', 'firewall', 'health', 'hosts', 'ip', 'jobs', 'limits', 'lists', 'partitions', 'service', 'setup', 'vps'];
+const PARTS: readonly Part[] = ['alerts', 'attack-log', 'compute', 'endpoints', 'events', 'failover', 'feeds', 'firewall', 'health', 'hosts', 'ip', 'jobs', 'limits', 'lists', 'partitions', 'repositories', 'service', 'setup', 'sites', 'vps'];
 await loadWords(PARTS);

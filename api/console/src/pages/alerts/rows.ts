@@ -27,7 +27,7 @@ type Place = [text: keyof typeof words.alerts.see, href: string];
 
 const MAX_NAMES = 3;
 /** Kinds whose alerts each lead to a page of their own. */
-const ALONE = /^(?:host-inactive|failover-held|drain-stuck|pool-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
+const ALONE = /^(?:host-inactive|failover-held|drain-stuck|pool-.*|site-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
 const PLACES: Record<string, Place> = {
   countries: ['countries', COUNTRIES],
@@ -36,6 +36,7 @@ const PLACES: Record<string, Place> = {
   'watch-only': ['settings', '/settings/firewall'],
   ports: ['settings', '/settings/firewall'],
   'messages-failed': ['outbox', '/settings/notifications?part=outbox'],
+  'repository-failing': ['datasets', '/backups'],
   license: ['license', '/hosts'],
 };
 /** The tab of a server that mends a kind, unless it is the first. */
@@ -102,7 +103,7 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
     case 'feed':
       return ['feeds', '/settings/feeds'];
     case 'cluster':
-      return ['health', '/cluster'];
+      return kind.startsWith('site-') ? ['site', `/sites/${encodeURIComponent(subject.name)}`] : ['health', '/cluster'];
     default:
       return null;
   }

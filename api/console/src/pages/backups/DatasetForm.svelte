@@ -1,55 +1,123 @@
-<!-- A new dataset: where backups go, and which of them stay. -->
+<!-- A new dataset: where backups go, and which of them stay. Also changes a `dataset` with a repository. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
+  import { refresh } from '../../state/polled.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
+  import { may, reachesAll } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { HostStorage } from '../compute/dto';
+  import ShownOnce from '../../components/ShownOnce.svelte';
+  import { completion } from '../compute/completion';
+  import type { Dataset, DatasetWritten, HostStorage } from '../compute/dto';
   import { refuse, whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { placeName, placesOf } from '../compute/places';
+  import { began, done } from '../compute/writes';
+  import KeyFields from './KeyFields.svelte';
+  import { kindOf, KINDS, locationOf, variablesOf, type Keys, type Kind } from './repository';
 
-  const { onclose }: { onclose: () => void } = $props();
+  const { dataset, onclose }: { dataset: Dataset | null; onclose: () => void } = $props();
 
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
   const MOST = 64;
   const say = words.backups;
+  const remote = words.repositories;
   const shared = words.compute;
   const sending = new Sending();
+  const waiting = new AbortController();
   const storage = new Resource<Page<HostStorage>>(() => '/storage');
   $effect(() => storage.follow());
 
-  const places = $derived((storage.value?.items ?? []).flatMap(({ host, pools }) => pools.map(({ name }) => ({ host: host.name, pool: name }))));
-  const wish = $state({ name: '', place: -1, last: '7', daily: '0', weekly: '0', monthly: '0', check: false });
+  const places = $derived(placesOf(storage.value?.items ?? []));
+  const wish = $state(untrack(() => wishOf(dataset)));
+  let keys = $state<Keys>({});
+  const name = $derived(wish.name.trim());
+  /** The password that the cluster has made. Another attempt sends it, since the failed one may have made the repository. */
+  let made = $state<string | null>(null);
+  /** The task that opens the repository. */
+  let opening = $state<string | null>(null);
+  let found = $state<number | null>(null);
+
+  // Once the form is closed, a message says how the task has ended.
+  $effect(() => () => {
+    waiting.abort();
+    if (opening !== null) began(name, 'tidy_repository', { task: opening });
+  });
+
+  function wishOf(old: Dataset | null) {
+    const [last = '', daily = '', weekly = '', monthly = ''] = PERIODS.map((period) => String(old?.[`keep_${period}`] ?? (period === 'last' ? 7 : 0)));
+    const kind = (old?.repository ? kindOf(old.repository.location) : 'pool') as Kind | 'pool';
+    const secrets = { location: '', password: '', hasNewKeys: old === null, withState: old?.repository?.with_state ?? false };
+    return { name: old?.name ?? '', kind, place: old === null ? '' : placeName(old.host.name, old.pool), last, daily, weekly, monthly, check: old?.check ?? false, ...secrets };
+  }
+
+  function repository(kind: Kind) {
+    const restic = dataset === null ? locationOf(kind, wish.location) : undefined;
+    return { restic, variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined, password: wish.password || (made ?? undefined), with_state: wish.withState };
+  }
 
   function request() {
+    const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
+    const place = places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing);
     const counts = PERIODS.map((period) => [`keep_${period}`, whole(period, wish[period].trim() || '0', 0, MOST)]);
-    return { name: wish.name.trim(), ...(places[wish.place] ?? refuse('pool', say.poolMissing)), ...Object.fromEntries(counts), check: wish.check };
+    return { ...place, ...Object.fromEntries(counts), check: wish.check, ...elsewhere };
+  }
+
+  async function write(): Promise<void> {
+    if (wish.password !== '') made = null;
+    const written = await (dataset === null ? api.write<DatasetWritten>('POST', '/datasets', { name, ...request() }) : api.write<DatasetWritten>('PATCH', `/datasets/${name}`, request()));
+    if (wish.kind === 'pool') return;
+    made = written.password ?? made;
+    opening = written.task;
+    await completion(opening, waiting.signal).finally(() => (opening = null));
+    found = (await api.get<Page<Dataset>>('/datasets')).items.find((one) => one.name === name)?.backups ?? 0;
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('POST', '/datasets', request()))) === null) return;
-    done(wish.name, shared.added(wish.name.trim()));
+    if ((await sending.run(write)) === null) return;
+    if (made !== null) return refresh();
+    done(name, dataset !== null ? shared.saved(name) : found === null ? shared.added(name) : remote.opened(name, found));
     onclose();
   }
 </script>
 
-<DialogForm title={say.add} submit={shared.add} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="name" autocapitalize="off" placeholder="vault" label={shared.name} {sending} bind:value={wish.name} />
-  <Select label={shared.pool} hint={say.poolHint} bind:value={wish.place}>
-    <option value={-1}>{words.jobs.choose}</option>
-    {#each places as { host, pool }, place (place)}<option value={place}>{host}: {pool}</option>{/each}
-  </Select>
-  <p class="dim">{say.retentionMore}</p>
-  <div>
-    {#each PERIODS as period (period)}<Field name={period} inputmode="numeric" label={say.periods[period]} {sending} bind:value={wish[period]} />{/each}
-  </div>
-  <Check label={say.check} bind:checked={wish.check} />
-</DialogForm>
+{#if made !== null && sending.problem === null}
+  <ShownOnce title={remote.passwordOf(name)} secret={made} {onclose}>
+    <p><strong>{remote.keepElsewhere}</strong> {remote.keepElsewhereMore}</p>
+    <p class="dim" role="status">{found === null ? remote.opening : remote.opened(name, found)}</p>
+  </ShownOnce>
+{:else}
+  <DialogForm title={dataset === null ? say.add : shared.named(shared.edit, name)} submit={opening !== null ? remote.opening : dataset === null ? shared.add : shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+    {#if dataset === null}
+      <Field name="name" autocapitalize="off" placeholder="vault" label={shared.name} {sending} bind:value={wish.name} />
+      {#if may('storage.edit') && reachesAll()}
+        <Select label={remote.keptIn} hint={remote.about} bind:value={wish.kind}>{#each Object.entries(remote.kinds) as [kind, text] (kind)}<option value={kind}>{text}</option>{/each}</Select>
+      {/if}
+    {/if}
+    {#if wish.kind !== 'pool'}
+      {@const { example, needed, optional } = KINDS[wish.kind]}
+      {#if dataset === null}<Field name="restic" autocapitalize="off" placeholder={example} label={remote.location} hint={remote.locationHint} {sending} bind:value={wish.location} />
+      {:else if needed.length + optional.length > 0}<Check label={remote.newKeys} bind:checked={wish.hasNewKeys} />{/if}
+      {#if wish.hasNewKeys}<KeyFields kind={wish.kind} {sending} bind:keys />{/if}
+      <Field name="password" type="password" autocomplete="new-password" label={remote.password} hint={dataset === null ? remote.passwordHint : remote.passwordKept} {sending} bind:value={wish.password} />
+    {/if}
+    <Select label={shared.pool} hint={(wish.kind === 'pool' ? say : remote).poolHint} bind:value={wish.place}>
+      <option value="">{words.jobs.choose}</option>
+      {#each places.keys() as place (place)}<option>{place}</option>{/each}
+    </Select>
+    <p class="dim">{say.retentionMore}</p>
+    <div>
+      {#each PERIODS as period (period)}<Field name={period} inputmode="numeric" label={say.periods[period]} {sending} bind:value={wish[period]} />{/each}
+    </div>
+    <Check label={say.check} bind:checked={wish.check} />
+    {#if wish.kind !== 'pool' && may('host.members')}<Check label={remote.withState} bind:checked={wish.withState} />{/if}
+  </DialogForm>
+{/if}
 
 <style>
   div {

@@ -3,7 +3,10 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
   import { attempt } from '../../state/attempt';
+  import { clock } from '../../state/clock.svelte';
   import type { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
@@ -14,43 +17,61 @@
   import type { Dataset } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import { done } from '../compute/writes';
+  import { laterWithTexts } from '../guest/later';
   import Jobs from '../replication/Jobs.svelte';
-  import DatasetForm from './DatasetForm.svelte';
 
   let { datasets, adding = $bindable() }: { datasets: Polled<Page<Dataset>>; adding: boolean } = $props();
 
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
   const say = words.backups;
   const shared = words.compute;
-  let addingDataset = $state(false);
+  const form = laterWithTexts(() => import('./DatasetForm.svelte'), 'repositories');
+  /** The dataset of the open form; null for a new one. */
+  let editing = $state.raw<Dataset | null>();
+  $effect(() => (editing === undefined ? undefined : void form.load()));
 
   const retention = (dataset: Dataset) => PERIODS.filter((period) => dataset[`keep_${period}`] > 0).map((period) => say.keeps[period](dataset[`keep_${period}`])).join(', ');
 
-  async function remove({ name, backups }: Dataset): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore(backups), yes: shared.remove, typed: name }))) return;
-    if ((await attempt(name, () => api.write('DELETE', `/datasets/${name}?with_backups=${backups > 0}`))) === null) return;
+  async function remove({ name, backups, repository }: Dataset): Promise<void> {
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: repository ? say.removeRepository : say.removeMore(backups), yes: shared.remove, typed: name }))) return;
+    if ((await attempt(name, () => api.write('DELETE', `/datasets/${name}?with_backups=${!repository && backups > 0}`))) === null) return;
     if (route.params.get('dataset') === name) route.filter({ dataset: null });
     done(name, shared.removed(name));
   }
 </script>
 
 <Section title={say.datasets}>
-  {#snippet actions()}{#if may('replication.edit')}<Act kind="small" onclick={() => (addingDataset = true)}>{say.add}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if may('replication.edit')}<Act kind="small" onclick={() => (editing = null)}>{say.add}</Act>{/if}{/snippet}
   <Loading of={datasets} />
   {#if datasets.value?.total === 0}
     <Nothing text={say.none} more={say.noneMore} />
   {:else if datasets.value !== null}
     <table class="rows" aria-label={say.datasets}>
-      <thead><tr><th>{shared.dataset}</th><th>{shared.host}</th><th>{say.retention}</th><th>{say.checks}</th><th>{words.titles.backups}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead><tr><th>{shared.dataset}</th><th>{say.keptIn}</th><th>{say.retention}</th><th>{say.checks}</th><th>{words.titles.backups}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
       <tbody>
         {#each datasets.value.items as dataset (dataset.name)}
           <tr>
             <th scope="row" class="wide"><strong>{dataset.name}</strong></th>
-            <td>{dataset.host.name} <span class="dim">{dataset.pool}</span></td>
+            {#if dataset.repository}
+              {@const { location, open, with_state: withState, state_backed_up_at: at, problem } = dataset.repository}
+              <td class="wide location">
+                <span class="mono">{visible(location)}</span>
+                {#if !open}<div class="dim small">{say.notOpen}</div>{/if}
+                {#if withState}<div class="dim small">{say.stateAt(at && shortTime(at, clock.now))}</div>{/if}
+                {#if problem !== null}<div class="small problem" lang="en">{visible(problem.detail)}</div>{/if}
+              </td>
+            {:else}
+              <td>{dataset.host.name} <span class="dim">{dataset.pool}</span></td>
+            {/if}
             <td data-label={say.retention}>{retention(dataset)}</td>
             <td data-label={say.checks}>{dataset.check ? shared.on : shared.off}</td>
             <td><a href={route.with({ dataset: dataset.name })}>{shared.backups(dataset.backups)}</a></td>
-            <td class="act">{#if may('replication.edit')}<Act kind="small" label={shared.named(shared.remove, dataset.name)} onclick={() => remove(dataset)}>{shared.remove}</Act>{/if}</td>
+            <td class="act">
+              {#if may('replication.edit')}
+                {#if dataset.repository && may('storage.edit')}<Act kind="small" label={shared.named(shared.edit, dataset.name)} onclick={() => (editing = dataset)}>{shared.edit}</Act>{/if}
+                <Act kind="small" label={shared.named(shared.remove, dataset.name)} onclick={() => remove(dataset)}>{shared.remove}</Act>
+              {/if}
+            </td>
           </tr>
         {/each}
       </tbody>
@@ -59,4 +80,14 @@
 </Section>
 
 <Jobs kind="backup" bind:adding />
-{#if addingDataset}<DatasetForm onclose={() => (addingDataset = false)} />{/if}
+{#if editing !== undefined && form.Component !== null}<form.Component dataset={editing} onclose={() => (editing = undefined)} />{/if}
+
+<style>
+  .location {
+    overflow-wrap: anywhere;
+  }
+
+  .problem {
+    color: var(--bad);
+  }
+</style>

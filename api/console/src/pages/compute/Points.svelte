@@ -30,6 +30,9 @@
   let restoring = $state.raw<Point | null>(null);
   let downloading = $state.raw<Point | null>(null);
   const downloadForm = laterWithTexts(() => import('../guest/DownloadForm.svelte'));
+  let exporting = $state.raw<Point | null>(null);
+  const exportForm = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
+  $effect(() => (exporting === null ? undefined : void exportForm.load()));
 
   function download(point: Point): Promise<void> {
     downloading = point;
@@ -58,7 +61,7 @@
         {/if}
         <th scope="row" class="wide"><When at={point.taken_at} /></th>
         <td>{say.pointKinds[point.kind]} {point.keeper ?? ''}</td>
-        <td>{point.host.name} <span class="dim">{point.pool}</span></td>
+        <td>{#if point.repository}{say.inRepository}{:else}{point.host.name} <span class="dim">{point.pool}</span>{/if}</td>
         <td class="figures nowrap" data-label={say.size}>{point.size_bytes === null ? '' : size(point.size_bytes)}</td>
         <td data-label={say.lastCheck}>
           {#if point.check !== null}<State state={point.check.state} isTask />{:else if point.kind !== 'base'}<span class="dim">{say.notChecked}</span>{/if}
@@ -68,6 +71,7 @@
           <div>
             {@render more?.(point)}
             {#if point.engine === 'lxc' && may('vps.enter')}<Act kind="small" label="{say.downloadFile}: {name}" onclick={() => download(point)}>{say.downloadFile}</Act>{/if}
+            {#if may('vps.enter')}<Act kind="small" label={say.named(say.export, name)} onclick={() => (exporting = point)}>{say.export}</Act>{/if}
             {#if may('vps.edit')}
               <Act kind="small" label={say.named(say.check, name)} onclick={() => check(point)}>{say.check}</Act>
               <Act kind="small" label={say.named(say.restore, name)} onclick={() => (restoring = point)}>{say.restore}</Act>
@@ -82,6 +86,7 @@
 
 {#if restoring !== null}<RestoreForm point={restoring} onclose={() => (restoring = null)} />{/if}
 {#if downloading !== null && downloadForm.Component !== null}<downloadForm.Component vps={downloading.vps} point={downloading} onclose={() => (downloading = null)} />{/if}
+{#if exporting !== null && exportForm.Component !== null}<exportForm.Component vps={exporting.vps} point={exporting} onclose={() => (exporting = null)} />{/if}
 
 <style>
   p {

@@ -7,15 +7,17 @@
     isTask?: boolean;
     /** In place of the state's own colour. */
     tone?: 'warn' | 'bad' | undefined;
+    /** In place of the state's own name. */
+    text?: string;
   }
 
-  const { state, isTask = false, tone }: Props = $props();
+  const { state, isTask = false, tone, text }: Props = $props();
 
   /** A server runs; a task is at work. */
   const shown = $derived(isTask && state === 'running' ? 'working' : state);
 </script>
 
-<span class="nowrap" data-state={tone ?? shown}>{words.compute.states[shown]}</span>
+<span class="nowrap" data-state={tone ?? shown}>{text ?? words.compute.states[shown]}</span>
 
 <style>
   span::before {

@@ -25,8 +25,10 @@
   });
   $effect(() => tasks.follow());
 
-  const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.pool;
-  const kindOf = (task: Task) => (task.automatic ? say.failover : say.kinds[task.kind]);
+  const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.repository ?? task.pool;
+  /** A site takes a server over by restoring it. */
+  const kindOf = ({ automatic, kind, site }: Task) => (automatic ? say.failover : say.kinds[kind === 'restore' && site ? 'takeover' : kind]);
+  const targetOf = ({ kind, host, to, site, repository }: Task) => (to !== null && to.id !== host.id ? to.name : kind === 'replicate' ? site : kind === 'backup' ? repository : null);
   const nameOf = (task: Task) => `${kindOf(task)} ${subjectOf(task)}`;
   const cancel = (task: Task) => act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
 </script>
@@ -47,7 +49,7 @@
               {#if task.problem !== null}<div class="small problem">{task.problem.detail}</div>{/if}
               <div class="dim small">{[...findings(task), task.cancelled_by, task.cleaning_up && say.cleaning].filter(Boolean).join(' ')}</div>
             </td>
-            <td class="nowrap">{task.host.name}{task.to === null || task.to.id === task.host.id ? '' : ` → ${task.to.name}`}</td>
+            <td class="nowrap">{task.host.name}{targetOf(task) ? ` → ${targetOf(task)}` : ''}</td>
             <td><When at={task.started_at} /></td>
             <td class="figures nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
             <td class="act">

@@ -23,7 +23,7 @@ export async function act(about: string, text: string, write: () => Promise<unkn
 }
 
 /** Says that a task has begun, and later how it ended, on whichever page the user is then. */
-export function began(about: string, kind: Task['kind'], { task }: Started): void {
+export function began(about: string, kind: Task['kind'], { task }: Pick<Started, 'task'>): void {
   const name = `${words.compute.kinds[kind]} ${about}`;
   done(about, words.compute.began(name));
   if (task !== null) void watch(about, name, task);

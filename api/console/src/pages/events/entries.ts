@@ -27,6 +27,8 @@ export const KINDS = {
     'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
     'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
     'SipAnswered', 'FailoverSet', 'LeaseTermsSet', 'LeasesWaived', 'JobDeadlineSet', 'DrainSet',
+    'RepositoryDefined', 'StateBackedUp', 'VpsAdopted',
+    'SiteDefined', 'SiteRemoved', 'SiteJudged', 'SitePointExpected', 'SitePointReceived', 'SiteAllowlistSet', 'WhereaboutsSet',
   ],
   alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],

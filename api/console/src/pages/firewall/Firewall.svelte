@@ -55,7 +55,7 @@
   <Tabs label={words.firewall.title} {tabs} />
 
   {#key draft.discards}
-    <fieldset class="form" disabled={route.at !== null || !may('settings.edit')} bind:this={form}>
+    <fieldset disabled={route.at !== null || !may('settings.edit')} bind:this={form}>
       <legend class="unseen">{words.firewall.title}</legend>
       <div data-part="blocking" hidden={part !== 'blocking'}><Blocking {settings} onchange={(change) => draft.change(change)} /></div>
       <div data-part="rules" hidden={part !== 'rules'}><Rules rules={settings.rules} onchange={(change) => draft.change(change)} /></div>
@@ -70,13 +70,6 @@
 {/if}
 
 <style>
-  .form {
-    min-width: 0;
-    margin: 0;
-    padding: 0;
-    border: 0;
-  }
-
   .none,
   .failed {
     padding-top: 20px;

@@ -59,10 +59,7 @@
     align-items: center;
     justify-content: space-between;
     gap: 6px 24px;
-    min-width: 0;
-    margin: 0;
     padding: 8px 0;
-    border: 0;
     border-top: 1px solid var(--line);
   }
 

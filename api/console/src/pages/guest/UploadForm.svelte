@@ -25,7 +25,7 @@
     const file = files?.[0] ?? refuse('file', say.noFile);
     const path = targetPath(typed.trim(), file.name);
     if (!path.startsWith('/')) refuse('path', say.notPath(path));
-    await api.upload(`/vps/${vps.id}/files`, { path }, file, request.signal);
+    await api.upload('PUT', `/vps/${vps.id}/files`, { path }, file, request.signal);
     done(vps.name, say.uploaded(visible(path), vps.name));
   }
 

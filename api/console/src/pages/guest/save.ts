@@ -22,6 +22,6 @@ export async function save(path: string, params: api.Params, name: string, signa
   setTimeout(() => URL.revokeObjectURL(url), SAVE_MS);
 }
 
-function startDownload(href: string, download: string): void {
+export function startDownload(href: string, download: string): void {
   Object.assign(document.createElement('a'), { href, download }).click();
 }

@@ -53,13 +53,6 @@
 </form>
 
 <style>
-  fieldset {
-    min-width: 0;
-    margin: 0;
-    padding: 0;
-    border: 0;
-  }
-
   fieldset :global(.field:disabled) {
     border-style: dashed;
     background: none;

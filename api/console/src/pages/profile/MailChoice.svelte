@@ -63,10 +63,7 @@
 
 <style>
   fieldset {
-    min-width: 0;
-    margin: 0 0 6px;
-    padding: 0;
-    border: 0;
+    margin-bottom: 6px;
   }
 
   div {

@@ -23,13 +23,6 @@
 {/if}
 
 <style>
-  fieldset {
-    min-width: 0;
-    margin: 0;
-    padding: 0;
-    border: 0;
-  }
-
   legend {
     padding: 0 0 4px;
     font-weight: 600;

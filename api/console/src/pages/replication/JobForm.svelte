@@ -15,28 +15,32 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import type { Dataset, Job, Measured, Vps } from '../compute/dto';
+  import type { Dataset, Job, Measured, Site, Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
   import FailoverFields from './FailoverFields.svelte';
   import Forecast from './Forecast.svelte';
-  import { CYCLES, failover, selection, settings, SHORTEST_WITH_START, wishOf } from './wish';
+  import { CYCLES, destination, failover, isToSite, selection, settings, SHORTEST_WITH_START, siteTarget, wishOf } from './wish';
 
-  const { kind, job, onclose }: { kind: Job['kind']; job: Job | null; onclose: () => void } = $props();
+  /** `site`: the only target that a new job may have. */
+  const { kind, job, site, onclose }: { kind: Job['kind']; job: Job | null; site: string | null; onclose: () => void } = $props();
 
   const say = words.jobs;
   const shared = words.compute;
   const sending = new Sending();
-  const before = untrack(() => wishOf(job, kind));
+  const before = untrack(() => wishOf(job, kind, site));
   let wish = $state({ ...before });
   const isBackup = $derived(kind === 'backup');
   const servers = new Polled<Vps[]>(() => (may('vps.read') ? '/vps' : null), { fetch: getAll });
   const datasets = new Polled<Page<Dataset>>(() => (isBackup ? '/datasets' : null));
+  const pairings = new Polled<Page<Site>>(() => (isBackup || job !== null ? null : '/sites'));
+  $effect(() => pairings.follow());
   $effect(() => servers.follow());
   $effect(() => datasets.follow());
 
   const targets = $derived((isBackup ? datasets.value?.items : hosts.cluster?.hosts)?.map(({ name }) => name) ?? []);
+  const sites = $derived((pairings.value?.items ?? []).filter(({ role }) => role === 'target').map(({ name }) => name));
   const hasStart = $derived(wish.every >= SHORTEST_WITH_START);
   /** A measurement holds for the host and the servers that it was made with. */
   const link = $derived(JSON.stringify([wish.target, wish.selection, wish.listed]));
@@ -49,8 +53,7 @@
       return { ...settings(wish, kind), ...failover(wish, before, kind), ...(isSame ? {} : selection(wish)) };
     }
     if (wish.name.trim() === '') refuse('name', say.nameMissing);
-    if (wish.target === '') refuse('to', say.targetMissing[kind]);
-    return { name: wish.name.trim(), [isBackup ? 'dataset' : 'to']: wish.target, ...settings(wish, kind), ...failover(wish, before, kind), ...selection(wish) };
+    return { name: wish.name.trim(), ...destination(wish, kind), ...settings(wish, kind), ...failover(wish, before, kind), ...selection(wish) };
   }
 
   async function send(): Promise<void> {
@@ -58,7 +61,7 @@
     if (body === null) return;
     if (mustMeasure) {
       // A link that cannot be measured now does not forbid the job.
-      measured = { link, answer: await sending.run(() => api.write<Measured>('POST', '/links/measure', { to: wish.target, ...selection(wish) })) };
+      measured = { link, answer: await sending.run(() => api.write<Measured>('POST', '/links/measure', { ...destination(wish, kind), ...selection(wish) })) };
       return;
     }
     const name = wish.name.trim();
@@ -70,7 +73,7 @@
 </script>
 
 <DialogForm
-  title={job === null ? say.add[kind] : shared.named(shared.edit, job.name)}
+  title={job === null ? say.add[kind] + (site === null ? '' : `: ${site}`) : shared.named(shared.edit, job.name)}
   submit={job !== null ? shared.save : !mustMeasure ? shared.add : sending.busy ? say.measuring : say.measure}
   busy={sending.busy}
   problem={sending.message}
@@ -79,10 +82,13 @@
 >
   {#if job === null}
     <Field name="name" autocapitalize="off" placeholder={isBackup ? 'nightly' : 'offsite'} label={shared.name} {sending} bind:value={wish.name} />
-    <Select label={isBackup ? shared.dataset : shared.toHost} bind:value={wish.target}>
-      <option value="">{say.choose}</option>
-      {#each targets as name (name)}<option>{name}</option>{/each}
-    </Select>
+    {#if site === null}
+      <Select label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost} bind:value={wish.target}>
+        <option value="">{say.choose}</option>
+        {#each targets as name (name)}<option>{name}</option>{/each}
+        {#if sites.length > 0}<optgroup label={words.titles.sites}>{#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}</optgroup>{/if}
+      </Select>
+    {/if}
   {/if}
   <Select label={words.titles.servers} bind:value={wish.selection}>
     <option value="all">{say.allServers}</option>
@@ -99,7 +105,7 @@
     {#if !isBackup}<Field name="keep" inputmode="numeric" label={say.keep} {sending} bind:value={wish.keep} />{/if}
     <Field name="limit" inputmode="numeric" placeholder={say.noLimit} label={say.limit} {sending} bind:value={wish.limit} />
   </div>
-  {#if !isBackup}<FailoverFields {sending} bind:wish />{/if}
+  {#if isToSite(wish)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields {sending} bind:wish />{/if}
   <Check label={say.enabled} bind:checked={wish.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}

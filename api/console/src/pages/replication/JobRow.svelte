@@ -33,7 +33,7 @@
   }
 
   async function remove(): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore[job.kind], yes: shared.remove, typed: name }))) return;
+    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: job.to_site === null ? say.removeMore[job.kind] : say.removeToSite, yes: shared.remove, typed: name }))) return;
     await act(name, shared.removed(name), () => api.write('DELETE', path));
   }
 </script>
@@ -41,7 +41,7 @@
 <tr>
   <th scope="row" class="wide">
     <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
-    <div class="dim small">{servers} → {job.dataset ?? job.to?.name}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}</div>
+    <div class="dim small">{servers} → {job.to_site === null ? (job.dataset ?? job.to?.name) : say.site(job.to_site)}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}</div>
   </th>
   <td class="wide">{say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">{say.from(job.at)} {job.time_zone}</div>{/if}</td>
   {#if job.failover !== null}
@@ -49,6 +49,8 @@
       {say.failovers[job.failover]}
       {#if job.failover === 'automatic' && job.effective_max_age_seconds !== null}<div class="dim small">{say.upToAge(duration(job.effective_max_age_seconds * 1000))}</div>{/if}
     </td>
+  {:else if job.to_site !== null}
+    <td class="wide" data-label={say.failover} title={say.atSiteMore}>{say.atSite}</td>
   {/if}
   <td class="figures" data-label={say.next}>{#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(job.next_run_at, clock.now)}{/if}</td>
   <td data-label={say.last}>

@@ -13,13 +13,14 @@
   import Runs from './Runs.svelte';
   import Strip from './Strip.svelte';
 
-  let { kind, adding = $bindable() }: { kind: Job['kind']; adding: boolean } = $props();
+  /** With `site`, only the jobs that copy to it. */
+  let { kind, site = null, adding = $bindable() }: { kind: Job['kind']; site?: string | null; adding: boolean } = $props();
 
   const say = words.jobs;
   const all = new Polled<Page<Job>>(() => '/schedules', { isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running') });
   $effect(() => all.follow());
 
-  const jobs = $derived((all.value?.items ?? []).filter((job) => job.kind === kind));
+  const jobs = $derived((all.value?.items ?? []).filter((job) => job.kind === kind && (site === null || job.to_site === site)));
   const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? jobs[0]);
   const run = $derived(route.params.get('run'));
   const form = new Later(() => import('./JobForm.svelte'));
@@ -45,7 +46,7 @@
       <tbody>{#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}</tbody>
     </table>
   {:else if all.value !== null}
-    <Nothing text={say.none} more={say.noneMore[kind]} />
+    <Nothing text={say.none} more={site === null ? say.noneMore[kind] : say.noneToSite(site)} />
   {/if}
 </Section>
 
@@ -54,4 +55,4 @@
   <Runs job={chosen} />
   {#if run !== null && panel.Component !== null}<panel.Component job={chosen} id={run} />{/if}
 {/if}
-{#if (adding || editing !== null) && form.Component !== null}<form.Component {kind} job={editing} onclose={close} />{/if}
+{#if (adding || editing !== null) && form.Component !== null}<form.Component {kind} {site} job={editing} onclose={close} />{/if}

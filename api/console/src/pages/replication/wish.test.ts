@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Job } from '../compute/dto';
-import { failover, wishOf, type Wish } from './wish';
+import { destination, failover, wishOf, type Wish } from './wish';
 
 function sent(job: Partial<Job> | null, change: Partial<Wish>, kind: Job['kind'] = 'replication') {
   const before = wishOf(job as Job | null, kind);
@@ -21,4 +21,10 @@ test('the maximal age is sent only if it has changed, and an empty one is the us
   const job = { failover: 'automatic', max_age_seconds: 3600 } as const;
   expect(['60m', '2h', ''].map((maxAge) => sent(job, { maxAge }))).toEqual([{}, { max_age_seconds: 7200 }, { max_age_seconds: null }]);
   expect(() => sent(job, { maxAge: '30s' })).toThrow('“30s” is not a time from 1m to 31d');
+});
+
+test('a job to a site names the site, and has no failover even with a short cycle', () => {
+  const wish = wishOf(null, 'replication', 'offsite');
+  expect([destination(wish, 'replication'), destination({ ...wish, target: 'offsite' }, 'replication')]).toEqual([{ to_site: 'offsite' }, { to: 'offsite' }]);
+  expect([sent(null, { target: wish.target, every: 1 }), sent({ to_site: 'offsite', failover: null, every_minutes: 60 }, { every: 1 })]).toEqual([{}, {}]);
 });

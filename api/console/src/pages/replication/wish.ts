@@ -16,10 +16,17 @@ const MAX_AGE_SECONDS = [60, 31 * 86_400] as const;
 
 export type Wish = ReturnType<typeof wishOf>;
 
-export function wishOf(job: Job | null, kind: Job['kind']) {
+/** No host's name has a space. */
+const SITE = 'site ';
+export const siteTarget = (name: string): string => SITE + name;
+export const isToSite = ({ target }: Wish): boolean => target.startsWith(SITE);
+
+/** `site`: the target of a new job. */
+export function wishOf(job: Job | null, kind: Job['kind'], site: string | null = null) {
+  const toSite = job?.to_site ?? site;
   return {
     name: job?.name ?? '',
-    target: '',
+    target: toSite === null ? '' : siteTarget(toSite),
     selection: job?.selection === 'partition' ? `partition ${job.partition}` : (job?.selection ?? 'all'),
     listed: job?.selection === 'listed' ? job.vps.map(({ name }) => name) : [],
     enabled: job?.enabled ?? true,
@@ -32,6 +39,12 @@ export function wishOf(job: Job | null, kind: Job['kind']) {
     failover: job?.failover ?? null,
     maxAge: job?.max_age_seconds ? writeSpan(job.max_age_seconds) : '',
   };
+}
+
+export function destination(wish: Wish, kind: Job['kind']): { dataset: string } | { to: string } | { to_site: string } {
+  if (wish.target === '') refuse('to', words.jobs.targetMissing[kind]);
+  if (kind === 'backup') return { dataset: wish.target };
+  return isToSite(wish) ? { to_site: wish.target.slice(SITE.length) } : { to: wish.target };
 }
 
 export function selection({ selection, listed }: Wish): { vps: string[] } | { partition: string } {
@@ -61,7 +74,7 @@ export const usualMaxAge = ({ every }: Wish): number => 2 * every * 60 + 3600;
 
 /** Only what differs from `before`: a cluster with an older host refuses these members. */
 export function failover(wish: Wish, before: Wish, kind: Job['kind']) {
-  if (kind === 'backup') return {};
+  if (kind === 'backup' || isToSite(wish)) return {};
   const mode = failoverOf(wish);
   const had = readSpan(before.maxAge);
   const typed = () => (wish.maxAge.trim() === '' ? null : span('max_age_seconds', wish.maxAge, ...MAX_AGE_SECONDS));

@@ -51,8 +51,8 @@
   <ul>
     {#if told['host-inactive']}
       {@const what = (isHostDown ? say.hostDown : say.hostSilent)(vps.host.name)}
-      {@const { host, taken_at: at } = vps.recovery ?? { host: null, taken_at: null }}
-      <Item severity="critical" {what} advice={host && at ? say.canGoOn(host.name, shortTime(at, clock.now)) : say.cannotGoOn}>
+      {@const { host, site, taken_at: at } = vps.recovery ?? { host: null, site: null, taken_at: null }}
+      <Item severity="critical" {what} advice={host && at ? say.canGoOn(host.name, shortTime(at, clock.now)) : site ? say.siteCanGoOn(site) : say.cannotGoOn}>
         {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
         {:else if vps.failover}<p>{say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}</p>{/if}
         {#snippet actions()}

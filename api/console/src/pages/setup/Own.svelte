@@ -56,10 +56,7 @@
 
 <style>
   fieldset {
-    min-width: 0;
-    margin: 0 0 20px;
-    padding: 0;
-    border: 0;
+    margin-bottom: 20px;
   }
 
   legend,

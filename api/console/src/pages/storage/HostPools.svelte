@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { attempt } from '../../state/attempt';
   import { questions } from '../../state/questions.svelte';
-  import { may } from '../../state/session.svelte';
+  import { may, reachesAll } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Section from '../../components/Section.svelte';
   import type { HostStorage, Pool, Started } from '../compute/dto';
@@ -13,6 +13,7 @@
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
   import { began } from '../compute/writes';
+  import { laterWithTexts } from '../guest/later';
   import GrowForm from './GrowForm.svelte';
   import PoolForm from './PoolForm.svelte';
 
@@ -23,8 +24,12 @@
   const abilities = $derived([...row.engines, ...row.stores]);
   const ready = $derived(abilities.filter(({ missing }) => missing === null).map(({ name }) => name));
   const lacking = $derived(abilities.filter(({ missing }) => missing !== null));
+  const refused = $derived(row.stores.length === 0 ? (row.missing?.what ?? null) : null);
+  const adoptForm = laterWithTexts(() => import('../adoption/AdoptForm.svelte'), 'adoption');
   let adding = $state(false);
+  let adopting = $state(false);
   let growing = $state.raw<Pool | null>(null);
+  $effect(() => (adopting ? void adoptForm.load() : undefined));
 
   /** Only a pool in a loop file can be grown here, and the engine service gives each such file this name. */
   const isInFile = ({ location }: Pool) => location.endsWith('/pool.img');
@@ -41,7 +46,8 @@
 <Section title={say.poolsOf(row.host.name)} about={[shared.servers(row.servers), ...(ready.length > 0 ? [say.has(ready.join(', '))] : [])].join(' · ')}>
   {#snippet actions()}
     {#if may('storage.edit')}
-      <Act kind="small" label="{say.addPool}: {row.host.name}" refused={row.stores.length === 0 ? (row.missing?.what ?? null) : null} onclick={() => (adding = true)}>{say.addPool}</Act>
+      {#if reachesAll()}<Act kind="small" label="{say.adoptPool}: {row.host.name}" {refused} onclick={() => (adopting = true)}>{say.adoptPool}</Act>{/if}
+      <Act kind="small" label="{say.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>{say.addPool}</Act>
     {/if}
   {/snippet}
   {#if !row.active}<Remark tone="bad">{words.cluster.silent(row.host.name, 1)}</Remark>{/if}
@@ -65,6 +71,7 @@
             </td>
             {#if may('storage.edit')}
               <td class="act wide">
+                {#if reachesAll()}<a class="button small" href="/storage{api.query({ host: row.host.id, pool: name })}" aria-label={named(say.contents, pool)}>{say.contents}</a>{/if}
                 {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act kind="small" label={named(say.grow, pool)} onclick={() => (growing = pool)}>{say.grow}</Act>{/if}
                 <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>{shared.remove}</Act>
               </td>
@@ -85,6 +92,7 @@
 </Section>
 
 {#if adding}<PoolForm {row} onclose={() => (adding = false)} />{/if}
+{#if adopting && adoptForm.Component !== null}<adoptForm.Component title="{say.adoptPool}: {row.host.name}" host={row.host} onclose={() => (adopting = false)} />{/if}
 {#if growing !== null}<GrowForm pool={growing} host={row.host} onclose={() => (growing = null)} />{/if}
 
 <style>

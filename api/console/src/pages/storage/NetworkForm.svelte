@@ -1,5 +1,6 @@
 <!-- A new network. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
@@ -15,13 +16,14 @@
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
-  const { onclose }: { onclose: () => void } = $props();
+  /** `proposal`: a network that a server of another cluster had. */
+  const { proposal, onclose }: { proposal?: { name: string; range: string; gateway: string | null }; onclose: () => void } = $props();
 
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', range: '', bridge: '', vlan: '', gateway: '', partition: 'system', decoys: false, dns: '', nat: false });
+  const wish = $state(untrack(() => ({ name: proposal?.name ?? '', range: proposal?.range ?? '', bridge: '', vlan: '', gateway: proposal?.gateway ?? '', partition: 'system', decoys: false, dns: '', nat: false })));
   let policy = $state(policyOf(null));
   /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
   const hasNoBridge = $derived(given(wish.bridge) === undefined);

@@ -8,6 +8,7 @@
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage } from '../compute/dto';
+  import { laterWithTexts } from '../guest/later';
   import HostPools from './HostPools.svelte';
   import Images from './Images.svelte';
   import Memory from './Memory.svelte';
@@ -19,6 +20,9 @@
   const all = $derived(storage.value?.items ?? []);
   /** An alert leads to the pools of one host. */
   const chosen = $derived(all.find(({ host }) => host.id === route.params.get('host')));
+  const pool = $derived(chosen?.pools.find(({ name }) => name === route.params.get('pool'))?.name);
+  const holdings = laterWithTexts(() => import('../adoption/Holdings.svelte'), 'adoption');
+  $effect(() => (pool === undefined ? undefined : void holdings.load()));
 </script>
 
 <Head title={words.titles.storage} about={route.at === null ? '' : words.compute.onlyNow} />
@@ -26,6 +30,7 @@
 {#if chosen !== undefined}
   <Loading of={storage} />
   <HostPools row={chosen} />
+  {#if pool !== undefined && holdings.Component !== null}<holdings.Component host={chosen.host} {pool} />{/if}
   <p><a href="/storage">{words.storage.showAll}</a></p>
 {:else}
   <Networks />

@@ -22,7 +22,7 @@
   const say = words.vps;
   const id = $props.id();
   const refused = $derived(isHeld(vps) ? say.busy : null);
-  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit') => () => (forms.open = { form, vps });
+  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () => (forms.open = { form, vps });
   const all = $derived<Action[]>([
     { key: 'takeOver', text: say.takeOver, isOffered: may('vps.takeover') && mainVerb(vps) === 'takeOver', run: () => (forms.open = { form: 'takeover', servers: [vps] }) },
     { key: 'start', text: say.start, isOffered: may('vps.operate') && fits('start', vps), run: () => start(vps) },
@@ -31,6 +31,7 @@
     { key: 'clone', text: say.clone, isOffered: may('vps.edit'), run: ask('clone') },
     { key: 'edit', text: inRow ? say.rename : words.compute.edit, isOffered: may('vps.edit'), run: ask(inRow ? 'rename' : 'edit') },
     { key: 'move', text: say.move, isOffered: may('vps.takeover'), run: ask('move') },
+    { key: 'export', text: words.compute.export, isOffered: may('vps.enter') && vps.state !== 'unknown', run: ask('export') },
     { key: 'delete', text: say.delete, isOffered: may('vps.edit'), run: () => remove(vps) },
   ]);
   const offered = $derived(all.filter(({ isOffered }) => isOffered));

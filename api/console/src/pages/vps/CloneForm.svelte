@@ -55,7 +55,7 @@
   {#if mayInclude}
     <Select label={say.include} {hint} bind:value={wish.replicate}>
       <option value="">{anyway.length > 0 ? say.noFurtherJob : say.notIncluded}</option>
-      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to } (name)}<option value={name}>{name} → {to?.name}</option>{/each}
+      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_site: site } (name)}<option value={name}>{name} → {site ?? to?.name}</option>{/each}
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />

@@ -14,13 +14,17 @@
   const onclose = () => (forms.open = null);
   const create = new Later(() => import('./CreateForm.svelte'));
   const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
-  $effect(() => (forms.open?.form === 'create' ? void create.load() : undefined));
-  $effect(() => (forms.open?.form === 'takeover' ? void takeover.load() : undefined));
+  const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
+  const exporting = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { create, takeover, import: importing, export: exporting };
+  $effect(() => void fetchedLater[forms.open?.form ?? '']?.load());
 </script>
 
 {#each forms.open === null ? [] : [forms.open] as asked (asked)}
   {#if asked.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
   {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component servers={asked.servers} point={asked.point} {onclose} />{/if}
+  {:else if asked.form === 'import'}{#if importing.Component !== null}<importing.Component {onclose} />{/if}
+  {:else if asked.form === 'export'}{#if exporting.Component !== null}<exporting.Component vps={asked.vps} {onclose} />{/if}
   {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'move' || asked.form === 'failback'}<MoveForm vps={asked.vps} verb={asked.form} {onclose} />
   {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm vps={asked.vps} verb={asked.form} {onclose} />

@@ -6,7 +6,7 @@
   import { fullTime, shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
-  import { may } from '../../state/session.svelte';
+  import { may, reachesAll } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -30,13 +30,14 @@
   const points = $derived((all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'));
   const isElsewhere = (point: Point) => point.kind === 'replica' && point.host.id !== vps.host.id;
   const newest = $derived(points.find(isElsewhere));
+  const sites = $derived(vps.recovery?.copied_to_sites ?? []);
   const former = $derived(vps.former_host?.name);
 </script>
 
 <Facts
   facts={[
     [say.replicatedBy, vps.replication_jobs.join(', ') || say.noJobs],
-    [say.copiedTo, vps.recovery?.copied_to.map(({ name }) => name).join(', ')],
+    [say.copiedTo, [...(vps.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
     [say.backedUpBy, vps.backup_jobs.join(', ') || say.noJobs],
     [say.exclude, say.exclusions[vps.exclude_from_backup]],
     [say.drilled, vps.drilled_at === null ? say.notYet : shortTime(vps.drilled_at, clock.now)],
@@ -51,8 +52,11 @@
     {/if}
   {/snippet}
   <Loading of={all} />
+  {#if points.length > 0 || sites.length > 0}<p><Age recovery={vps.recovery} /></p>{/if}
+  {#each sites as site (site)}
+    <p>{say.pointsAt(site)} {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{say.toSite(site)}</a>{/if}</p>
+  {/each}
   {#if points.length > 0}
-    <p><Age recovery={vps.recovery} /></p>
     <p class="dim small about">{say.drillMore}</p>
     <Points {points} label={say.points}>
       {#snippet more(point)}
@@ -61,7 +65,7 @@
         {/if}
       {/snippet}
     </Points>
-  {:else if all.value !== null}
+  {:else if all.value !== null && sites.length === 0}
     <Nothing text={say.noPoints} more={say.noPointsMore} />
     {#if may('host.read')}<p><a href="/replication">{say.toReplication}</a></p>{/if}
   {/if}

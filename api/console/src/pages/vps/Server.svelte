@@ -3,7 +3,7 @@
   import { loadWords, words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import { may } from '../../state/session.svelte';
+  import { may, reachesAll } from '../../state/session.svelte';
   import Facts from '../../components/Facts.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -27,6 +27,7 @@
   const vps = $derived(server.value);
   /** Until the server's own answer comes, what the list knew of it. */
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
+  const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(shown?.engine === 'lxc' && may('vps.enter'));
   const parts = $derived(partsOf({ mayEnter, seesAttacks: may('sip.read') }));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
@@ -62,6 +63,12 @@
 
 {#if shown === null || server.problem !== null}<Loading of={server} />{/if}
 {#if shown !== null}<Tabs label={shown.name} {tabs} />{/if}
+{#if site}
+  <Remark tone={shown?.taken_over_by ? 'warn' : 'plain'}>
+    {(shown?.taken_over_by ? say.takenOverBy : say.takenFrom)(site)}
+    {#if may('host.read') && reachesAll()}<a href="/sites/{site}">{say.toSite(site)}</a>{/if}
+  </Remark>
+{/if}
 {#if shown !== null && part === 'overview' && overview.Component !== null}
   {#key shown.id}<overview.Component vps={shown} load={vps?.load} />{/key}
 {/if}

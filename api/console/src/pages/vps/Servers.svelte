@@ -59,7 +59,10 @@
 </script>
 
 <Head title={words.titles.servers} about={route.at !== null ? shared.onlyNow : servers.value === null ? '' : shared.servers(found.length)}>
-  {#if may('vps.edit')}<Act kind="main" onclick={() => (forms.open = { form: 'create' })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+  {#if may('vps.edit')}
+    <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+    <Act kind="main" onclick={() => (forms.open = { form: 'create' })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
+  {/if}
 </Head>
 
 <Loading of={servers} />

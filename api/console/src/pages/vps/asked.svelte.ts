@@ -11,7 +11,8 @@ import { addressesOf, cardOfOnly } from './cards';
 
 export type Asked =
   | { form: 'create' }
-  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac'; vps: Vps }
+  | { form: 'import' }
+  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac' | 'export'; vps: Vps }
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; servers: readonly Vps[]; point?: Point };
 

@@ -4,7 +4,7 @@ import { concerns } from '../alerts/concerns';
 import { failoverMark, fitting, lampOf, mainVerb, marksOf, stranded } from './health';
 import { isChosen } from './servers';
 
-const recovery = { taken_at: '2026-01-02T02:00:00Z', host: { id: '2', name: 'host2' }, copied_to: [], age_seconds: 40, goal_seconds: 600, late: false };
+const recovery = { taken_at: '2026-01-02T02:00:00Z', host: { id: '2', name: 'host2' }, site: null, copied_to: [], copied_to_sites: [], age_seconds: 40, goal_seconds: 600, late: false };
 
 test('only a server that answers and has no trouble is green', () => {
   const trunks = [{ registrar: 'sip.example.net', state: 'refused' as const, status: 403, since: '' }];
@@ -48,4 +48,9 @@ test('a filter takes the whole name of a customer, the id of a host, and a kind 
   const alerts = [sampleAlert('no-copy', 'server', 'v1')];
   const filters = ['', 'customer=acme&host=1', 'customer=acm', 'host=10', 'alert=no-copy', 'alert=late-copy'];
   expect(filters.map((filter) => isChosen(server(), new URLSearchParams(filter), alerts))).toEqual([true, true, false, false, true, false]);
+});
+
+test('a server that a site has taken over says so, and offers no start', () => {
+  const away = server({ state: 'stopped', wanted: 'stopped', taken_over_by: 'offsite', recovery });
+  expect([failoverMark(away), mainVerb(away), fitting('start', [away]), fitting('takeOver', [away])]).toEqual(['runs at offsite', null, [], []]);
 });

@@ -32,13 +32,15 @@ export function lampOf(vps: Vps, alerts: readonly Alert[]): { state: Vps['state'
   return marksOf(vps, alerts).length > 0 ? { state, tone: 'warn' } : { state };
 }
 
-/** What the automatic failover of a server does while its host is down; empty otherwise. */
-export function failoverMark({ failover }: Vps): string {
+/** The site that has taken a server over, or what its automatic failover does while its host is down; empty otherwise. */
+export function failoverMark({ failover, taken_over_by: site }: Vps): string {
+  if (site) return words.vps.runsAt(site);
   if (!failover) return '';
   return failover.reason === null ? words.vps.failsOver : words.vps.failoverHeld(words.vps.holds[failover.reason]);
 }
 
 export function fits(verb: Verb, vps: Vps): boolean {
+  if (vps.taken_over_by) return false;
   const isOn = vps.wanted === 'running' && vps.state !== 'failed';
   const fit = { start: !isOn, stop: vps.wanted === 'running', restart: isOn && vps.state !== 'unknown', takeOver: Boolean(vps.recovery?.host) };
   return fit[verb];
@@ -47,7 +49,7 @@ export function fits(verb: Verb, vps: Vps): boolean {
 /** The one action of a row. Null: no button mends it, and the server's page says why. */
 export function mainVerb(vps: Vps): Verb | null {
   if (vps.state === 'unknown') return fits('takeOver', vps) ? 'takeOver' : null;
-  if (vps.state === 'paused' || vps.state === 'keeps_ending') return null;
+  if (vps.state === 'paused' || vps.state === 'keeps_ending' || vps.taken_over_by) return null;
   if (fits('start', vps)) return 'start';
   return vps.state === 'starting' ? 'stop' : 'restart';
 }

@@ -7,7 +7,7 @@ export const backups: Words['backups'] = {
   add: 'Dataset anlegen',
   datasetFirst: 'Legen Sie zuerst ein Dataset an',
   none: 'Es gibt noch kein Dataset.',
-  noneMore: 'Ein Dataset bestimmt, in welchem Pool Sicherungen liegen und wie lange.',
+  noneMore: 'Ein Dataset bestimmt, in welchem Pool oder restic-Repository Sicherungen liegen und wie lange.',
   poolHint: 'Am besten auf einem anderen Host als die Server.',
   poolMissing: 'Wählen Sie den Pool, der die Sicherungen bekommt.',
   retention: 'Behält',
@@ -16,5 +16,9 @@ export const backups: Words['backups'] = {
   keeps: { last: (n) => `${n} neueste`, daily: (n) => `${n} tägliche`, weekly: (n) => `${n} wöchentliche`, monthly: (n) => `${n} monatliche` },
   checks: 'Prüfung',
   check: 'Jede neue Sicherung prüfen: isoliert starten',
+  removeRepository: 'Das Repository und seine Sicherungen bleiben. Um es wieder zu öffnen, brauchen Sie sein Passwort.',
+  keptIn: 'Ablage',
+  notOpen: 'Noch nicht geöffnet',
+  stateAt: (time) => `Mit dem Zustand des Clusters: ${time === null ? 'noch nicht gesichert' : `zuletzt gesichert ${time}`}`,
   removeMore: (n) => (n === 0 ? 'Es hat keine Sicherungen.' : `Das entfernt ${many(n, 'Sicherung', 'Sicherungen')} endgültig.`),
 };

@@ -16,6 +16,7 @@ export const common: typeof english = {
     label: 'Seiten',
     protect: 'Schutz',
     compute: 'Virtualisierung',
+    geo: 'Georedundanz',
     cluster: 'Cluster',
     settings: 'Einstellungen',
     access: 'Zugang',

@@ -16,6 +16,13 @@ const alerts = ({ of }: Told) => `${of('kinds')} (${of('subjects')})`;
 const seconds = (n: string) => duration(Number(n) * 1000);
 
 const FAILOVERS: Record<string, string> = { automatic: 'automatisch', manual: 'manuell', forced: 'erzwungen' };
+const WHEREABOUTS: Record<string, string> = { at_site: 'läuft am Standort', returning: 'kehrt zu seiner Quelle zurück', at_source: 'ist bei seiner Quelle' };
+
+function pairing(of: Told['of']): string {
+  if (of('address') !== '') return 'hat Kopien dieses Clusters';
+  if (of('paired') === 'true') return 'darf seine Kopien hierher senden';
+  return of('invited_until') === '' ? 'darf keine Kopien mehr senden' : 'ist eingeladen, seine Kopien hierher zu senden';
+}
 
 const OUTCOMES: Record<string, string> = {
   passed: 'geschützt',
@@ -153,6 +160,16 @@ export const events: Words['events'] = {
     LeasesWaived: ({ of }) => `Die Lease von ${many(of('servers').split(', ').length, 'Server', 'Servern')} ${of('waived') === 'true' ? 'ist vorerst nicht nötig' : 'gilt wieder'}.`,
     JobDeadlineSet: ({ of }) => `Eine Aufgabe wartet bis zu ${seconds(of('seconds'))} auf einen Moment ohne Gespräch.`,
     DrainSet: ({ of, host }) => `${host(of('host'))} ${of('draining') === 'true' ? 'wird geräumt und nimmt keine neuen Server an' : 'erhält seine Server zurück'}.`,
+    RepositoryDefined: ({ of }) => `Die Sicherungen des Datasets „${of('name')}“ liegen in ${of('repository')}.`,
+    StateBackedUp: ({ of }) => `Der Zustand des Clusters ist in „${of('name')}“ gesichert.`,
+    VpsAdopted: ({ of }) => `${of('vps')} wurde mit seinen Daten aufgenommen.`,
+    SiteDefined: ({ of }) => `Der Cluster „${of('site')}“ ${pairing(of)}.`,
+    SiteRemoved: ({ of }) => `Der Standort „${of('site')}“ wurde entfernt.`,
+    SiteJudged: ({ of }) => `Der Standort „${of('site')}“ antwortet ${of('answers') === 'true' ? 'wieder' : 'nicht'}.`,
+    SitePointExpected: ({ of }) => `„${of('site')}“ sendet ein Replikat.`,
+    SitePointReceived: ({ of }) => `Das Replikat ${of('point').slice(0, 8)} ist angekommen.`,
+    SiteAllowlistSet: ({ of }) => `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
+    WhereaboutsSet: ({ of }) => `${of('vps')} ${WHEREABOUTS[of('is')] ?? of('is')}, in der Kopplung mit „${of('site')}“.`,
     MessagesRetried: ({ of }) => `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
   },
 

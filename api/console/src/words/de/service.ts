@@ -50,6 +50,7 @@ export const service: Words['service'] = {
   hostDown: (host) => `Sein Host ${host} ist ausgefallen.`,
   hostSilent: (host) => `Sein Host ${host} oder dessen Engine-Dienst antwortet nicht.`,
   canGoOn: (host, time) => `Der Server kann auf ${host} weiterlaufen, mit dem Stand von ${time}.`,
+  siteCanGoOn: (site) => `Der Standort ${site} hat ein Replikat. Bringen Sie den Host zurück, oder übernehmen Sie den Server in der Konsole dieses Standorts.`,
   cannotGoOn: 'Kein anderer Host hat ein Replikat. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
   failsOver: (time) => `Sein Failover beginnt von selbst, sobald seine Lease abgelaufen ist${time === null ? '' : `, frühestens ${time}`}.`,
   failoverHeld: 'Sein Failover wartet auf Sie.',

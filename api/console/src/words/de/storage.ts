@@ -7,6 +7,8 @@ export const storage: Words['storage'] = {
   has: (names) => `hat ${names}`,
   lacks: (names) => `So bekommt er ${names}`,
   cannotRun: 'Dieser Host kann keine Server betreiben',
+  adoptPool: 'Pool aufnehmen',
+  contents: 'Inhalt',
   addPool: 'Pool anlegen',
   kind: 'Art',
   kindHint: 'Container nutzen btrfs oder zfs, virtuelle Maschinen qcow2.',

@@ -5,6 +5,7 @@ export const titles = {
   allow: 'Erlaubnisliste',
   partners: 'Partner',
   servers: 'Server',
+  sites: 'Standorte',
   replication: 'Replikation',
   backups: 'Sicherungen',
   storage: 'Speicher und Netze',

@@ -6,7 +6,7 @@ export const backups = {
   add: 'Add a dataset',
   datasetFirst: 'Add a dataset first',
   none: 'There is no dataset yet.',
-  noneMore: 'A dataset says in which pool backups are kept, and for how long.',
+  noneMore: 'A dataset says in which pool or restic repository backups are kept, and for how long.',
   poolHint: 'Best on another host than the servers.',
   poolMissing: 'Choose the pool that gets the backups.',
   retention: 'Keeps',
@@ -15,5 +15,9 @@ export const backups = {
   keeps: { last: (n: number) => `${n} newest`, daily: (n: number) => `${n} daily`, weekly: (n: number) => `${n} weekly`, monthly: (n: number) => `${n} monthly` },
   checks: 'Checks',
   check: 'Check each new backup: start it in isolation',
+  removeRepository: 'The repository and its backups stay. To open it again, you need its password.',
+  keptIn: 'Kept in',
+  notOpen: 'Not opened yet',
+  stateAt: (time: string | null) => `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,
   removeMore: (n: number) => (n === 0 ? 'It has no backups.' : `This removes ${many(n, 'backup', 'backups')} for good.`),
 };

@@ -16,6 +16,7 @@ export const common = {
     label: 'Pages',
     protect: 'Protect',
     compute: 'Compute',
+    geo: 'Geo-redundancy',
     cluster: 'Cluster',
     settings: 'Settings',
     access: 'Access',

@@ -1,7 +1,9 @@
 /** All texts of the console, as English has them. Another language has the same files with the same members. */
 
 import type { access } from './access';
+import type { adoption } from './adoption';
 import type { alerts } from './alerts';
+import type { archives } from './archives';
 import type { attackLog } from './attack-log';
 import type { audit } from './audit';
 import type { backups } from './backups';
@@ -24,11 +26,13 @@ import type { notifications } from './notifications';
 import type { partitions } from './partitions';
 import type { partners } from './partners';
 import type { profile } from './profile';
+import type { repositories } from './repositories';
 import type { roles } from './roles';
 import type { service } from './service';
 import type { sessions } from './sessions';
 import type { setup } from './setup';
 import type { signIn } from './sign-in';
+import type { sites } from './sites';
 import type { storage } from './storage';
 import type { tokens } from './tokens';
 import type { users } from './users';
@@ -67,4 +71,8 @@ export type Words = typeof common & {
   storage: typeof storage;
   jobs: typeof jobs;
   backups: typeof backups;
+  repositories: typeof repositories;
+  sites: typeof sites;
+  archives: typeof archives;
+  adoption: typeof adoption;
 };

@@ -50,6 +50,7 @@ export const service = {
   hostDown: (host: string) => `Its host ${host} is down.`,
   hostSilent: (host: string) => `Its host ${host}, or the engine service there, does not answer.`,
   canGoOn: (host: string, time: string) => `The server can go on at ${host}, with its state of ${time}.`,
+  siteCanGoOn: (site: string) => `The site ${site} has a recovery point. Bring the host back, or take the server over in the console of that site.`,
   cannotGoOn: 'No other host has a recovery point. Bring the host back, or restore a backup.',
   failsOver: (time: string | null) => `It fails over by itself once its lease has ended${time === null ? '' : `, not before ${time}`}.`,
   failoverHeld: 'Its failover waits for you.',

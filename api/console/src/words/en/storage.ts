@@ -6,6 +6,8 @@ export const storage = {
   has: (names: string) => `has ${names}`,
   lacks: (names: string) => `How to get ${names}`,
   cannotRun: 'This host cannot run servers',
+  adoptPool: 'Adopt a pool',
+  contents: 'Contents',
   addPool: 'Add a pool',
   kind: 'Kind',
   kindHint: 'Containers use btrfs or zfs, virtual machines qcow2.',

@@ -5,6 +5,7 @@ export const titles = {
   allow: 'Allowlist',
   partners: 'Partners',
   servers: 'Servers',
+  sites: 'Sites',
   replication: 'Replication',
   backups: 'Backups',
   storage: 'Storage and networks',

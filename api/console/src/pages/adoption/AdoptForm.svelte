@@ -1,0 +1,44 @@
+<!-- Opens a pool of another cluster on a host, and leads to the servers in it. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { refresh } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import { completion } from '../compute/completion';
+  import type { HostStorage, PoolAdoption } from '../compute/dto';
+  import { given, refuse } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+
+  const { title, host, onclose }: { title: string; host: HostStorage['host']; onclose: () => void } = $props();
+
+  const say = words.adoption;
+  const sending = new Sending();
+  const waiting = new AbortController();
+  $effect(() => () => waiting.abort());
+  const wish = $state({ path: '', name: '' });
+
+  async function adopt(): Promise<string> {
+    const body = { host: host.id, path: given(wish.path) ?? refuse('path', say.pathMissing), name: given(wish.name) };
+    const { task, pool } = await api.write<PoolAdoption>('POST', '/storage/adoptions', body);
+    await completion(task, waiting.signal);
+    return pool;
+  }
+
+  async function send(): Promise<void> {
+    const pool = await sending.run(adopt);
+    if (pool === null) return;
+    route.go(`/storage${api.query({ host: host.id, pool })}`);
+    onclose();
+    await refresh();
+  }
+</script>
+
+<DialogForm {title} submit={sending.busy ? say.opening : say.adopt} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say.about}</p>
+  <Remark>{say.mustBeGone}</Remark>
+  <Field name="path" autocapitalize="off" label={say.path} hint={say.pathHint} {sending} bind:value={wish.path} />
+  <Field name="name" autocapitalize="off" placeholder="adopted" label={words.compute.name} hint={say.nameHint} {sending} bind:value={wish.name} />
+</DialogForm>

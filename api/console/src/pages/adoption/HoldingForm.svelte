@@ -1,0 +1,59 @@
+<!-- Adopts one server of a pool with its copies, and asks for what the pool does not say. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Holding, HoldingAdopted, Network } from '../compute/dto';
+  import { bytes } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import { writeSize } from '../compute/units';
+  import { done } from '../compute/writes';
+
+  const { held, path, host, onclose }: { held: Holding; path: string; host: string; onclose: () => void } = $props();
+
+  const say = words.adoption;
+  const shared = words.compute;
+  const sending = new Sending();
+  const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => networks.follow());
+
+  const isServer = $derived(held.has_volume && !held.known);
+  /** A network of null: none. An empty one: those that the server had. */
+  const wish = $state(untrack(() => ({ name: held.name, memory: writeSize(held.memory_bytes), network: held.networks.length > 0 ? '' : (null as string | null), start: false })));
+
+  function request() {
+    const settings = !held.described && { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory) };
+    const server = isServer && { name: wish.name.trim(), network: wish.network || undefined, isolated: wish.network === null, start: wish.start };
+    return { host, ...settings, ...server };
+  }
+
+  async function send(): Promise<void> {
+    const adopted = await sending.run(() => api.write<HoldingAdopted>('POST', path, request()));
+    if (adopted === null) return;
+    const { name, snapshots, backups, dataset } = adopted;
+    done(name, [say.adopted(name), snapshots > 0 && say.snapshots(snapshots), dataset !== null && say.backups(backups, dataset)].filter(Boolean).join(' '));
+    onclose();
+  }
+</script>
+
+<DialogForm title={shared.named(say.adopt, held.name)} submit={say.adopt} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  {#if !held.described}<Remark>{say.asks}</Remark>{/if}
+  {#if !isServer}<p>{say.onlyCopies(held.new_copies)}</p>{/if}
+  {#if isServer || !held.described}<Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />{/if}
+  {#if !held.described}<Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />{/if}
+  {#if isServer}
+    <Select label={shared.network} bind:value={wish.network}>
+      {#if held.networks.length > 0}<option value="">{say.ownNetwork(held.networks.map(({ name }) => name).join(', '))}</option>{/if}
+      {#each networks.value ?? [] as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
+      <option value={null}>{say.noNetwork}</option>
+    </Select>
+    <Check label={say.start} bind:checked={wish.start} />
+  {/if}
+</DialogForm>

@@ -1,0 +1,27 @@
+<!-- Saves a server, or one of its snapshots, recovery points or backups, as one file. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { toasts } from '../../state/toasts.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import type { Point } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { startDownload } from '../guest/save';
+
+  const { vps, point = null, onclose }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+
+  const say = words.archives;
+
+  /** An export is too large to hold in the page, and too costly to start twice. The host names the file. */
+  function download(): void {
+    startDownload(api.download(point === null ? `/vps/${vps.id}/export` : `/points/${point.id}/export`, { at: null }), '');
+    toasts.say(vps.name, say.downloads(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm title={words.compute.named(words.compute.export, vps.name)} submit={say.download} onsubmit={download} {onclose}>
+  <p>{point === null ? say.exportsNow(vps.name) : say.exportsPoint(vps.name, fullTime(point.taken_at))} {say.exportMore}</p>
+  <Remark>{say.notEncrypted}</Remark>
+</DialogForm>

@@ -1,0 +1,41 @@
+<!-- Pairs this cluster with a site by its invitation, or with `site` again. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { route } from '../../state/route.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Lines from '../../components/Lines.svelte';
+  import type { Site } from '../compute/dto';
+  import { given, refuse } from '../compute/fields';
+  import { done } from '../compute/writes';
+
+  /** `names`: those that are taken. The host would replace the pairing of such a site. */
+  const { site, names = [], onclose }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
+
+  const say = words.sites;
+  const shared = words.compute;
+  const sending = new Sending();
+  const wish = $state({ name: '', invitation: '' });
+  const name = $derived(site?.name ?? wish.name.trim());
+
+  function request() {
+    if (names.includes(name)) refuse('name', say.known(name));
+    // A mail program may have broken the text into lines.
+    return { name, invitation: given(wish.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing) };
+  }
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('POST', '/sites', request()))) === null) return;
+    done(name, site === undefined ? say.paired(name) : shared.saved(name));
+    if (site === undefined) route.go(`/sites/${name}?part=replication`);
+    onclose();
+  }
+</script>
+
+<DialogForm title={site === undefined ? say.add : `${say.pairAgain}: ${name}`} submit={sending.busy ? say.pairing : site === undefined ? shared.add : say.pairAgain} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <p>{say.addMore}</p>
+  {#if site === undefined}<Field name="name" autocapitalize="off" placeholder="offsite" label={shared.name} hint={say.targetName} {sending} bind:value={wish.name} />{/if}
+  <Lines name="invitation" rows={5} label={say.invitation} hint={say.invitationHint} {sending} bind:value={wish.invitation} />
+</DialogForm>

@@ -1,0 +1,26 @@
+<!-- Fetches servers back from the site that has taken them over. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import type { Site } from '../compute/dto';
+  import type { Ask } from './asked';
+  import { report, startTasks } from './tasks';
+
+  const { site, servers, ask }: { site: Site; servers: Site['servers']; ask: Ask } = $props();
+
+  const say = words.sites;
+  const sending = new Sending();
+  const title = $derived(say.failBackFrom(site.name));
+
+  async function send(): Promise<void> {
+    const answer = await sending.run(() => startTasks('failback', site, servers));
+    if (answer !== null) report('failback', title, answer, ask);
+  }
+</script>
+
+<DialogForm {title} submit={say.failBack} busy={sending.busy} problem={sending.message} onsubmit={send} onclose={() => ask(null)}>
+  <p><strong>{servers.map(({ name }) => name).join(', ')}</strong></p>
+  <p>{say.failBackMore(site.name)}</p>
+  <p class="dim">{say.leftBehind}</p>
+</DialogForm>

@@ -1,0 +1,69 @@
+<!-- Invites a source, or `site` again, and shows the invitation once. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { fullTime } from '../../lib/format';
+  import { hosts } from '../../state/cluster.svelte';
+  import { refresh } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { sessions } from '../../state/session.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import ShownOnce from '../../components/ShownOnce.svelte';
+  import type { Site, SiteInvitation } from '../compute/dto';
+  import { given, refuse } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import { changedTerms, termsOf } from './sites';
+  import TermsFields from './TermsFields.svelte';
+
+  /** `names`: those that are taken. The host would end the pairing of such a source. */
+  const { site, names = [], onclose }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
+
+  const say = words.sites;
+  const shared = words.compute;
+  const sending = new Sending();
+  const partitions = sessions.me?.partitions ?? [];
+  const members = $derived(hosts.cluster?.hosts ?? []);
+  const wish = $state({ name: '', host: '', partition: 'system', address: '' });
+  let terms = $state(termsOf(null));
+  const name = $derived(site?.name ?? wish.name.trim());
+  let made = $state.raw<SiteInvitation | null>(null);
+
+  function request() {
+    if (names.includes(name)) refuse('name', say.known(name));
+    const settings = site === undefined && { ...changedTerms(terms, termsOf(null)), host: given(wish.host), partition: wish.partition };
+    return { name, address: given(wish.address), ...settings };
+  }
+
+  async function send(): Promise<void> {
+    made = await sending.run(() => api.write<SiteInvitation>('POST', '/site-invitations', request()));
+    if (made !== null) await refresh();
+  }
+</script>
+
+{#if made !== null}
+  <ShownOnce title={say.invitationFor(name)} secret={made.invitation} {onclose}>
+    {#if made.valid_until !== null}<p>{say.invitationMore(fullTime(made.valid_until))}</p>{/if}
+  </ShownOnce>
+{:else}
+  <DialogForm title={site === undefined ? say.invite : `${say.inviteAgain}: ${name}`} submit={say.makeInvitation} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+    {#if site === undefined}
+      <p>{say.inviteMore}</p>
+      <Field name="name" autocapitalize="off" placeholder="main" label={shared.name} hint={say.sourceName} {sending} bind:value={wish.name} />
+      <TermsFields {sending} bind:terms />
+      {#if members.length > 1}
+        <Select label={say.receiver} bind:value={wish.host}>
+          <option value="">{say.usualHost}</option>
+          {#each members as host (host.id)}<option>{host.name}</option>{/each}
+        </Select>
+      {/if}
+      {#if partitions.length > 1}
+        <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as partition (partition)}<option>{partition}</option>{/each}</Select>
+      {/if}
+    {:else if site.state === 'paired'}
+      <Remark>{say.inviteAgainMore(name)}</Remark>
+    {/if}
+    <Field name="address" autocapitalize="off" label={say.reachedAt} hint={say.reachedAtHint} {sending} bind:value={wish.address} />
+  </DialogForm>
+{/if}

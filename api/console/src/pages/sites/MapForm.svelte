@@ -1,0 +1,51 @@
+<!-- Chooses the network of this cluster that stands for a network of a source. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Network, Site } from '../compute/dto';
+  import { given, refuse } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import { done } from '../compute/writes';
+
+  /** Without `mapping`, the user types the name that the network has at the source. */
+  const { site, mapping, onclose }: { site: Site; mapping?: Site['networks'][number] | undefined; onclose: () => void } = $props();
+
+  const say = words.sites;
+  const sending = new Sending();
+  const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => all.follow());
+
+  const wish = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
+  const offered = $derived((all.value ?? []).filter(({ partition }) => partition === site.partition || partition === 'system'));
+  $effect(() => {
+    if (wish.to === '') wish.to = (offered.find(({ name }) => name.toLowerCase() === mapping?.network) ?? offered[0])?.name ?? '';
+  });
+
+  async function send(): Promise<void> {
+    const path = () => `/sites/${site.name}/networks/${encodeURIComponent(given(wish.network) ?? refuse('network', say.networkMissing))}`;
+    if ((await sending.run(() => api.write('PUT', path(), { to: wish.to }))) === null) return;
+    done(site.name, say.mapped(visible(wish.network.trim()), wish.to));
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.mapNetwork} submit={say.map} refused={offered.length === 0 ? say.noOwnNetwork : null} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Field name="network" autocapitalize="off" placeholder="LAN" disabled={mapping !== undefined} label={say.theirNetwork} {sending} bind:value={wish.network} />
+  <Loading of={all} />
+  {#if offered.length > 0}
+    <Select label={say.ownNetwork} hint={say.networksMore} bind:value={wish.to}>
+      {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
+    </Select>
+  {:else if all.value !== null}
+    <Remark>{say.noOwnNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
+  {/if}
+</DialogForm>

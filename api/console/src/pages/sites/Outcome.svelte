@@ -1,0 +1,45 @@
+<!-- What a drill, a takeover or a failback has skipped, and what differs from the source. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { sentence, visible } from '../../lib/text';
+  import Dialog from '../../components/Dialog.svelte';
+  import type { SiteTasks } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+
+  const { title, answer, onclose }: { title: string; answer: SiteTasks; onclose: () => void } = $props();
+
+  const say = words.sites;
+
+  function differences({ former_name: name, former_mac: mac, former_addresses: addresses }: SiteTasks['changes'][number]): string {
+    return [name && say.formerName(visible(name)), addresses.length > 0 && say.formerAddresses(addresses.join(', ')), mac && say.formerMac(mac)].filter(Boolean).join(' ');
+  }
+</script>
+
+<Dialog {title} {onclose}>
+  <div class="parts">
+    <p>{say.begun(answer.tasks.length)} {answer.allowed > 0 ? say.allowed(answer.allowed) : ''}</p>
+    {#if answer.skipped.length > 0}
+      <p>{say.skipped}</p>
+      <ul>{#each answer.skipped as { vps, name, detail } (vps)}<li><strong><bdi>{visible(name)}</bdi></strong> <span lang="en">{sentence(detail)}</span></li>{/each}</ul>
+    {/if}
+    {#if answer.changes.length > 0}
+      <p>{say.changed}</p>
+      <ul>{#each answer.changes as change (change.vps.id)}<li><a href="/vps/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a> {differences(change)}</li>{/each}</ul>
+    {/if}
+    {#if answer.allowlist_problem !== null}<Remark>{say.notAllowed} <span lang="en">{visible(answer.allowlist_problem)}</span></Remark>{/if}
+    <button type="button" class="button main" onclick={onclose}>{words.nav.close}</button>
+  </div>
+</Dialog>
+
+<style>
+  .parts,
+  ul {
+    display: grid;
+    gap: 12px;
+    overflow-wrap: anywhere;
+  }
+
+  button {
+    justify-self: end;
+  }
+</style>

@@ -1,0 +1,69 @@
+<!-- The recovery points that a site keeps of its source. At the source, the list comes from the site. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { instant } from '../../lib/countdown';
+  import { fullTime, shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { Site, SitePoints } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import State from '../compute/State.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import type { Ask } from './asked';
+  import { mayTakeOver } from './rights';
+  import { space } from './sites';
+
+  const { site, ask }: { site: Site; ask: Ask } = $props();
+
+  const PER = 25;
+  const say = words.sites;
+  const shared = words.compute;
+  const points = new Polled<SitePoints>(() => `/sites/${site.name}/points${api.query({ per: PER, page: pageIn('page') })}`);
+  $effect(() => points.follow());
+
+  const offersTakeover = $derived(site.role === 'source' && mayTakeOver());
+</script>
+
+<Section title={say.parts.points} about={points.value === null ? '' : `${say.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}>
+  <Loading of={points} />
+  {#if points.value?.total === 0}
+    <Nothing text={say.noPoints} />
+  {:else if points.value !== null}
+    <table class="rows" aria-label={say.parts.points}>
+      <thead><tr><th>{shared.server}</th><th>{shared.taken}</th><th>{say.heldUntil}</th><th>{say.lastDrill}</th>{#if offersTakeover}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
+      <tbody>
+        {#each points.value.items as point, place (place)}
+          {@const name = visible(point.vps.name)}
+          {@const servers = site.servers.filter(({ id, taken_over: isTaken }) => id === point.vps.id && !isTaken)}
+          <tr>
+            <th scope="row"><strong><bdi>{name}</bdi></strong></th>
+            <td><When at={point.taken_at} /></td>
+            <td class="wide figures" data-label={say.heldUntil} title={fullTime(point.held_until)}>{instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}</td>
+            <td class="wide" data-label={say.lastDrill}>{#if point.check === null}<span class="dim">{shared.notChecked}</span>{:else}<State state={point.check} isTask />{/if}</td>
+            {#if offersTakeover}
+              <td class="act wide">
+                {#if servers.length > 0}
+                  <Act kind="small" label={shared.named(say.takeOver, `${name}, ${fullTime(point.taken_at)}`)} onclick={() => ask({ form: 'takeover', servers, point })}>{say.takeOver}</Act>
+                {/if}
+              </td>
+            {/if}
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="page" total={points.value.total} per={PER} />
+    <p class="dim small">{say.heldMore}</p>
+  {/if}
+</Section>
+
+<style>
+  p {
+    margin-top: 8px;
+  }
+</style>

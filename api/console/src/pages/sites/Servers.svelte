@@ -1,0 +1,92 @@
+<!-- The servers that are copied to a site or from a source, with drill, takeover and failback. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import type { Site } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import Remark from '../compute/Remark.svelte';
+  import State from '../compute/State.svelte';
+  import type { Ask } from './asked';
+  import { mayTakeOver } from './rights';
+  import { takenOver } from './sites';
+  import { report, startTasks } from './tasks';
+
+  const { site, ask }: { site: Site; ask: Ask } = $props();
+
+  const say = words.sites;
+  const shared = words.compute;
+  const isSource = $derived(site.role === 'source');
+  const away = $derived(takenOver(site));
+  const standingBy = $derived(site.servers.filter((server) => !server.taken_over));
+
+  async function drill(servers: Site['servers']): Promise<void> {
+    const answer = await attempt(site.name, () => startTasks('drill', site, servers));
+    if (answer !== null) report('drill', say.drill, answer, ask);
+  }
+</script>
+
+<Section title={words.titles.servers}>
+  {#snippet actions()}
+    {#if isSource && standingBy.length > 1}
+      {#if may('vps.edit')}<Act kind="small" onclick={() => drill(standingBy)}>{say.drillAll}</Act>{/if}
+      {#if mayTakeOver()}<Act kind="small" onclick={() => ask({ form: 'takeover', servers: standingBy })}>{say.takeOverAll}</Act>{/if}
+    {:else if !isSource && away.length > 1 && may('vps.takeover')}
+      <Act kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{say.failBackAll}</Act>
+    {/if}
+  {/snippet}
+  {#if !isSource && away.length > 0}<Remark><strong>{say.runsServers(site.name, away.length)}</strong> {say.runsServersMore}</Remark>{/if}
+  {#if site.servers.length === 0}
+    <Nothing text={say.noServers[site.role]} more={say.noServersMore[site.role]} />
+  {:else}
+    <table class="rows" aria-label={words.titles.servers}>
+      <thead><tr><th>{shared.server}</th><th>{say.runs}</th><th>{say.newest}</th>{#if isSource}<th>{say.lastDrill}</th>{/if}<th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each site.servers as server (server.id)}
+          {@const name = visible(server.name)}
+          <tr>
+            <th scope="row" class="wide">
+              {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/vps/{server.id}"><strong>{name}</strong></a>{/if}
+              {#if server.points !== null}<div class="dim small">{say.points(server.points)}</div>{/if}
+            </th>
+            <td class="wide" data-label={say.runs}>
+              {#if server.running_as !== null}<a href="/vps/{server.id}">{say.runsHereAs(server.running_as)}</a>
+              {:else if server.taken_over}<span class="warn">{say.runsAt(site.name)}</span>
+              {:else}{isSource ? say.standsBy : say.runsHere}{/if}
+            </td>
+            <td class="wide" data-label={say.newest}>{#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When at={server.newest_point_at} />{/if}</td>
+            {#if isSource}
+              <td class="wide" data-label={say.lastDrill}>
+                {#if server.check === null}<span class="dim">{shared.notChecked}</span>{:else}<State state={server.check.state} isTask />{/if}
+                {#if server.check?.problem}<div class="dim small" lang="en">{visible(server.check.problem.detail)}</div>{/if}
+              </td>
+            {/if}
+            <td class="act wide">
+              {#if isSource && !server.taken_over}
+                {#if may('vps.edit')}<Act kind="small" label={shared.named(say.drill, name)} onclick={() => drill([server])}>{say.drill}</Act>{/if}
+                {#if mayTakeOver()}<Act kind="small" label={shared.named(say.takeOver, name)} onclick={() => ask({ form: 'takeover', servers: [server] })}>{say.takeOver}</Act>{/if}
+              {:else if !isSource && server.taken_over && may('vps.takeover')}
+                <Act kind="small" label={shared.named(say.failBack, name)} onclick={() => ask({ form: 'failback', servers: [server] })}>{say.failBack}</Act>
+              {/if}
+            </td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <p class="dim small">{!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.drillMore}</p>
+  {/if}
+</Section>
+
+<style>
+  p {
+    margin-top: 8px;
+  }
+
+  .warn {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,84 @@
+<!-- One site or source, by its name. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { fullTime, shortTime } from '../../lib/format';
+  import { sentence } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Tabs from '../../components/Tabs.svelte';
+  import type { Site } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { Later } from '../dashboard/later.svelte';
+  import type { Asked } from './asked';
+  import Networks from './Networks.svelte';
+  import Points from './Points.svelte';
+  import { mayPair } from './rights';
+  import Servers from './Servers.svelte';
+  import { space } from './sites';
+
+  const say = words.sites;
+  const shared = words.compute;
+  const typed = $derived(/^\/sites\/([^/]+)$/.exec(route.path)?.[1]);
+  const polled = new Polled<Site>(() => (typed === undefined ? null : `/sites/${typed}`), { isBusy: ({ servers }) => servers.some(({ check }) => check?.state === 'running') });
+  $effect(() => polled.follow());
+
+  const site = $derived(polled.value);
+  const parts = $derived((['overview', 'replication', 'points'] as const).filter((name) => name !== 'replication' || site?.role === 'target'));
+  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
+  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const forms = new Later(() => import('./Forms.svelte'));
+  const jobs = new Later(() => import('../replication/Jobs.svelte'));
+  const tasks = new Later(() => import('../compute/Tasks.svelte'));
+  let asked = $state.raw<Asked | null>(null);
+  let addsJob = $state(false);
+  const ask = (next: Asked | null) => (asked = next);
+
+  $effect(() => (asked === null ? undefined : void forms.load()));
+  $effect(() => (part === 'replication' ? void jobs.load() : undefined));
+  $effect(() => (part === 'overview' && may('vps.read') ? void tasks.load() : undefined));
+</script>
+
+<nav class="dim small" aria-label={say.trail}>{words.nav.geo} / <a href="/sites">{words.titles.sites}</a></nav>
+<Head title={site?.name ?? say.site} about={route.at !== null ? shared.onlyNow : site === null ? '' : say.roles[site.role]}>
+  {#if site !== null && mayPair()}
+    {#if site.role === 'source'}<Act onclick={() => ask({ form: 'terms' })}>{shared.edit}</Act>{/if}
+    <Act onclick={() => ask({ form: 'pair' })}>{site.role === 'source' ? say.inviteAgain : say.pairAgain}</Act>
+    <Act label={shared.named(shared.remove, site.name)} onclick={() => ask({ form: 'remove' })}>{shared.remove}</Act>
+  {/if}
+  {#if part === 'replication' && may('replication.edit')}<Act kind="main" onclick={() => (addsJob = true)}>{words.jobs.add.replication}</Act>{/if}
+</Head>
+
+<Loading of={polled} />
+{#if site !== null}
+  <Tabs label={site.name} {tabs} />
+  {#if site.problem !== null && site.problem_since !== null}
+    <Remark tone="bad"><strong>{say.silentSince(site.name, shortTime(site.problem_since, clock.now))}</strong> <span lang="en">{sentence(site.problem.detail)}</span></Remark>
+  {/if}
+  {#if site.invited_until !== null}<Remark tone="plain">{say.waitsUntil(fullTime(site.invited_until))}</Remark>{/if}
+  {#if site.state === 'unpaired'}<Remark>{say.unpaired}</Remark>{/if}
+
+  {#if part === 'overview'}
+    <Facts
+      facts={[
+        [shared.state, say.states[site.state]],
+        [say.address, site.address],
+        [say.parts.replication, site.jobs.join(', ')],
+        [say.receiver, site.host?.name],
+        [shared.partition, site.partition],
+        [say.space, site.used_bytes === null ? null : space(site.used_bytes, site.quota_bytes)],
+        [say.keepDays, site.keep_days?.toString()],
+      ]}
+    />
+    <Servers {site} {ask} />
+    {#if site.role === 'source'}<Networks {site} {ask} />{/if}
+    {#if tasks.Component !== null && site.servers.length > 0}<tasks.Component per={5} />{/if}
+  {:else if part === 'points'}<Points {site} {ask} />
+  {:else if jobs.Component !== null}<jobs.Component kind="replication" site={site.name} bind:adding={addsJob} />{/if}
+  {#if asked !== null && forms.Component !== null}<forms.Component {site} {asked} {ask} />{/if}
+{/if}

@@ -1,0 +1,48 @@
+<!-- The clusters that keep copies of this one, and those that send theirs here. -->
+<script lang="ts">
+  import Plus from '@lucide/svelte/icons/plus';
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { reachesAll } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Site } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import AddForm from './AddForm.svelte';
+  import InviteForm from './InviteForm.svelte';
+  import { mayPair } from './rights';
+  import Table from './Table.svelte';
+
+  const say = words.sites;
+  const all = new Polled<Page<Site>>(() => (reachesAll() ? '/sites' : null));
+  $effect(() => all.follow());
+
+  const sites = $derived(all.value?.items ?? []);
+  const names = $derived(sites.map(({ name }) => name));
+  const [targets = [], sources = []] = $derived(['target', 'source'].map((wanted) => sites.filter(({ role }) => role === wanted)));
+  let form = $state<'add' | 'invite' | null>(null);
+  const onclose = () => (form = null);
+</script>
+
+<Head title={words.titles.sites} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if mayPair()}
+    <Act onclick={() => (form = 'invite')}>{say.invite}</Act>
+    <Act kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
+  {/if}
+</Head>
+
+{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={say.onlyAllPartitions} />{/if}
+{#if all.value !== null}
+  <Section title={say.targets}>
+    {#if targets.length === 0}<Nothing text={say.noTarget} more={say.noTargetMore} />{:else}<Table role="target" sites={targets} />{/if}
+  </Section>
+  <Section title={say.sources}>
+    {#if sources.length === 0}<Nothing text={say.noSource} more={say.noSourceMore} />{:else}<Table role="source" sites={sources} />{/if}
+  </Section>
+{/if}
+
+{#if form === 'add'}<AddForm {names} {onclose} />{:else if form === 'invite'}<InviteForm {names} {onclose} />{/if}

@@ -1,0 +1,55 @@
+<!-- Starts servers of a source in this cluster, once the user has confirmed that they are off there. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Site, SitePoint } from '../compute/dto';
+  import { refuse } from '../compute/fields';
+  import Remark from '../compute/Remark.svelte';
+  import type { Ask } from './asked';
+  import { unmapped } from './sites';
+  import { report, startTasks } from './tasks';
+
+  /** `point`: for one server, in place of its newest. */
+  const { site, servers, point, ask }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; ask: Ask } = $props();
+
+  const say = words.sites;
+  const sending = new Sending();
+  const title = $derived(say.takeOverFrom(site.name));
+  let isOff = $state(false);
+  let typed = $state('');
+
+  async function send(): Promise<void> {
+    const answer = await sending.run(async () => {
+      if (!isOff) refuse('source_is_off', say.confirmOff);
+      if (typed.trim() !== site.name) refuse('typed', words.ask.type(site.name));
+      return startTasks('takeover', site, servers, { source_is_off: true, point: point?.id });
+    });
+    if (answer !== null) report('takeover', title, answer, ask);
+  }
+</script>
+
+<DialogForm {title} submit={say.takeOver} busy={sending.busy} problem={sending.message} onsubmit={send} onclose={() => ask(null)}>
+  <Remark tone="bad"><strong>{say.mustBeOff(site.name)}</strong> {say.mustBeOffMore}</Remark>
+  <ul>
+    {#each servers as { id, name, newest_point_at: newest } (id)}
+      {@const at = point?.taken_at ?? newest}
+      <li><strong><bdi>{visible(name)}</bdi></strong> {at === null ? '' : say.startsFrom(shortTime(at, clock.now))}</li>
+    {/each}
+  </ul>
+  <p class="dim">{say.loses}</p>
+  {#if unmapped(site).length > 0}<Remark>{say.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
+  <Check label={say.isOff(site.name)} bind:checked={isOff} />
+  <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
+</DialogForm>
+
+<style>
+  ul {
+    overflow-wrap: anywhere;
+  }
+</style>

@@ -1,0 +1,14 @@
+<!-- How much a source may keep here, and for how long its points are safe from it. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Sending } from '../../state/sending.svelte';
+  import Field from '../../components/Field.svelte';
+  import type { Terms } from './sites';
+
+  let { sending, terms = $bindable() }: { sending: Sending; terms: Terms } = $props();
+
+  const say = words.sites;
+</script>
+
+<Field name="quota_bytes" label={say.quota} hint={say.quotaHint} {sending} bind:value={terms.quota} />
+<Field name="keep_days" inputmode="numeric" label={say.keepDays} hint={say.keepDaysHint} {sending} bind:value={terms.days} />

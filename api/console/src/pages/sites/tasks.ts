@@ -1,0 +1,26 @@
+/** Starts a drill, a takeover or a failback for some servers of a site. */
+
+import { words } from '../../words';
+import * as api from '../../lib/api';
+import { visible } from '../../lib/text';
+import type { Site, SiteTasks } from '../compute/dto';
+import { began, done } from '../compute/writes';
+import type { Ask } from './asked';
+import { hasRemarks } from './sites';
+
+const KINDS = { drill: 'drill', takeover: 'takeover', failback: 'site_failback' } as const;
+
+type Verb = keyof typeof KINDS;
+
+/** The request names the servers that the user has seen, and no server that has arrived since. */
+export function startTasks(verb: Verb, site: Site, servers: Site['servers'], more: object = {}): Promise<SiteTasks> {
+  return api.write<SiteTasks>('POST', `/sites/${site.name}/${verb}`, { vps: servers.map(({ id }) => id), ...more });
+}
+
+/** Says what has started, and replaces the open form by the remarks of the answer if it has any. */
+export function report(verb: Verb, title: string, answer: SiteTasks, ask: Ask): void {
+  const [first, second] = answer.tasks;
+  if (first !== undefined && second === undefined) began(visible(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
+  else done(title, `${title}: ${words.sites.begun(answer.tasks.length)}`);
+  ask(hasRemarks(answer) ? { form: 'outcome', title, answer } : null);
+}

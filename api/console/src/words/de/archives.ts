@@ -1,0 +1,26 @@
+/** Export and import, in German. */
+import type { Words } from '../en';
+
+export const archives: Words['archives'] = {
+  exportsNow: (name) => `Speichert ${name} mit Daten und Einstellungen als eine .tar.zst-Datei. Der Server läuft weiter.`,
+  exportsPoint: (name, time) => `Speichert den Stand von ${name} vom ${time} mit seinen Einstellungen als eine .tar.zst-Datei.`,
+  exportMore: 'Jeder Palisade-Cluster kann die Datei importieren, und tar entpackt sie.',
+  notEncrypted: 'Die Datei ist nicht verschlüsselt und enthält alle Passwörter und Schlüssel des Servers.',
+  download: 'Herunterladen',
+  downloads: (name) => `Der Browser lädt ${name} herunter. Seine Liste der Downloads zeigt, wann die Datei vollständig ist.`,
+
+  importServer: 'Server importieren',
+  import: 'Importieren',
+  file: 'Datei',
+  fileHint: 'Eine .tar.zst-Datei, die ein Palisade-Cluster exportiert hat.',
+  noFile: 'Wählen Sie die Datei eines Exports.',
+  nameHint: 'Leer: der Name in der Datei.',
+  ownNetwork: 'Wie in der Datei',
+  noNetwork: 'Keines, um seine Dateien anzusehen',
+  addressHint: 'Leer: seine alte Adresse, wenn sie frei ist, sonst die nächste freie.',
+  place: 'Host und Pool',
+  anyPlace: 'Automatisch',
+  start: 'Gleich starten',
+  uploading: 'Lädt hoch…',
+  keepOpen: (size) => `${size} werden hochgeladen. Das Schließen dieses Dialogs bricht den Import ab.`,
+};
