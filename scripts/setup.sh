@@ -168,7 +168,7 @@ test)
     # The engines and stores of virtual servers.
     need_packages lxcfs tzdata openssh-client
     need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils cpio xz-utils
-    need_packages skopeo umoci attr libcap2-bin
+    need_packages skopeo umoci attr libcap2-bin acl restic zstd
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
     { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &

@@ -4,6 +4,7 @@
 //! ```text
 //!  accept tail loss     the log of a cluster of one host is damaged at its end: cut off the end
 //!  force new cluster    the majority is gone for good: this host continues alone, as a new cluster
+//!  from state           all hosts are gone: a new host takes the state from a repository
 //! ```
 //!
 //! A running host never does this by itself: at its start it fetches missing entries from the
@@ -11,6 +12,8 @@
 
 mod alone;
 mod past;
+mod state;
+pub(crate) mod state_file;
 mod tail;
 
 use std::path::{Path, PathBuf};
@@ -22,6 +25,7 @@ use log_format::repair::RepairError;
 use thiserror::Error;
 
 pub use alone::{Forced, force_new_cluster};
+pub use state::{Restored, from_state};
 pub use tail::{Accepted, Others, accept_tail_loss, must_finish};
 
 /// Why a recovery did not happen. The log is unchanged, unless the disk failed.
@@ -63,6 +67,9 @@ pub enum Refusal {
     /// The host was removed from the cluster.
     #[error("host {0} was removed from the cluster, so it cannot continue that cluster")]
     Removed(HostId),
+    /// The host cannot take the state of another cluster.
+    #[error("{0}")]
+    Unfit(String),
 }
 
 impl From<LogError> for RecoverError {

@@ -42,7 +42,7 @@ mod recent_registrations;
 mod reload;
 mod restore;
 mod runner;
-mod secrets;
+pub(crate) mod secrets;
 mod selftest;
 mod sensing;
 mod start;

@@ -162,7 +162,7 @@ impl Viewer<'_> {
             // Sites and repositories concern all partitions.
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
             E::SitePointExpected(_) | E::SitePointReceived(_) => false,
-            E::RepositoryDefined(_) | E::StateBackedUp(_) => false,
+            E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             // These name no server, network or partition.
             E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,

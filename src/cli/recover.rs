@@ -1,13 +1,17 @@
 //! `palisade recover`: offline recovery of one host when the cluster cannot help. It lists the
 //! loss.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{Read, stdin};
+use std::path::{Path, PathBuf};
 
+use anyhow::Context;
 use clap::Args;
 
 use super::Failure;
 use crate::config;
-use crate::recover::{self, Accepted, Forced, Others, RecoverError, Refusal};
+use crate::recover::state_file::MAX_STATE_BYTES;
+use crate::recover::{self, Accepted, Forced, Others, RecoverError, Refusal, Restored};
 
 /// The flags are the order: the command asks no question.
 #[derive(Args)]
@@ -28,6 +32,10 @@ pub(super) struct Arguments {
     /// good, and those hosts cannot return
     #[arg(long, group = "order")]
     force_new_cluster: bool,
+    /// Give this new host the users, settings, lists and jobs of a lost cluster, from the file that
+    /// `restic dump --tag palisade-state latest state` prints. - reads standard input
+    #[arg(long, value_name = "FILE", group = "order", conflicts_with_all = ["data", "accept_tail_loss", "force_new_cluster"])]
+    from_state: Option<PathBuf>,
 }
 
 impl From<RecoverError> for Failure {
@@ -40,6 +48,10 @@ impl From<RecoverError> for Failure {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    if let Some((state, configuration)) = arguments.from_state.as_ref().zip(arguments.config.as_ref()) {
+        print_restored(&recover::from_state(&config::load(configuration)?, &read_state(state)?)?);
+        return Ok(());
+    }
     let data = match (&arguments.data, &arguments.config) {
         // Checked before anything is cut off.
         (_, None) if arguments.force_new_cluster => {
@@ -70,6 +82,30 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "the command line is a shell")]
+fn read_state(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let read = || {
+        let input: Box<dyn Read> =
+            if path == Path::new("-") { Box::new(stdin()) } else { Box::new(File::open(path)?) };
+        let mut bytes = Vec::new();
+        input.take(MAX_STATE_BYTES as u64).read_to_end(&mut bytes).map(|_| bytes)
+    };
+    read().with_context(|| format!("read {}", path.display()))
+}
+
+fn print_restored(restored: &Restored) {
+    let Restored { previous, saved_at, users, jobs, left_out } = restored;
+    println!("restored: the state of cluster {previous} as of {saved_at}");
+    println!("users: {users}");
+    for job in jobs {
+        println!("switched off: job {job}; switch it on when its servers and its target are back");
+    }
+    for (job, site) in left_out {
+        println!("left out: job {job}; pair the site {site} again, and add the job");
+    }
+    println!("Start the host. `palisade backup list` then has the backups of its repositories.");
+}
+
 fn print_cut(accepted: &Accepted) {
     let Accepted { identity, loss, kept, written } = accepted;
     println!("{identity}");
@@ -93,7 +129,7 @@ fn print_cut(accepted: &Accepted) {
     println!("kept: entries up to {kept}; entry {written} records the recovery");
 }
 
-fn print_forced(forced: &Forced, configuration: &std::path::Path) {
+fn print_forced(forced: &Forced, configuration: &Path) {
     let Forced { previous, cluster, host, kept, committed, written, removed, .. } = forced;
     println!("cluster {previous} continues as cluster {cluster}, with host {host} alone");
     println!(

@@ -386,7 +386,7 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
 
 /// Syncs a new file, and gives it to the owner of its folder: root may recover a host that runs as
 /// another user.
-fn give_to_host(path: &Path) -> anyhow::Result<()> {
+pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
     let file = File::options().read(true).custom_flags(NO_LINK).open(path)?;
     leave_to_owner(&file, path).with_context(|| format!("change the owner of {}", path.display()))?;
     Ok(file.sync_all()?)

@@ -77,15 +77,22 @@ pub(super) fn entry(
     after: Timestamp,
     events: Vec<Event>,
 ) -> anyhow::Result<LogEntry> {
-    let now = system::now();
-    let accepted_at = now.max(Timestamp::from_nanos(after.nanos().saturating_add(1)));
-    let recorded = |event| Recorded { observed_at: now, salt: Salt::default(), event };
-    let envelope = Envelope {
+    let observed_at = system::now();
+    let recorded = |event| Recorded { observed_at, salt: Salt::default(), event };
+    entry_of(at, &envelope(host, after, events.into_iter().map(recorded).collect())?)
+}
+
+/// A command of this host, accepted now and later than `after`.
+pub(super) fn envelope(host: HostId, after: Timestamp, events: Vec<Recorded>) -> anyhow::Result<Envelope> {
+    Ok(Envelope {
         command: CommandId::new(system::random()?),
         origin: Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
-        accepted_at,
-        events: events.into_iter().map(recorded).collect(),
-    };
+        accepted_at: system::now().max(Timestamp::from_nanos(after.nanos().saturating_add(1))),
+        events,
+    })
+}
+
+pub(super) fn entry_of(at: LogPosition, envelope: &Envelope) -> anyhow::Result<LogEntry> {
     Ok(LogEntry { index: at.index, term: at.term, kind: EntryKind::Normal, data: envelope.encode()? })
 }
 

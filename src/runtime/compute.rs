@@ -16,4 +16,5 @@ mod repositories;
 mod sessions;
 pub(crate) mod sip_reports;
 pub(crate) mod sites;
+pub(crate) mod state_backup;
 pub(crate) mod tasks;

@@ -6,3 +6,15 @@ mod exchange;
 mod store;
 pub(crate) mod upkeep;
 pub(crate) mod vault;
+
+use log_format::ids::SecretId;
+
+use self::cipher::Key;
+use self::store::{KeyStore, Stage};
+use crate::config::Config;
+
+/// Gives a stopped host the keys of another cluster's secrets.
+pub(crate) fn store_keys(config: &Config, keys: &[(SecretId, [u8; 32])]) -> anyhow::Result<()> {
+    let mut store = KeyStore::new(config);
+    keys.iter().try_for_each(|(id, key)| store.put(*id, Key(*key), Stage::Committed))
+}

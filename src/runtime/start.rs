@@ -32,6 +32,7 @@ use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::ReconcilerTask;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteDesk, SiteTask};
+use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::driver::{self, Outlets};
 use super::figures::handover::HandoverTask;
@@ -166,7 +167,7 @@ impl Host {
         let driver = driver::start(node, messages, outlets)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);
-        startup.start_compute(&services.engines);
+        startup.start_compute(&services);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
         let server = startup.inside_tokio(|| api_server::start(config, console, backend, stopped))?;
@@ -368,8 +369,8 @@ impl Startup<'_> {
     }
 
     /// Starts the tasks for virtual servers. They rest on a host without an engine service.
-    fn start_compute(&self, engines: &Arc<EngineHost>) {
-        let engines = || Arc::clone(engines);
+    fn start_compute(&self, services: &HostServices) {
+        let engines = || Arc::clone(&services.engines);
         self.start_task(CapabilityReportTask { engines: engines(), misses: 0 });
         self.start_task(LeaseTask(engines()));
         self.start_task(ReconcilerTask::new(engines()));
@@ -379,6 +380,8 @@ impl Startup<'_> {
         self.start_task(SnapshotSizeTask::new(engines()));
         self.start_task(ManifestTask::new(engines()));
         self.start_task(SiteTask::new(engines()));
+        let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
+        self.start_task(StateBackupTask { engines: engines(), vault, files });
         self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
     }
 

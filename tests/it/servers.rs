@@ -14,6 +14,7 @@ mod kills;
 mod lab;
 mod life;
 mod limits;
+mod restic;
 mod safety;
 mod sites;
 mod telephone;

@@ -71,10 +71,12 @@ impl WireCluster {
     }
 
     /// Starts another cluster of one host at a place that has none, and waits until it leads.
-    pub(crate) fn add_other_cluster(&mut self, place: Place, name: &str) {
+    pub(crate) fn add_other_cluster(&mut self, place: Place, name: &str, sections: &str) {
         let hosts = vec![NewHost { name: name.to_owned(), ..new_host(place) }];
         let cluster = NewCluster { id: ClusterId::new([8; 16]), hosts };
         let provisioned = provision::provision(&cluster, &self.folder.path().join(name)).unwrap().remove(0);
+        let configuration = fs::read_to_string(&provisioned.configuration).unwrap();
+        fs::write(&provisioned.configuration, format!("{configuration}\n{sections}")).unwrap();
         let process = serve(&self.network, &self.folder, place, &provisioned.configuration);
         self.hosts.push(Host { place, provisioned, process });
         wait_until("the other cluster has a leader", || !self.status(place)["leader"].is_null());

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use log_format::event::{Alert, SubjectKind};
 use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{SiteState, Vps};
+use projections::decide::{RepositoryState, SiteState, Vps};
 
 use super::is_working;
 use crate::dto::compute::{ComputeView, seconds_in_words};
 
 /// The longest cycle of a job twice, and two hours for the copy itself.
 const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
+/// How long a backup of the cluster's state may be due. It waits for the tasks of its dataset.
+const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 
 pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
     for state in shown.compute.sites() {
@@ -23,14 +25,24 @@ pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
         }
     }
     for (name, state) in shown.compute.repositories() {
-        let Some(problem) = &state.problem else { continue };
-        let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
-        let text = format!("dataset {name}: its repository cannot be tidied");
-        let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");
-        let alert = with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail);
+        let Some(alert) = failing(shown, name, state) else { continue };
         let is_explained = shown.compute.dataset(name).is_some_and(|own| !is_working(shown, own.place.host));
         findings.add(alert, is_explained);
     }
+}
+
+fn failing(shown: ComputeView<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
+    let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
+    if let Some(problem) = &state.problem {
+        let text = format!("dataset {name}: its repository cannot be tidied");
+        let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");
+        return Some(with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail));
+    }
+    let is_late =
+        MAX_DELAY_OF_STATE < state.state_overdue(shown.now)? && !shown.compute.is_repository_busy(name);
+    let text = format!("dataset {name}: the cluster's state is not backed up");
+    let remedy = "`palisade doctor` on the dataset's host shows the error of the task state_backup";
+    is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
 fn unreachable(state: &SiteState, about: &About) -> Option<Alert> {

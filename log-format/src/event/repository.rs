@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Sealed, Subject};
-use crate::ids::Epoch;
+use super::{Actor, Fields, Sealed, Subject};
+use crate::ids::{ClusterId, Epoch};
+use crate::time::Timestamp;
 
 /// A restic repository that holds the backups of a dataset.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +44,26 @@ pub struct StateBackedUp {
 impl StateBackedUp {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("name", &self.dataset);
+    }
+}
+
+/// The entries before this one have brought back the users, settings, lists and jobs of another
+/// cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateRestored {
+    /// The cluster whose state it was.
+    pub previous: ClusterId,
+    /// When the state was backed up.
+    pub saved_at: Timestamp,
+    /// Who restored it.
+    pub by: Actor,
+}
+
+impl StateRestored {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("previous", self.previous);
+        out.word("saved_at", self.saved_at);
+        out.actor(&self.by);
     }
 }
 

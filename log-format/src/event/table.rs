@@ -465,5 +465,7 @@ events! {
         0x0c3a SiteAllowlistSet(SiteAllowlistSet), schema 1, Control, level 12;
         /// A server was taken over by a site, or goes back to its source.
         0x0c3b WhereaboutsSet(WhereaboutsSet), schema 1, Audit, level 12;
+        /// The cluster has the state that another one had backed up.
+        0x0c3c StateRestored(StateRestored), schema 1, Audit, level 12;
     }
 }

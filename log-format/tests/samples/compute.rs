@@ -1,7 +1,7 @@
 //! One event of every kind about virtual servers, and of every variant inside.
 
 use log_format::event::*;
-use log_format::ids::{Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{ClusterId, Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 
 const VPS: VpsId = VpsId::new([0xe1; 16]);
@@ -429,6 +429,7 @@ fn outside() -> Vec<Event> {
         VpsEntered { subject: subject(), access: GuestAccess::Export(Some(POINT)) }.into(),
         RepositoryDefined { dataset: dataset(), repository }.into(),
         StateBackedUp { dataset: dataset() }.into(),
+        StateRestored { previous: ClusterId::new([7; 16]), saved_at: AT, by: Actor::System }.into(),
         VpsAdopted { subject: subject(), epoch: Epoch::new(3) }.into(),
     ];
     started.into_iter().chain(done).chain(others).collect()

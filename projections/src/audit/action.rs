@@ -125,6 +125,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::FailoverSet => ("schedule.set-failover", SCHEDULE),
         Kind::DrainSet => ("host.drain", HOST),
         Kind::RepositoryDefined => ("dataset.set-repository", &[("name", "dataset")]),
+        Kind::StateRestored => ("cluster.restore", &[]),
         Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
         Kind::SiteDefined => ("site.define", &[("site", "site")]),
         Kind::SiteRemoved => ("site.remove", &[("site", "site")]),

@@ -268,6 +268,11 @@ impl Model {
         self.hosts.role(host) == Some(HostRole::SensorOnly)
     }
 
+    /// The users, roles and partitions.
+    pub fn accounts(&self) -> &Accounts {
+        &self.accounts
+    }
+
     /// The virtual servers.
     pub fn compute(&self) -> &Compute {
         &self.compute

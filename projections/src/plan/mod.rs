@@ -8,3 +8,4 @@ pub mod manifests;
 pub mod reconciler;
 pub mod remote;
 pub mod servers;
+pub mod state;

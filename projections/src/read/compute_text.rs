@@ -102,6 +102,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::StateBackedUp(done) => {
             format!("The cluster's state is backed up in {}.", named(&done.dataset))
         }
+        ComputeEvent::StateRestored(restored) => {
+            format!("The cluster has the users, settings, lists and jobs of cluster {}.", restored.previous)
+        }
         ComputeEvent::VpsAdopted(adopted) => {
             format!("{} was adopted with its data.", server_phrase(&adopted.subject))
         }

@@ -1,7 +1,5 @@
 //! `palisade storage adopt`: takes in the pool of another cluster, with its servers and backups.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it asks, and looks for files")]
-
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::Path;

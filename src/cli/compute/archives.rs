@@ -180,10 +180,10 @@ impl Out {
         let mut out = Counted { inner: file, bytes: 0, verb: "exported" };
         let answer = host.client()?.fetch_file(url, &mut out).await;
         clear_status_line();
-        checked(answer.map_err(|error| match error {
-            ClientError::Body(cause) => self.unwritable(&cause),
-            other => interrupted(other, "the export was interrupted, and is not whole"),
-        })?)?;
+        if let Err(ClientError::Body(cause)) = &answer {
+            return Err(self.unwritable(cause));
+        }
+        checked(answer.map_err(|error| interrupted(error, "the export was interrupted, and is not whole"))?)?;
         Ok(out.bytes)
     }
 

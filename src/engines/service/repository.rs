@@ -59,7 +59,8 @@ impl Service {
                 let draft = session.cancelling(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     let backup = self.backup_for(&repository, point, &pool)?;
-                    let draft = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+                    let draft =
+                        self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
                     repository.restore(&backup, draft.path()).map(|()| draft)
                 })?;
                 self.send_archive(draft.path(), &manifest, session)

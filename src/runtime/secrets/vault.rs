@@ -96,6 +96,21 @@ impl Vault {
         })
     }
 
+    /// Those of the keys that any host has, for a backup of the cluster's state.
+    pub(crate) async fn keys(
+        &self,
+        mut wanted: BTreeSet<SecretId>,
+    ) -> anyhow::Result<Vec<(SecretId, [u8; 32])>> {
+        let ids = wanted.clone();
+        let read = move |store: &mut KeyStore| {
+            Ok(ids.into_iter().filter_map(|id| Some((id, store.get(id)?))).collect())
+        };
+        let mut keys: BTreeMap<_, _> = self.on_disk(read).await?;
+        wanted.retain(|id| !keys.contains_key(id));
+        keys.extend(timeout(PATIENCE, self.fetch(&wanted)).await.unwrap_or_default());
+        Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
+    }
+
     /// Whether this host may have keys.
     pub(super) fn is_keeper(&self) -> bool {
         self.keepers().contains(&self.host.identity.host)

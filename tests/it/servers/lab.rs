@@ -21,6 +21,8 @@ const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs
 pub(super) const READY: [Place; 2] = [Host1, Host2];
 /// The place of the host `spare`, which is a cluster of its own.
 pub(super) const ELSEWHERE: Place = Place::Attacker;
+/// The section of a configuration that lets a host use servers on the wire.
+pub(super) const OWN_SERVERS: &str = "[outside]\nallow = [\"10.77.0.0/24\"]\n";
 
 /// The hosts and their services. Dropping it stops all their servers.
 pub(crate) struct Lab {
@@ -69,7 +71,7 @@ impl Lab {
     /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.
     pub(super) fn add_other_cluster(&mut self, with_zfs: bool) {
         self.cluster.network.add_bridge(ELSEWHERE).unwrap();
-        self.cluster.add_other_cluster(ELSEWHERE, "spare");
+        self.cluster.add_other_cluster(ELSEWHERE, "spare", OWN_SERVERS);
         self.start_engine_service(ELSEWHERE, with_zfs);
         self.run_at(ELSEWHERE, "network add SPARE 10.77.0.0/24 --bridge br0");
     }

@@ -66,7 +66,7 @@ pub struct Totp {
     /// The hashes of the unused recovery codes.
     pub recovery_codes: Vec<[u8; 32]>,
     /// The last step that was accepted.
-    pub(super) step: u64,
+    pub(crate) step: u64,
     wrong_codes: u8,
 }
 

@@ -5,6 +5,7 @@
 //! process uses the repository, so expired backups wait for a job of their own, which runs alone.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use log_format::event::{
     Dataset, DatasetDefined, DatasetRemoved, Event, JobKind, JobOutcome, Point, PointKept, PointLost,
@@ -23,6 +24,8 @@ use crate::decide::Refused;
 
 /// The most backups that one log entry records as lost; the next job finds the rest.
 const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
+/// How often the cluster's state is backed up to a repository that gets no other backups.
+const STATE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// The kinds of repositories besides a folder. Others make restic start further programs.
 const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
 
@@ -41,6 +44,15 @@ pub struct RepositoryState {
     pub problem: Option<Problem>,
     /// When the cluster's state was last backed up there.
     pub state_at: Option<Timestamp>,
+    /// When the cluster's state is next backed up there, if it is kept there.
+    state_due_at: Option<Timestamp>,
+}
+
+impl RepositoryState {
+    /// For how long a backup of the cluster's state has been due, if one is.
+    pub fn state_overdue(&self, now: Timestamp) -> Option<Duration> {
+        self.state_due_at.filter(|at| self.repository.keeps_state && *at <= now).map(|at| now.since(at))
+    }
 }
 
 impl Compute {
@@ -121,12 +133,26 @@ impl Compute {
             needs_tidying: false,
             problem: None,
             state_at: None,
+            state_due_at: None,
         });
         state.repository = repository.clone();
         let keeper = SnapshotPurpose::Backup(dataset.clone());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
             let own = self.points.values_mut().flatten().filter(|point| point.keeper == keeper);
             own.for_each(|point| point.place = place.clone());
+        }
+    }
+
+    pub(super) fn apply_state_backed_up(&mut self, dataset: &str, at: Timestamp) {
+        if let Some(state) = self.repositories.get_mut(dataset) {
+            (state.state_at, state.state_due_at) = (Some(at), Some(at.after(STATE_INTERVAL)));
+        }
+    }
+
+    /// The repositories of a restored state exist, and have backups that the log lacks.
+    pub(super) fn apply_state_restored(&mut self) {
+        for state in self.repositories.values_mut() {
+            (state.is_open, state.needs_tidying) = (true, true);
         }
     }
 
@@ -162,6 +188,7 @@ impl Compute {
             (true, None) => state.needs_tidying = false,
             (true, Some(JobOutcome::Completed)) => {
                 (state.is_open, state.problem) = (true, None);
+                state.state_due_at = state.state_due_at.into_iter().chain([job.started_at]).min();
                 state.expired.retain(|_, expired_at| job.started_at < *expired_at);
             }
             (true, Some(JobOutcome::Failed(problem))) => state.problem = Some(problem.clone()),

@@ -108,8 +108,8 @@ impl Site<'_> {
                 zfs::move_mount_points(&self.dataset(), &self.records)
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
-            _ => {
-                Err(invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(&self.location()))))
+            StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 => {
+                Err(invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(self.location()))))
             }
         }
     }
@@ -190,7 +190,7 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     let known = MAGIC_NUMBERS.into_iter().find(|(_, offset, magic)| has(*offset, magic));
     let bytes = fs::metadata(&file).doing(format_args!("measure {}", file.display()))?.len();
     if known.is_none() && zfs::lack().is_some() {
-        let file = quoted(&file.display().to_string());
+        let file = quoted(file.display());
         return Err(invalid(format!(
             "{file} holds no pool of btrfs or ext4, and ZFS does not run here; {RIGHT_FORMS}"
         )));

@@ -291,7 +291,8 @@ pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
 
 /// Why root cannot keep data in a folder. `taken` has the folders that are in use.
 pub(crate) fn folder_flaw(text: &str, taken: &[String]) -> Option<&'static str> {
-    flaw_of(text, taken).or_else(|| (!Path::new(text).is_dir()).then_some("is not a folder, or leads through a link"))
+    flaw_of(text, taken)
+        .or_else(|| (!Path::new(text).is_dir()).then_some("is not a folder, or leads through a link"))
 }
 
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.

@@ -1,14 +1,22 @@
 //! All hosts of the cluster are lost, and the telephone system goes on in another one.
 
+use std::fs;
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
 use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
 use super::{Lab, copy, create_pbx};
-use crate::servers::lab::ELSEWHERE;
+use crate::servers::lab::{ELSEWHERE, OWN_SERVERS};
+use crate::support::wait_until;
 
 /// Runs `story` in the office, with a customer whose telephone system works.
 fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send) {
-    let Some(mut lab) = Lab::bare_with_lease(test, 600) else { return };
+    let Some(mut lab) = Lab::bare_with(test, &format!("[vps]\nlease_seconds = 600\n{OWN_SERVERS}")) else {
+        return;
+    };
     lab.add_pools("3G");
     create_pbx(&lab);
     lab.add_other_cluster(false);
@@ -62,4 +70,46 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
             customer.continues_from(point);
         },
     );
+}
+
+/// `rclone serve s3` in the office.
+struct S3Server(Child);
+
+impl S3Server {
+    const ADDRESS: &str = "10.77.0.50:9000";
+
+    fn start(folder: &Path) -> Self {
+        fs::create_dir_all(folder.join("pbx")).unwrap();
+        let mut rclone = Command::new(std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
+        rclone.args(["serve", "s3", "--config=", "--auth-key=ada,lovelace", "--addr", Self::ADDRESS]);
+        let server = Self(rclone.arg(folder).stderr(Stdio::null()).spawn().unwrap());
+        wait_until("rclone 1.65 or newer serves S3", || TcpStream::connect(Self::ADDRESS).is_ok());
+        server
+    }
+}
+
+impl Drop for S3Server {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+#[test]
+#[ignore = "boots the reference guest twice: make test-sites"]
+fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
+    with_customer("a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3", |lab, customer| {
+        let keys = lab.cluster.data(Host1).with_file_name("keys.env");
+        let _server = S3Server::start(&keys.with_file_name("s3"));
+        fs::write(&keys, "AWS_ACCESS_KEY_ID=ada\nAWS_SECRET_ACCESS_KEY=lovelace\n").unwrap();
+        let options = format!("s3:http://{}/pbx --env-file {}", S3Server::ADDRESS, keys.display());
+        let password = lab.add_repository(&options);
+        let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
+        lab.lose_disks(&Place::HOSTS);
+        lab.run_at(ELSEWHERE, "storage init --loop 3G");
+        let line = format!("backup dataset add cloud --password-stdin --restic {options}");
+        let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
+        assert!(code == 0 && said.contains("has 1 backup"), "{said}");
+        lab.run_at(ELSEWHERE, "backup restore pbx --network SPARE");
+        customer.continues_from(point);
+    });
 }

@@ -27,7 +27,7 @@ export const KINDS = {
     'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
     'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
     'SipAnswered', 'FailoverSet', 'LeaseTermsSet', 'LeasesWaived', 'JobDeadlineSet', 'DrainSet',
-    'RepositoryDefined', 'StateBackedUp', 'VpsAdopted',
+    'RepositoryDefined', 'StateBackedUp', 'StateRestored', 'VpsAdopted',
     'SiteDefined', 'SiteRemoved', 'SiteJudged', 'SitePointExpected', 'SitePointReceived', 'SiteAllowlistSet', 'WhereaboutsSet',
   ],
   alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],

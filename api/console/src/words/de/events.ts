@@ -162,6 +162,7 @@ export const events: Words['events'] = {
     DrainSet: ({ of, host }) => `${host(of('host'))} ${of('draining') === 'true' ? 'wird geräumt und nimmt keine neuen Server an' : 'erhält seine Server zurück'}.`,
     RepositoryDefined: ({ of }) => `Die Sicherungen des Datasets „${of('name')}“ liegen in ${of('repository')}.`,
     StateBackedUp: ({ of }) => `Der Zustand des Clusters ist in „${of('name')}“ gesichert.`,
+    StateRestored: ({ of }) => `Der Cluster hat die Benutzer, Einstellungen, Listen und Jobs des Clusters ${of('previous')}.`,
     VpsAdopted: ({ of }) => `${of('vps')} wurde mit seinen Daten aufgenommen.`,
     SiteDefined: ({ of }) => `Der Cluster „${of('site')}“ ${pairing(of)}.`,
     SiteRemoved: ({ of }) => `Der Standort „${of('site')}“ wurde entfernt.`,

@@ -66,9 +66,8 @@ impl Compute {
             ComputeEvent::JobDeadlineSet(set) => self.apply_deadline(set, at),
             ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
             ComputeEvent::RepositoryDefined(defined) => self.apply_repository_defined(defined),
-            ComputeEvent::StateBackedUp(done) => {
-                self.repositories.entry(done.dataset.clone()).and_modify(|state| state.state_at = Some(at));
-            }
+            ComputeEvent::StateBackedUp(done) => self.apply_state_backed_up(&done.dataset, at),
+            ComputeEvent::StateRestored(_) => self.apply_state_restored(),
             ComputeEvent::VpsAdopted(adopted) => {
                 self.servers.entry(adopted.subject.id).and_modify(|vps| vps.epoch = adopted.epoch);
             }

@@ -1,0 +1,104 @@
+//! Which events make up a cluster's own state, and what they become in a new cluster.
+//!
+//! The state has nothing that depends on the old hosts: no members, servers, images, sessions or
+//! pairings.
+
+use log_format::event::{
+    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, Pool, PoolRef,
+    RepositoryDefined, ScheduleDefined,
+};
+use log_format::ids::HostId;
+
+use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
+
+/// The kinds whose whole history is part of the state.
+const KEPT: [Kind; 34] = [
+    Kind::AddressDenied,
+    Kind::AddressAllowed,
+    Kind::AddressDelisted,
+    Kind::SettingsChanged,
+    Kind::GeoDatabaseChosen,
+    Kind::EndpointNamed,
+    Kind::EndpointUnnamed,
+    Kind::FeedSubscribed,
+    Kind::FeedUnsubscribed,
+    Kind::PartitionCreated,
+    Kind::PartitionRemoved,
+    Kind::RoleDefined,
+    Kind::RoleRemoved,
+    Kind::UserCreated,
+    Kind::UserChanged,
+    Kind::UserRemoved,
+    Kind::PasswordLinkIssued,
+    Kind::PasswordSet,
+    Kind::TotpEnrolled,
+    Kind::TotpRemoved,
+    Kind::ApiTokenCreated,
+    Kind::ApiTokensRevoked,
+    Kind::AuditRetentionSet,
+    Kind::MailServerSet,
+    Kind::NotificationsSet,
+    Kind::MailChosen,
+    Kind::LicenseApplied,
+    Kind::LicenseRemoved,
+    Kind::NetworkDefined,
+    Kind::NetworkRemoved,
+    Kind::NetworkServicesSet,
+    Kind::NetworkPolicySet,
+    Kind::QuotasSet,
+    Kind::OverbookingSet,
+];
+
+/// What an event of the log adds to the state. `accounts` are those at the end of that log.
+pub fn kept(mut event: Event, accounts: &Accounts) -> Option<Event> {
+    if let Event::Feed(FeedEvent::Subscribed(feed)) = &event
+        && feed.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes())
+    {
+        return None;
+    }
+    // Sign-ins are left out, so the codes that they have spent must not come back.
+    if let Event::Account(account) = &mut event
+        && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
+        && let Some(now) = accounts.user(enrolled.user.id).and_then(|user| user.totp.as_ref())
+        && now.seed == enrolled.seed
+    {
+        (enrolled.step, enrolled.recovery_codes) = (now.step, now.recovery_codes.clone());
+    }
+    KEPT.contains(&event.kind()).then_some(event)
+}
+
+/// The events that define the datasets and jobs as they are now.
+pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
+    let datasets = compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into());
+    let repositories = compute.repositories().map(|(dataset, state)| {
+        RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
+    });
+    let jobs = compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into());
+    datasets.chain(repositories).chain(jobs).collect()
+}
+
+/// Why an event of a state has no place in a new cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Unfit {
+    /// This dataset needs a pool, and the host has none.
+    NoPool(String),
+    /// This job copies to that site, whose pairing is not part of the state.
+    ToSite(String, String),
+}
+
+/// Fits an event of a state to the only host of a new cluster. Jobs are switched off, because the
+/// old cluster may still run, and the new one has neither servers nor other hosts yet.
+pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit> {
+    let Event::Compute(event) = event else { return Ok(()) };
+    if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
+        let pool = pools.iter().find(|pool| pool.name == dataset.place.pool).or(pools.first());
+        let pool = pool.ok_or_else(|| Unfit::NoPool(dataset.name.clone()))?;
+        dataset.place = PoolRef { host, pool: pool.name.clone() };
+    } else if let ComputeEvent::ScheduleDefined(ScheduleDefined { schedule }) = &mut **event {
+        if let Destination::Site(site, _) = &schedule.destination {
+            return Err(Unfit::ToSite(schedule.name.clone(), site.clone()));
+        }
+        schedule.is_enabled = false;
+    }
+    Ok(())
+}

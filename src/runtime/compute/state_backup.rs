@@ -1,0 +1,130 @@
+//! Backs up the cluster's own state to the repositories that keep it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use engine_protocol::RepositorySession;
+use engine_protocol::session::{Frame, MAX_BODY, SessionRequest};
+use log_format::envelope::Recorded;
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{LogIndex, Salt};
+use log_format::verify;
+use projections::decide::RemoteReport;
+use projections::plan::state;
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+use crate::recover::state_file::State;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::secrets::vault::Vault;
+use crate::shared_files::SharedFiles;
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// How long a repository may take to store a state.
+const STORE_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+/// Runs on the host of each such dataset.
+pub(crate) struct StateBackupTask {
+    pub(crate) engines: Arc<EngineHost>,
+    pub(crate) vault: Vault,
+    pub(crate) files: Arc<SharedFiles>,
+}
+
+impl StateBackupTask {
+    /// This host's datasets that are due, and that no task uses.
+    fn due_datasets(&self) -> Vec<String> {
+        let host = &self.engines.host;
+        let (compute, now) = (&host.views().compute, host.clocks.now().wall);
+        let is_ready = |name: &str| {
+            compute.dataset(name).is_some_and(|dataset| dataset.place.host == host.identity.host)
+                && !compute.is_repository_busy(name)
+        };
+        let due =
+            compute.repositories().filter(|(name, own)| own.state_overdue(now).is_some() && is_ready(name));
+        due.map(|(name, _)| name.clone()).collect()
+    }
+
+    async fn collect(&self) -> anyhow::Result<Vec<u8>> {
+        let (host, files) = (Arc::clone(&self.engines.host), Arc::clone(&self.files));
+        // A host that is cut off would put an old state in front of a newer one.
+        host.confirm().await.context("the cluster has no leader now")?;
+        let wanted = {
+            let views = host.views();
+            let repositories = views.compute.repositories().map(|(_, own)| own.repository.secrets.key);
+            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &repositories.collect()
+        };
+        let keys = self.vault.keys(wanted).await?;
+        tokio::task::spawn_blocking(move || State { keys, ..read_state(&host, &files)? }.encode()).await?
+    }
+
+    async fn store(&self, dataset: &str, bytes: &[u8]) -> Result<(), Problem> {
+        let access = self.engines.access_to(dataset).await?;
+        let request = SessionRequest::Repository(access, RepositorySession::StoreState);
+        let mut session = self.engines.open_session_at(self.engines.local_host_id(), request).await?;
+        for frame in bytes.chunks(MAX_BODY).map(|part| Frame::Data(part.to_vec())).chain([Frame::End]) {
+            if session.input.send(frame).await.is_err() {
+                break;
+            }
+        }
+        while let Some(frame) = session.output.recv().await {
+            match frame {
+                Frame::Exit(0) => {
+                    return self.engines.report_remote(RemoteReport::StateBackedUp(dataset.to_owned())).await;
+                }
+                Frame::Failed(problem) => return Err(problem),
+                Frame::Data(_) | Frame::Errors(_) | Frame::End | Frame::Resize(_) | Frame::Exit(_) => {}
+            }
+        }
+        Err(Problem::new(ProblemCode::EnginesUnreachable, "the engine service has ended the session"))
+    }
+
+    async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
+        let (bytes, mut result) = (self.collect().await?, Ok(()));
+        for dataset in datasets {
+            let stored = timeout(STORE_TIMEOUT, self.store(dataset, &bytes)).await;
+            let stored = stored
+                .map_or_else(|_| Err("no answer in an hour".to_owned()), |end| end.map_err(|why| why.detail));
+            result = result.and(stored.map_err(|why| anyhow!("dataset {dataset}: {why}")));
+        }
+        result
+    }
+}
+
+/// Reads the state, without its keys, from the log as far as it is applied.
+fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
+    let (applied, accounts, latest, countries) = {
+        let views = host.views();
+        let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
+        (views.applied(), views.accounts.clone(), state::datasets_and_jobs(&views.compute), countries)
+    };
+    let (saved_at, history, mut events) = (host.clocks.now().wall, host.history(), Vec::new());
+    for entry in history.iter(LogIndex::new(1), applied.next()) {
+        let recorded = verify::decode(&entry?)?.into_iter().flat_map(|envelope| envelope.events);
+        events.extend(
+            recorded.filter_map(|old| Some(Recorded { event: state::kept(old.event, &accounts)?, ..old })),
+        );
+    }
+    events.extend(latest.into_iter().map(|event| Recorded {
+        observed_at: saved_at,
+        salt: Salt::default(),
+        event,
+    }));
+    let files = countries.into_iter().map(|digest| files.get(digest)).collect::<Result<_, _>>()?;
+    Ok(State { cluster: host.identity.cluster, saved_at, events, keys: Vec::new(), files })
+}
+
+impl BackgroundTask for StateBackupTask {
+    const NAME: &'static str = "state_backup";
+    const PAUSE: Duration = Duration::from_millis(200);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let due = self.due_datasets();
+        match if due.is_empty() { Ok(()) } else { self.back_up(&due).await } {
+            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(LOOK_INTERVAL)),
+            Err(error) => TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}")),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Backups in a restic repository, and a new cluster from them.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use traffic::namespaces::Place::{Host1, Host2};
+
+use super::Lab;
+use super::lab::ELSEWHERE;
+use crate::support::{output_of, wait_for};
+
+impl Lab {
+    /// Adds the dataset `cloud` with these options and a job for it, and returns the password.
+    pub(super) fn add_repository(&self, options: &str) -> String {
+        let said = self.run(&format!("backup dataset add cloud --host host2 --restic {options}"));
+        self.run("backup job add nightly --dataset cloud");
+        self.run("backup job pause nightly");
+        said.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned()
+    }
+
+    /// Runs the commands in a section of a page of the manual, as a user at the other cluster would.
+    fn follow(&self, page: &str, heading: &str, variables: &[(&str, &str)]) -> String {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+        let page = fs::read_to_string(root.join("docs").join(page)).unwrap();
+        let section = page.split_once(&format!("## {heading}\n")).unwrap().1;
+        let script = section.split("```").nth(1).unwrap().strip_prefix("sh").unwrap();
+        let folder = self.cluster.data(Host1).with_file_name("by-hand");
+        fs::create_dir_all(&folder).unwrap();
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-ec", script]).current_dir(&folder).env("RESTIC_CACHE_DIR", folder.join("cache"));
+        output_of(shell.envs(variables.iter().copied()))
+    }
+}
+
+#[test]
+fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
+    let Some(mut lab) = Lab::start("a_new_cluster_gets_its_state_and_its_servers_from_a_repository") else {
+        return;
+    };
+    let repository = lab.cluster.data(Host1).with_file_name("repository").display().to_string();
+    lab.run("vps create pbx1 --host host1 --template registrar --grace 1 --address 10.77.0.20");
+    lab.shell_at(Host1, "pbx1", "echo saved > /mark");
+    lab.run("user add ada@example.net --role administrator --no-mail");
+    lab.run("deny add 203.0.113.9");
+    let password = lab.add_repository(&format!("{repository} --with-state"));
+    lab.run("backup job run nightly");
+    let backup = lab.rows("backup list").remove(0);
+    assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
+    wait_for(2, "the state is backed up after the run", || {
+        let at = lab.rows("backup dataset list")[0]["repository"]["state_backed_up_at"].clone();
+        at.as_str() > backup["taken_at"].as_str()
+    });
+    for place in [Host1, Host2] {
+        let mut search = Command::new("/usr/bin/grep");
+        search.args(["-rlF", "-e", &password]).arg(lab.cluster.data(place));
+        assert_eq!(search.output().unwrap().stdout, b"");
+        assert!(!lab.cluster.log(place).contains(&password));
+    }
+    lab.add_other_cluster(false);
+    lab.run_at(ELSEWHERE, "storage init --loop 1G");
+    lab.lose_hosts();
+
+    let variables = [("RESTIC_REPOSITORY", repository.as_str()), ("RESTIC_PASSWORD", &password)];
+    lab.follow("restic.md", "Restore without Palisade", &variables);
+    let by_hand = lab.cluster.data(Host1).with_file_name("by-hand");
+    assert_eq!(fs::read_to_string(by_hand.join("pbx1/rootfs/mark")).unwrap(), "saved\n");
+    let line = format!("backup dataset add wrong --restic {repository} --password-stdin");
+    let (code, said) = lab.attempt_with(ELSEWHERE, &line, "not this one\n");
+    assert!(code == 1 && said.contains("password does not open"), "{said}");
+    assert!(lab.rows_at(ELSEWHERE, "backup dataset list").is_empty());
+
+    lab.follow("disaster-recovery.md", "Everything is lost", &variables);
+    recover(&mut lab, &by_hand.join("state"));
+}
+
+fn recover(lab: &mut Lab, state: &Path) {
+    let line = format!("recover --from-state {}", state.display());
+    assert!(lab.attempt(ELSEWHERE, &line).1.contains("stop the host first"));
+    lab.cluster.kill(ELSEWHERE);
+    let said = lab.run_at(ELSEWHERE, &line);
+    assert!(said.contains("users: 1\n") && said.contains("switched off: job nightly"), "{said}");
+    assert!(lab.attempt(ELSEWHERE, &line).1.contains("has users already"));
+    lab.cluster.restart(ELSEWHERE);
+    wait_for(2, "the repository's backup is listed", || {
+        lab.attempt(ELSEWHERE, "backup list").1.contains("pbx1")
+    });
+    assert_eq!(lab.rows_at(ELSEWHERE, "user list")[0]["email"], "ada@example.net");
+    wait_for(2, "the attacker stays out", || lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into()));
+    lab.run_at(ELSEWHERE, "backup restore pbx1");
+    lab.register_at("10.77.0.20");
+    assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "saved\n");
+    let export = state.with_file_name("pbx1.tar.zst");
+    let backup = lab.rows_at(ELSEWHERE, "backup list").remove(0);
+    lab.run_at(
+        ELSEWHERE,
+        &format!("backup export {} --out {}", backup["id"].as_str().unwrap(), export.display()),
+    );
+    let mut tar = Command::new("/usr/bin/tar");
+    assert_eq!(output_of(tar.arg("-xOf").arg(export).arg("rootfs/mark")), "saved\n");
+}
