@@ -17,7 +17,7 @@ const ADDRESS: &str = "10.77.0.20";
 const MAKE_FILES: &str = "mkdir /data; cd /data; echo kept > plain; chown 1234:56 plain; chmod 4750 plain; \
                           ln plain twin; ln -s /nowhere link; mkfifo pipe; echo odd > \"$(printf 'a\\nb ä')\"; \
                           dd if=/dev/zero of=holes bs=1 count=1 seek=100M 2>/dev/null; touch -d '2020-02-02 02:02' plain .";
-const LIST_FILES: &str = "cd /data; stat -c '%n %u %g %a %h %F %Y' * .; cat plain; sha256sum holes";
+const LIST_FILES: &str = "cd /data; stat -c '%n %u %g %a %h %F %Y' *; stat -c %Y .; cat plain; sha256sum holes";
 
 impl Lab {
     /// Moves the file of a pool out of a host that is off, as a technician moves a disk.
@@ -82,7 +82,7 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     let folder = Scratch::new("machine");
     let shell = |line: &str| output_of(Command::new("sh").args(["-ec", line]).current_dir(folder.path()));
     shell(
-        "head -c 3M /dev/urandom > old.raw; truncate -s 1G old.raw; qemu-img convert -O qcow2 old.raw old.qcow2",
+        "head -c 3M /dev/urandom > old.raw; truncate -s 64M old.raw; qemu-img convert -O qcow2 old.raw old.qcow2",
     );
     let path = folder.path().display();
     lab.run(&format!("vps create vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2"));

@@ -42,7 +42,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     lab.run("vps create pbx1 --host host1 --template registrar --grace 1 --address 10.77.0.20");
     lab.shell_at(Host1, "pbx1", "echo saved > /mark");
     lab.run("user add ada@example.net --role administrator --no-mail");
-    lab.run("deny add 203.0.113.9");
+    lab.run("deny 203.0.113.9");
     let password = lab.add_repository(&format!("{repository} --with-state"));
     lab.run("backup job run nightly");
     let backup = lab.rows("backup list").remove(0);

@@ -54,7 +54,7 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     let Some(mut lab) = Lab::start("a_site_is_paired_drills_takes_over_and_gives_the_server_back") else {
         return;
     };
-    lab.run("deny add 203.0.113.9");
+    lab.run("deny 203.0.113.9");
     let invitation = lab.add_site();
     assert_eq!(invitation.lines().count(), 1, "{invitation}");
     let (code, said) = lab.attempt_with(Host2, "site add again", &invitation);
