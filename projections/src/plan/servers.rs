@@ -278,8 +278,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             // settings.
             let point = compute.point_booted_by(job);
             let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
-            let mut definition = run_config(compute, profile, &job.at.pool);
-            definition.isolate();
+            let mut definition = test_boot_config(compute, profile, &job.at.pool);
             definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
             EngineRequest::TestBoot(drill_copy_fence(job), definition)
         }
@@ -388,6 +387,36 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
     }
+}
+
+/// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a
+/// site, because a telephone system may listen on those alone.
+fn test_boot_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig {
+    let mut definition = run_config(compute, profile, pool);
+    let own = || profile.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+    let is_known = |own: &NicAddress| {
+        compute.network(&own.network).is_some_and(|known| known.range.contains(&own.address))
+    };
+    if !own().all(|(_, own)| is_known(own)) {
+        let mut cards = own().filter_map(|(card, own)| {
+            let address = IpNet::new(own.address, if own.address.is_ipv4() { 24 } else { 64 }).ok()?;
+            let gateway = address.hosts().skip(1).find(|other| *other != own.address)?;
+            let Nic { mac, number, .. } = *card;
+            Some(NicConfig {
+                bridge: None,
+                awaits_bridge: false,
+                address,
+                gateway,
+                mac,
+                number,
+                has_nat: false,
+                vlan: None,
+            })
+        });
+        (definition.card, definition.more_addresses) = (cards.next(), cards.collect());
+    }
+    definition.isolate();
+    definition
 }
 
 fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) -> Option<PlannedAction> {

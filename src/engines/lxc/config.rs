@@ -88,7 +88,7 @@ fn changeable_lines(definition: &RunConfig, machine: &Machine) -> Vec<String> {
     let limit = VpsOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
     let mut lines = Vec::from_iter(limit);
     if definition.card.is_none() {
-        lines.push("net.0.type = empty".to_owned());
+        lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));
     }
     for (place, card) in definition.cards().enumerate() {
         lines.extend(card_lines(definition, card).iter().map(|line| format!("net.{place}.{line}")));

@@ -9,6 +9,7 @@ use engine_protocol::session::{Frame, MAX_BODY, SessionRequest};
 use log_format::envelope::Recorded;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{LogIndex, Salt};
+use log_format::time::Timestamp;
 use log_format::verify;
 use projections::decide::RemoteReport;
 use projections::plan::state;
@@ -71,9 +72,7 @@ impl StateBackupTask {
         }
         while let Some(frame) = session.output.recv().await {
             match frame {
-                Frame::Exit(0) => {
-                    return self.engines.report_remote(RemoteReport::StateBackedUp(dataset.to_owned())).await;
-                }
+                Frame::Exit(0) => return Ok(()),
                 Frame::Failed(problem) => return Err(problem),
                 Frame::Data(_) | Frame::Errors(_) | Frame::End | Frame::Resize(_) | Frame::Exit(_) => {}
             }
@@ -81,12 +80,21 @@ impl StateBackupTask {
         Err(Problem::new(ProblemCode::EnginesUnreachable, "the engine service has ended the session"))
     }
 
+    fn tidied_at(&self, dataset: &str) -> Option<Timestamp> {
+        self.engines.host.views().compute.repository(dataset)?.tidied_at
+    }
+
     async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
+        let before = Vec::from_iter(datasets.iter().map(|dataset| self.tidied_at(dataset)));
         let (bytes, mut result) = (self.collect().await?, Ok(()));
-        for dataset in datasets {
-            let stored = timeout(STORE_TIMEOUT, self.store(dataset, &bytes)).await;
-            let stored = stored
-                .map_or_else(|_| Err("no answer in an hour".to_owned()), |end| end.map_err(|why| why.detail));
+        for (dataset, tidied_at) in datasets.iter().zip(before) {
+            let silent = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
+            let mut stored =
+                timeout(STORE_TIMEOUT, self.store(dataset, &bytes)).await.unwrap_or_else(|_| Err(silent()));
+            // After a run that has ended meanwhile, the state stays due.
+            if stored.is_ok() && self.tidied_at(dataset) == tidied_at {
+                stored = self.engines.report_remote(RemoteReport::StateBackedUp(dataset.clone())).await;
+            }
             result = result.and(stored.map_err(|why| anyhow!("dataset {dataset}: {why}")));
         }
         result

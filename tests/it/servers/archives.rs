@@ -17,7 +17,8 @@ const ADDRESS: &str = "10.77.0.20";
 const MAKE_FILES: &str = "mkdir /data; cd /data; echo kept > plain; chown 1234:56 plain; chmod 4750 plain; \
                           ln plain twin; ln -s /nowhere link; mkfifo pipe; echo odd > \"$(printf 'a\\nb ä')\"; \
                           dd if=/dev/zero of=holes bs=1 count=1 seek=100M 2>/dev/null; touch -d '2020-02-02 02:02' plain .";
-const LIST_FILES: &str = "cd /data; stat -c '%n %u %g %a %h %F %Y' *; stat -c %Y .; cat plain; sha256sum holes";
+const LIST_FILES: &str =
+    "cd /data; stat -c '%n %u %g %a %h %F %Y' *; stat -c %Y .; cat plain; sha256sum holes";
 
 impl Lab {
     /// Moves the file of a pool out of a host that is off, as a technician moves a disk.
@@ -92,6 +93,9 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     let id = lab.vps("twin")["id"].as_str().unwrap().to_owned();
     let disk = lab.directory(Host1).join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
     shell(&format!("qemu-img compare -U old.raw {}", disk.display()));
+    for name in ["vm", "twin"] {
+        lab.run(&format!("vps stop {name}"));
+    }
 }
 
 fn check_with_tar(archive: &Path) {

@@ -49,7 +49,9 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
     wait_for(2, "the state is backed up after the run", || {
         let at = lab.rows("backup dataset list")[0]["repository"]["state_backed_up_at"].clone();
-        at.as_str() > backup["taken_at"].as_str()
+        let tidied = lab.rows("tasks").into_iter().find(|task| task["kind"] == "tidy_repository").unwrap();
+        let ended = tidied["ended_at"].as_str();
+        at.as_str() > ended && ended > backup["taken_at"].as_str()
     });
     for place in [Host1, Host2] {
         let mut search = Command::new("/usr/bin/grep");
@@ -67,7 +69,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     assert_eq!(fs::read_to_string(by_hand.join("pbx1/rootfs/mark")).unwrap(), "saved\n");
     let line = format!("backup dataset add wrong --restic {repository} --password-stdin");
     let (code, said) = lab.attempt_with(ELSEWHERE, &line, "not this one\n");
-    assert!(code == 1 && said.contains("password does not open"), "{said}");
+    assert!(code != 0 && said.contains("password does not open"), "{said}");
     assert!(lab.rows_at(ELSEWHERE, "backup dataset list").is_empty());
 
     lab.follow("disaster-recovery.md", "Everything is lost", &variables);

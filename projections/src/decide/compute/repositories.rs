@@ -42,6 +42,8 @@ pub struct RepositoryState {
     needs_tidying: bool,
     /// Why it could not be tidied the last time.
     pub problem: Option<Problem>,
+    /// When the last task that tidied it began.
+    pub tidied_at: Option<Timestamp>,
     /// When the cluster's state was last backed up there.
     pub state_at: Option<Timestamp>,
     /// When the cluster's state is next backed up there, if it is kept there.
@@ -133,6 +135,7 @@ impl Compute {
             needs_tidying: false,
             problem: None,
             state_at: None,
+            tidied_at: None,
             state_due_at: None,
         });
         state.repository = repository.clone();
@@ -187,7 +190,7 @@ impl Compute {
         match (matches!(job.work, JobKind::Tidy(_)), job.end.as_ref().map(|(_, outcome)| outcome)) {
             (true, None) => state.needs_tidying = false,
             (true, Some(JobOutcome::Completed)) => {
-                (state.is_open, state.problem) = (true, None);
+                (state.is_open, state.problem, state.tidied_at) = (true, None, Some(job.started_at));
                 state.state_due_at = state.state_due_at.into_iter().chain([job.started_at]).min();
                 state.expired.retain(|_, expired_at| job.started_at < *expired_at);
             }

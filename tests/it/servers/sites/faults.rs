@@ -107,7 +107,7 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     let Some((mut lab, _)) = with_job("no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point") else {
         return;
     };
-    lab.cluster.network.shape(Host1, LINK_MBPS).unwrap();
+    lab.cluster.network.shape(ELSEWHERE, LINK_MBPS).unwrap();
     let number = |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
     let (mut state, rounds): (u64, u64) = (number("PALISADE_SEED", 42), number("PALISADE_KILL_ROUNDS", 10));
     for (_, fault) in
@@ -155,7 +155,7 @@ fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
         "for n in $(seq 256); do fallocate -l $((n * 4))M {big} 2>/dev/null || break; done; sync -f {big}"
     );
     output_of(std::process::Command::new("sh").args(["-c", &fill]));
-    lab.refused("replication run geo", 1, "pool");
+    lab.refused("replication run geo", 1, "the site offsite has");
     output_of(std::process::Command::new("sh").args(["-c", &format!("truncate -s 0 {big}; sync -f {big}")]));
 
     lab.cluster.signal(ELSEWHERE, "STOP");
@@ -176,10 +176,11 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
     else {
         return;
     };
-    lab.cluster.network.shape(Host1, 20).unwrap();
+    lab.cluster.network.shape(ELSEWHERE, 20).unwrap();
     let added = lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --vps pbx1");
-    assert!(added.contains("warning") && added.contains("Mb"), "{added}");
-    lab.run("replication run geo");
+    assert!(added.contains("less than the 25 Mbps"), "{added}");
+    let run = lab.run("replication run geo");
+    assert!(run.contains("Replication transfer rate low."), "{run}");
 
     for place in [Host1, ELSEWHERE] {
         let header = format!("Authorization: Bearer {}", invitation.trim());

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
-use super::{Lab, copy, create_pbx};
+use super::{Lab, act, create_pbx};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS};
 use crate::support::wait_until;
 
@@ -31,7 +31,7 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send)
 
 /// Runs a job while the customer works, and cuts all hosts off.
 fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut Customer, line: &str) -> Point {
-    let point = customer.works_during(|| drop(copy(lab, line)));
+    let point = customer.works_during(|| drop(act(lab, line)));
     lab.lose_hosts();
     point
 }
