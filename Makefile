@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-sites test-failover test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-failover bench-start bench-guests bench-console bench-phones calls linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-sites test-failover test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-failover bench-start bench-guests bench-sites bench-console bench-phones calls linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -36,6 +36,7 @@ help:
 	@echo 'make bench-replication  a full copy of a virtual server beside `btrfs send | nc`, and a takeover;  make bench-start  its start beside `lxc-start`'
 	@echo 'make bench-failover  what phones notice of a dead host, an upgrade and a drain; a run over 100 servers'
 	@echo 'make bench-guests  a further server from an image, a command and a snapshot, beside LXD'
+	@echo 'make bench-sites   an export beside LXD, a backup beside restic, and a copy to a far site'
 	@echo 'make calls    phones and calls beside the counts of Asterisk, after 1,000 calls;  make bench-phones  what 10,000 phones cost a host'
 	@echo 'make fuzz     10 minutes of fuzzing for each of 12 targets (FUZZ_SECONDS=60: a minute; needs nightly and cargo-fuzz)'
 
@@ -238,6 +239,11 @@ bench-start: measured
 bench-guests: measured setup-test
 	scripts/packages.sh lxd lxd-client
 	tests/bench/guests.py --palisade $(MEASURED) --guest target/tools/reference-guest
+
+# Needs root. An export beside LXD, a backup beside restic, and a copy over a far link.
+bench-sites: measured setup-test
+	scripts/packages.sh lxd lxd-client
+	tests/bench/sites.py --palisade $(MEASURED) --guest target/tools/reference-guest
 
 # Needs root. 100 telephone systems with 10,000 phones; BEFORE=PATH measures another binary beside it.
 bench-phones: measured

@@ -73,7 +73,13 @@ def prepare_lxd(image):
         lxc(line)
 
 
-def in_turns(rounds, sides):
+def end_lxd(lxd):
+    subprocess.run(["lxc", "stop", "--all", "--force"], stdout=subprocess.DEVNULL, check=False)
+    lxd.terminate()
+    until("LXD has ended", lambda: lxd.poll() is not None, WAIT)
+
+
+def in_turns(rounds, sides, peer="lxd"):
     """Each side is a command for a round's number, and what undoes it."""
     seconds = {name: [] for name in sides}
     for number in range(rounds):
@@ -82,8 +88,8 @@ def in_turns(rounds, sides):
             time.sleep(REST)
             seconds[name].append(timed(lambda work=work, number=number: work(number)))
             undo()
-    ours, theirs = median(seconds["palisade"]), median(seconds["lxd"])
-    return {"palisade": ours, "lxd": theirs, "times_lxd": ours / theirs}
+    ours, theirs = median(seconds["palisade"]), median(seconds[peer])
+    return {"palisade": ours, peer: theirs, f"times_{peer}": ours / theirs}
 
 
 def used_mib(hosts):
@@ -148,9 +154,7 @@ def main():
         print(json.dumps(measure(hosts, folder, image, options.rounds)))
     finally:
         hosts.end()
-        subprocess.run(["lxc", "stop", "--all", "--force"], stdout=subprocess.DEVNULL, check=False)
-        lxd.terminate()
-        until("LXD has ended", lambda: lxd.poll() is not None, WAIT)
+        end_lxd(lxd)
 
 
 if __name__ == "__main__":

@@ -82,9 +82,9 @@ def shape(folder, rate):
 
 
 class Hosts(Cluster):
-    def __init__(self, program, folder, count, far=()):
+    def __init__(self, program, folder, count, far=(), first=1):
         self.far = list(far)
-        super().__init__(program, folder, count, PORT)
+        super().__init__(program, folder, count, PORT, first)
 
     def start(self, n):
         command = [*(self.far if n == 2 else []), self.program, "serve", "--config", self.folders[n] / "palisade.toml"]

@@ -36,7 +36,11 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "partitions" if is_read && has_object => (VIEW, false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
-        "vps" if enters_a_server(route) => ("AP", false),
+        "vps" | "points" if enters_a_server(route) => ("AP", false),
+        "vps-imports" => ("AP", false),
+        "storage" if route.path.contains("/holdings") => ("A", true),
+        "sites" if route.path.ends_with("/drill") => ("AP", false),
+        "sites" | "site-invitations" => (by_method(VIEW, "A"), true),
         "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" | "images" if is_read => {
             (VIEW, false)
         }
@@ -62,6 +66,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
 
 fn enters_a_server(route: &Route) -> bool {
     ["/vps/{vps}/exec", "/vps/{vps}/logs", "/vps/{vps}/files"].contains(&route.path)
+        || route.path.ends_with("/export")
 }
 
 /// The route's path with objects that exist in `system`, as far as rights depend on them.
@@ -99,19 +104,25 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let is_outside = partition != "system" && (role != 'A' || via != Via::Session);
     let revokes_wider_tokens =
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
+    // These reach the servers of all partitions, and each token here has only one.
+    let is_about_all = path.contains("/holdings")
+        || (route.method == Method::PATCH && path == "/datasets/{dataset}")
+        || ([Method::PATCH, Method::DELETE].contains(&route.method) && path.starts_with("/sites/"));
+    let is_too_narrow = via != Via::Session && is_about_all;
     let is_foreign_token = path == "/me/tokens/{token}";
     if is_outside && (is_in_system || is_foreign_token) {
         Some(404)
-    } else if !is_public && (is_barred || revokes_wider_tokens || !roles.contains(role)) {
+    } else if !is_public && (is_barred || is_too_narrow || revokes_wider_tokens || !roles.contains(role)) {
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}"];
+        let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}", "/holdings"];
         let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
             || (is_outside && path == "/partitions/{partition}")
             || of_servers.iter().any(|name| path.contains(name))
+            || (path.contains("{site}") && route.method != Method::PUT)
             || (route.method == Method::DELETE && removed.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
             || path.strip_prefix("/hosts/{host}/").is_some_and(|part| of_hosts.contains(&part))

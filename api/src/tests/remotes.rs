@@ -224,7 +224,7 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     assert_eq!(
         [tenant.get(list).await.status, tenant.post(&path, &form).await.status],
-        [StatusCode::FORBIDDEN; 2]
+        [StatusCode::NOT_FOUND; 2]
     );
     for expected in [json!([true, 1, "from-second"]), json!([false, 0, null])] {
         let adopted = local.post(&path, &form).await.ok();
@@ -243,7 +243,7 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     let host = host().await;
     let (local, tenant) = (host.local(), host.user("bo@a.net", "partition-admin", &["bank"]).await);
     let form = json!({ "name": "cloud", "restic": "s3:https://s3.example.com/b", "variables": { "KEY": "k3y-of-s3" } });
-    assert_eq!(tenant.post("/api/v1/datasets", &form).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(tenant.post("/api/v1/datasets", &form).await.status, StatusCode::NOT_FOUND);
     let added = local.post("/api/v1/datasets", &form).await.ok();
     check_answer("DatasetWritten", &added);
     work(&host);

@@ -180,7 +180,7 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
     assert_eq!(refusal(&local.post(&format!("{TARGET}/takeover"), &everything()).await), "409 wrong_side");
     report_answer(&host, Err(Problem::new(ProblemCode::TargetUnreachable, "no \u{1b}[2Jroute")));
     let site = local.get(TARGET).await.ok();
-    assert_eq!([&site["state"], &site["problem"]["detail"]], ["unreachable", "no \\u001b[2Jroute"]);
+    assert_eq!([&site["state"], &site["problem"]["detail"]], ["unreachable", "no  [2Jroute"]);
     assert_eq!(alerts(), [1, 0]);
 
     let id = host.world.views().compute.named("pbx1").unwrap().id;
@@ -197,7 +197,7 @@ async fn a_pairing_that_fails_adds_nothing_and_no_record_has_an_invitation() {
     let host = site().await;
     for (name, invitation, expected) in [
         ("far", "S1.secret", "502 site_unreachable"),
-        ("Far away", INVITATION, "422 invalid_value"),
+        ("Far away", INVITATION, "422 invalid_field"),
         ("main", INVITATION, "409 already_exists"),
     ] {
         let form = json!({ "name": name, "invitation": invitation });

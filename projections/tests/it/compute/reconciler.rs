@@ -178,8 +178,10 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
 fn a_copy_needs_no_new_list_of_running_servers() {
     let mut cluster = Cluster::protected(Manual);
     let mut process = Process::settled(&mut cluster);
-    let Condition::Running(mac) = cluster.vps("pbx").condition.0 else { panic!() };
-    let running = [Running { vps: cluster.pbx, mac, is_impaired: false }];
+    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
+    let mac = cluster.vps("pbx").profile.nics.first().map(|card| card.mac);
+    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Running(mac) });
+    let running = [Running { vps, mac, is_impaired: false }];
     for _ in 0..2 {
         process.effects.clear();
         process.reconciler.observed(process.at(&cluster), Some(&running), &mut process.effects);
