@@ -41,7 +41,8 @@ pub struct Restored {
     pub left_out: Vec<(String, String)>,
 }
 
-/// Adds a state to the log of a stopped host that is alone, and has neither users nor servers.
+/// Adds a state to the log of a stopped host that is alone, and has nothing that the state
+/// could collide with.
 pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverError> {
     let refused = |why: String| RecoverError::from(Refusal::Unfit(why));
     let mut state = State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
@@ -84,6 +85,8 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
         (!is_alone, "other hosts"),
         (model.accounts().users().next().is_some(), "users"),
         (compute.servers().next().is_some(), "virtual servers"),
+        (compute.networks().next().is_some(), "networks"),
+        (compute.datasets().next().is_some(), "datasets"),
     ];
     if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
         return Err(format!("this cluster has {what} already; a state goes into a new cluster of one host"));

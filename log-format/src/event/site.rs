@@ -195,7 +195,8 @@ pub enum Whereabouts {
     AtSource,
 }
 
-/// A server was taken over by a site, or goes back to its source. Each cluster writes what it knows.
+/// A server was taken over by a site, or goes back to its source. Each cluster writes what it
+/// knows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WhereaboutsSet {
     /// The other cluster's name.

@@ -273,15 +273,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             name: job.at.pool.clone(),
             path: path.clone(),
         }),
-        (Step::Try, _) => {
-            // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
-            // settings.
-            let point = compute.point_booted_by(job);
-            let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
-            let mut definition = test_boot_config(compute, profile, &job.at.pool);
-            definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
-            EngineRequest::TestBoot(drill_copy_fence(job), definition)
-        }
+        (Step::Try, _) => test_boot(compute, job)?,
         (Step::Unpack, JobKind::AddImage { source, .. }) => EngineRequest::AddImage {
             image: job.added_image_id(),
             pool: job.at.pool.clone(),
@@ -387,6 +379,16 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
     }
+}
+
+fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
+    // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
+    // settings.
+    let point = compute.point_booted_by(job);
+    let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
+    let mut definition = test_boot_config(compute, profile, &job.at.pool);
+    definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
+    Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
 }
 
 /// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a

@@ -3,9 +3,12 @@
 //! The state has nothing that depends on the old hosts: no members, servers, images, sessions or
 //! pairings.
 
+use std::collections::BTreeSet;
+
+use ipnet::IpNet;
 use log_format::event::{
     AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, Pool, PoolRef,
-    RepositoryDefined, ScheduleDefined,
+    RepositoryDefined, ScheduleDefined, SettingsEvent,
 };
 use log_format::ids::HostId;
 
@@ -49,8 +52,14 @@ const KEPT: [Kind; 34] = [
     Kind::OverbookingSet,
 ];
 
-/// What an event of the log adds to the state. `accounts` are those at the end of that log.
-pub fn kept(mut event: Event, accounts: &Accounts) -> Option<Event> {
+/// What an event of the log adds to the state. `accounts`, and the addresses of `servers`, are
+/// those at the end of that log.
+pub fn kept(mut event: Event, accounts: &Accounts, servers: &BTreeSet<IpNet>) -> Option<Event> {
+    // The name would keep the address from the server when that is restored.
+    if matches!(&event, Event::Settings(SettingsEvent::EndpointNamed(named)) if servers.contains(&named.network))
+    {
+        return None;
+    }
     if let Event::Feed(FeedEvent::Subscribed(feed)) = &event
         && feed.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes())
     {

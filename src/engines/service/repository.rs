@@ -17,7 +17,7 @@ use crate::restic::{Backup, Repository};
 use crate::stores::CallContext;
 
 impl Service {
-    pub(super) fn execute_in_repository(
+    pub(super) fn execute_in(
         &self,
         access: &RepositoryAccess,
         request: RepositoryRequest,

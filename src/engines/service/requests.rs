@@ -28,7 +28,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
-        let done = |()| EngineResponse::Done;
+        let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
@@ -37,9 +37,7 @@ impl Service {
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
-            EngineRequest::ChangePool(name, change) => {
-                self.change_pool(&name, change, context).map(|()| EngineResponse::Survey(self.survey()))
-            }
+            EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(survey),
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
             EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
@@ -52,7 +50,7 @@ impl Service {
                 Ok(EngineResponse::Tried { answers_sip: self.probe(vps, card.as_ref()) })
             }
             EngineRequest::MakePool { name, kind, site } => {
-                self.pools.make(&name, kind, &site, context).map(|()| EngineResponse::Survey(self.survey()))
+                self.pools.make(&name, kind, &site, context).map(survey)
             }
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
@@ -91,9 +89,7 @@ impl Service {
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
-            EngineRequest::Repository(access, request) => {
-                self.execute_in_repository(&access, request, context)
-            }
+            EngineRequest::Repository(access, request) => self.execute_in(&access, request, context),
         }
     }
 

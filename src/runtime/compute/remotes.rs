@@ -11,6 +11,7 @@ use projections::plan::manifests::Manifests;
 use projections::plan::remote::{RemoteStep, remote_step};
 
 use super::host::EngineHost;
+use super::sites::wire::SiteRequest;
 
 impl EngineHost {
     /// Submits what this host has learnt, and returns once its own views have the result.
@@ -44,9 +45,10 @@ impl EngineHost {
             RemoteStep::InRepository(dataset, request) => {
                 self.work_in_repository(job, dataset, request).await
             }
-            RemoteStep::Send { site, transfer, manifest, store, keep } => {
-                self.send_to_site(&site, &transfer, (manifest, store, keep)).await.map(Output::Sent)
-            }
+            RemoteStep::Send { site, transfer, manifest, store, keep } => self
+                .send_to_site(&site, &transfer, SiteRequest::Copy { manifest, store, keep })
+                .await
+                .map(Output::Sent),
             RemoteStep::Fetch { site, transfer, is_last } => {
                 self.fetch_from_site(&site, transfer, is_last).await.map(Output::Sent)
             }

@@ -4,7 +4,7 @@ mod desk;
 mod invitation;
 mod source;
 mod task;
-mod wire;
+pub(super) mod wire;
 
 pub(crate) use self::desk::SiteDesk;
 pub(crate) use self::task::SiteTask;

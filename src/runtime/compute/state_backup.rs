@@ -103,16 +103,25 @@ impl StateBackupTask {
 
 /// Reads the state, without its keys, from the log as far as it is applied.
 fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
-    let (applied, accounts, latest, countries) = {
+    let (applied, accounts, servers, latest, countries) = {
         let views = host.views();
         let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
-        (views.applied(), views.accounts.clone(), state::datasets_and_jobs(&views.compute), countries)
+        let servers = views.compute.servers_with_address().map(|(address, _)| address.into()).collect();
+        (
+            views.applied(),
+            views.accounts.clone(),
+            servers,
+            state::datasets_and_jobs(&views.compute),
+            countries,
+        )
     };
     let (saved_at, history, mut events) = (host.clocks.now().wall, host.history(), Vec::new());
     for entry in history.iter(LogIndex::new(1), applied.next()) {
         let recorded = verify::decode(&entry?)?.into_iter().flat_map(|envelope| envelope.events);
         events.extend(
-            recorded.filter_map(|old| Some(Recorded { event: state::kept(old.event, &accounts)?, ..old })),
+            recorded.filter_map(|old| {
+                Some(Recorded { event: state::kept(old.event, &accounts, &servers)?, ..old })
+            }),
         );
     }
     events.extend(latest.into_iter().map(|event| Recorded {

@@ -43,7 +43,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     lab.shell_at(Host1, "pbx1", "echo saved > /mark");
     lab.run("user add ada@example.net --role administrator --no-mail");
     lab.run("deny 203.0.113.9");
-    let password = lab.add_repository(&format!("{repository} --with-state"));
+    let password = lab.add_repository(&format!("{repository} --with-state --check"));
     lab.run("backup job run nightly");
     let backup = lab.rows("backup list").remove(0);
     assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
@@ -79,6 +79,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
 fn recover(lab: &mut Lab, state: &Path) {
     let line = format!("recover --from-state {}", state.display());
     assert!(lab.attempt(ELSEWHERE, &line).1.contains("stop the host first"));
+    lab.run_at(ELSEWHERE, "network remove SPARE");
     lab.cluster.kill(ELSEWHERE);
     let said = lab.run_at(ELSEWHERE, &line);
     assert!(said.contains("users: 1\n") && said.contains("switched off: job nightly"), "{said}");
@@ -89,7 +90,8 @@ fn recover(lab: &mut Lab, state: &Path) {
     });
     assert_eq!(lab.rows_at(ELSEWHERE, "user list")[0]["email"], "ada@example.net");
     wait_for(2, "the attacker stays out", || lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into()));
-    lab.run_at(ELSEWHERE, "backup restore pbx1");
+    let restored = lab.run_at(ELSEWHERE, "backup restore pbx1");
+    assert!(restored.contains("10.77.0.20"), "{restored}");
     lab.register_at("10.77.0.20");
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "saved\n");
     let export = state.with_file_name("pbx1.tar.zst");

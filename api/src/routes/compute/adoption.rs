@@ -78,8 +78,8 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-/// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an image
-/// or for a source are left out.
+/// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
+/// image or for a source are left out.
 async fn fetch_holdings(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<Holding>), ApiError> {
     need_all_partitions(call.rights()?)?;
     call.catch_up_with_log().await;

@@ -17,8 +17,8 @@ use crate::rt::proto::peer;
 /// Serves a stream to its end.
 pub type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Bytes to and from a member or a paired cluster, under mutual TLS. Writes need a flush, and nothing
-/// has a time limit. Its descriptor is the TCP socket's.
+/// Bytes to and from a member or a paired cluster, under mutual TLS. Writes need a flush, and
+/// nothing has a time limit. Its descriptor is the TCP socket's.
 pub struct RawStream(pub(super) TlsStream<TcpStream>);
 
 impl RawStream {

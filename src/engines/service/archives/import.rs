@@ -23,12 +23,14 @@ use crate::stores::CallContext;
 
 /// How long a task waits for its session to open.
 const OPENING_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a session outlives a cancelled wait. A host that only repeats its request is back sooner.
+/// How long a session outlives a cancelled wait. A host that only repeats its request is back
+/// sooner.
 const ABANDON_DELAY: Duration = Duration::from_secs(5);
 /// How many ended imports are remembered for a task that asks late.
 const MAX_ENDED_IMPORTS: usize = 256;
 
-/// The open imports, which the limit of sessions bounds, and the last ended ones. The newest is first.
+/// The open imports, which the limit of sessions bounds, and the last ended ones. The newest is
+/// first.
 #[derive(Default)]
 pub(in crate::service) struct Imports(Mutex<VecDeque<Import>>);
 

@@ -146,7 +146,7 @@ impl Site<'_> {
             files::remove_empty(&mount).and_then(|()| files::remove_empty(&self.records))
         };
         if let Err(problem) = undo() {
-            tracing::warn!(pool = %self.record.name, %problem, "cannot let go of a pool that was not adopted");
+            tracing::warn!(pool = %self.record.name, %problem, "cannot release a pool that was not adopted");
         }
     }
 }

@@ -51,6 +51,13 @@ pub(crate) struct SiteDesk {
     places: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
 }
 
+/// A snapshot that a source wants back, of a server with this id here.
+struct WantedSnapshot {
+    vps: VpsId,
+    point: PointId,
+    is_last: bool,
+}
+
 impl PairingDesk for SiteDesk {
     fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
         let is_open =
@@ -163,7 +170,8 @@ impl SiteDesk {
                 Sequel::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), place)
             }
             SiteRequest::Return { vps, point, is_last } => Sequel::Send(
-                self.take_snapshot(site, (site.other_id(vps), point), is_last, stream).await?,
+                self.take_snapshot(site, WantedSnapshot { vps: site.other_id(vps), point, is_last }, stream)
+                    .await?,
                 place,
             ),
             SiteRequest::Measure => Sequel::Measure(place),
@@ -336,8 +344,7 @@ impl SiteDesk {
     async fn take_snapshot(
         &self,
         site: &Site,
-        (vps, point): (VpsId, PointId),
-        is_last: bool,
+        WantedSnapshot { vps, point, is_last }: WantedSnapshot,
         stream: &mut RawStream,
     ) -> Result<TransferRequest, Problem> {
         self.need_own_host(site)?;

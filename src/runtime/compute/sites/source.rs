@@ -6,9 +6,9 @@ use std::time::Duration;
 use api::ports::SiteInventory;
 use consensus::rt::bulk::RawStream;
 use consensus::rt::pairing::{self, PairingKey};
-use engine_protocol::{Manifest, TransferRequest};
+use engine_protocol::TransferRequest;
 use engines::streams::{self, Admission};
-use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, StoreKind, Transfer};
+use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
 use log_format::ids::{PairingId, VpsId};
 use projections::decide::RemoteReport;
 use serde::de::DeserializeOwned;
@@ -116,14 +116,13 @@ impl EngineHost {
         &self,
         site: &str,
         transfer: &TransferRequest,
-        (manifest, store, keep): (Box<Manifest>, StoreKind, u16),
+        offer: SiteRequest,
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
         if !self.host.views().compute.returned_from(site).is_empty() {
             // The site takes no copy of a server until it has heard of its failback.
             self.follow_site(site).await?;
         }
-        let offer = SiteRequest::Copy { manifest, store, keep };
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
         let sent = streams::ship(&self.client, connect, transfer, report).await;

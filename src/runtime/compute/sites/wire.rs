@@ -26,7 +26,7 @@ const MAX_FRAMES: usize = 2_048;
 
 /// All that a pairing opens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum SiteRequest {
+pub(in crate::runtime::compute) enum SiteRequest {
     /// Uses the invitation with this secret up.
     Pair([u8; 32]),
     /// Names the open failbacks and the finished ones. The answer lists the servers that the site runs.
