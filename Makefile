@@ -78,7 +78,7 @@ test-sites: setup-test
 	scripts/packages.sh rclone
 	scripts/cargo.sh build --locked --workspace --all-targets
 	scripts/cargo.sh test --locked --workspace --test conformance -- restic:: --include-ignored
-	scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic servers::sites servers::archives servers::telephone::lost --include-ignored
+	scripts/cargo.sh test --locked --workspace --test hosts -- servers::restic servers::sites servers::archives servers::telephone::lost browser::the_consoles_of_two --include-ignored
 
 # Needs root. TEST_FAILOVER='--seed 2 --only power' passes options; `tests/faults/never_twice.py --help` lists them.
 test-failover: setup-test fast

@@ -23,7 +23,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from guests import BOOT, end_lxd, in_turns, lxc, pack, prepare_lxd, start_lxd
+from guests import BOOT, KEY, end_lxd, in_turns, lxc, pack, prepare_lxd, start_lxd
 from replication import INSIDE, Hosts, alone, run, timed
 
 LINK_MBPS, ONE_WAY_SECONDS = 100, 0.040
@@ -165,7 +165,9 @@ def main() -> None:
     }
     try:
         hosts.leader()
-        for line in ["storage init --loop 4G", "network add LAN 10.9.0.0/24", f"vps create first --image {image} --grace 0"]:
+        (folder / "key").write_text(KEY)
+        create = f"vps create first --image {image} --ssh-key {folder / 'key'} --grace 0"
+        for line in ["storage init --loop 4G", "network add LAN 10.9.0.0/24", create]:
             hosts.palisade(line)
         time.sleep(BOOT)
         print(json.dumps({name: row() for name, row in rows.items() if name in (options.rows or rows)}))

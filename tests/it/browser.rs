@@ -8,19 +8,20 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use palisade::config;
 use serde_json::{Value, json};
-use traffic::namespaces::Place::{Host1, Office};
+use traffic::namespaces::Place::{self, Host1, Host3, Office};
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
 use crate::cluster::Cluster;
 use crate::demo::Demo;
-use crate::servers::Lab;
+use crate::servers::{ELSEWHERE, Lab};
 use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines, thread_in};
 use crate::wire_cluster::binary;
 
@@ -30,6 +31,7 @@ const HEADLESS_SHELL: &str = "/usr/bin/chromium-headless-shell";
 const TEST: &str = "the_console_shows_an_attacker_blocked_on_three_hosts";
 const ON_A_WIRE: &str = "the_console_shows_an_attacker_blocked_on_three_hosts, on a wire";
 const OF_SERVERS: &str = "the_console_clones_replicates_and_restores_a_server";
+const OF_SITES: &str = "the_consoles_of_two_clusters_pair_take_over_and_fail_back";
 const OF_A_CLUSTER: &str = "the_consoles_of_a_cluster_agree_and_outlive_the_leader";
 
 #[test]
@@ -101,6 +103,46 @@ fn the_console_clones_replicates_and_restores_a_server() {
     );
     stop.end();
     phones.join().unwrap().unwrap();
+}
+
+#[test]
+#[ignore = "walks through two consoles: make test-sites"]
+fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
+    let Some(mut lab) = has_browser(OF_SITES).then(|| Lab::start(OF_SITES)).flatten() else { return };
+    // The browser runs at a host without containers, whose ports would disturb it.
+    lab.run("vps create pbx1 --host host1 --template registrar --grace 1");
+    lab.add_other_cluster(false);
+    lab.run_at(ELSEWHERE, "storage init --loop 1G");
+    let password = |place| {
+        let configuration = lab.cluster.data(place).with_file_name("palisade.toml");
+        format!("{} user one-time-password --config {}", binary().display(), configuration.display())
+    };
+    forward_console(&lab, ELSEWHERE, Host3, 8_444);
+    run_browser_tests(
+        lab.cluster
+            .network
+            .run_in(Host3, "npx")
+            .args(["playwright", "test", "--config", "playwright.sites.config.ts"])
+            .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
+            .env("PALISADE_ONE_TIME_PASSWORDS", password(Host3))
+            .env("PALISADE_SITE", "http://127.0.0.1:8444")
+            .env("PALISADE_SITE_PASSWORD", format!("ip netns exec {} {}", lab.cluster.network.name(ELSEWHERE), password(ELSEWHERE)))
+            .env("PALISADE_REPOSITORY", lab.cluster.data(Host1).with_file_name("repository")),
+    );
+}
+
+/// Offers the console of one host on a port of another one's loopback, as `ssh -L` would.
+fn forward_console(lab: &Lab, of: Place, to: Place, port: u16) {
+    let network = &lab.cluster.network;
+    let listener = thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port))).join().unwrap().unwrap();
+    thread_in(network, of, move || {
+        for near in listener.incoming().flatten() {
+            let Ok(far) = TcpStream::connect("127.0.0.1:8443") else { return };
+            for (mut from, mut to) in [(near.try_clone().unwrap(), far.try_clone().unwrap()), (far, near)] {
+                std::thread::spawn(move || io::copy(&mut from, &mut to).map(drop).and(to.shutdown(Shutdown::Write)));
+            }
+        }
+    });
 }
 
 /// Phones that try to register at the server that `with-phones.spec.ts` creates.

@@ -15,7 +15,7 @@ mod lost_data;
 pub(crate) mod mail;
 pub(crate) mod membership;
 mod operation;
-mod people;
+pub(crate) mod people;
 mod remote;
 mod resolver;
 mod secrets;

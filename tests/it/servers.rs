@@ -19,4 +19,4 @@ mod safety;
 mod sites;
 mod telephone;
 
-pub(crate) use self::lab::Lab;
+pub(crate) use self::lab::{ELSEWHERE, Lab};

@@ -174,6 +174,12 @@ fn a_data_directory_of_format_13_opens_completely() {
     opens_completely("format-13.tar.gz", &[&kinds[..], &["work=stop", "priority/900"]].concat());
 }
 
+#[test]
+fn a_data_directory_of_format_14_opens_completely() {
+    let kinds = ["RepositoryDefined", "StateBackedUp", "SiteDefined"];
+    opens_completely("format-14.tar.gz", &[&kinds[..], &["work=import", "access=export", "step=upload"]].concat());
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

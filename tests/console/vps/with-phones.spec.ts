@@ -45,8 +45,10 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
   await expect.poll(async () => (await read(page, '/vps/desk')).state).toBe('not_answering');
   await page.goto('/vps');
   await expect(row(page)).toContainText('Does not answer');
+  await checkLooks(page, 'list-with-trouble');
   await page.goto('/');
-  await loaded(page);
+  await expect(page.getByText('desk does not answer.')).toBeVisible();
+  await checkLooks(page, 'dashboard-with-alert');
   await page.getByRole('listitem').filter({ hasText: 'desk does not answer.' }).getByRole('link', { name: 'See the server' }).click();
   await expect(service(page)).toContainText('Does not answer.');
   await checkLooks(page, 'frozen');
@@ -55,6 +57,7 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
   await expect(service(page)).toContainText('Answers.');
   await page.goto('/?alerts=ended');
   await expect(page.getByRole('table', { name: 'Ended alerts' })).toContainText('desk does not answer.');
+  await checkLooks(page, 'ended-alerts');
 });
 
 test('the alerts of a row are silenced together, and the row says until when', async ({ watch }) => {

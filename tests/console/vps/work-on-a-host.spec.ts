@@ -61,3 +61,18 @@ test('a short cycle proposes the automatic failover, and a drained host gets its
   await expect(badge).toBeHidden();
   await expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name: 'host2' } });
 });
+
+test('the servers of a host are taken over, and failed back', EXTRA, async ({ watch }) => {
+  const page = await watch.open('/vps');
+  const dialog = page.getByRole('dialog');
+  const depot = await read(page, '/vps/depot');
+  await expect.poll(async () => (await read(page, '/vps/depot/points')).items.length, { timeout: 120_000 }).toBeGreaterThan(0);
+  await page.goto(`/hosts?open=${depot.host.id}`);
+  for (const [button, host] of [['Take over its servers', 'host1'], ['Fail its servers back', 'host2']] as const) {
+    await page.getByRole('button', { name: button }).click();
+    await checkLooks(page, `servers-to-${host}`);
+    await dialog.getByRole('button', { name: /^(Take over|Fail back)$/ }).click();
+    await expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name: host } });
+    await page.keyboard.press('Escape');
+  }
+});

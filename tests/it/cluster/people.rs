@@ -11,9 +11,9 @@ use super::Cluster;
 use super::sessions::{headers_of, send};
 use crate::wire_cluster::binary;
 
-pub(super) const ADA: &str = "ada+ops@example.com";
+pub(crate) const ADA: &str = "ada+ops@example.com";
 /// The spaces at its ends belong to it.
-pub(super) const PASSWORD: &str = " canary 7f3a91c2 horse ";
+pub(crate) const PASSWORD: &str = " canary 7f3a91c2 horse ";
 
 impl Cluster {
     /// Runs a command as a host's local administrator; it must succeed. Returns its output.

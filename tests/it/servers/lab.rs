@@ -20,7 +20,7 @@ const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs
 /// The hosts with an engine service.
 pub(super) const READY: [Place; 2] = [Host1, Host2];
 /// The place of the host `spare`, which is a cluster of its own.
-pub(super) const ELSEWHERE: Place = Place::Attacker;
+pub(crate) const ELSEWHERE: Place = Place::Attacker;
 /// The section of a configuration that lets a host use servers on the wire.
 pub(super) const OWN_SERVERS: &str = "[outside]\nallow = [\"10.77.0.0/24\"]\n";
 
@@ -69,7 +69,7 @@ impl Lab {
     }
 
     /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.
-    pub(super) fn add_other_cluster(&mut self, with_zfs: bool) {
+    pub(crate) fn add_other_cluster(&mut self, with_zfs: bool) {
         self.cluster.network.add_bridge(ELSEWHERE).unwrap();
         self.cluster.add_other_cluster(ELSEWHERE, "spare", OWN_SERVERS);
         self.start_engine_service(ELSEWHERE, with_zfs);
@@ -154,7 +154,7 @@ impl Lab {
     }
 
     /// Runs a command that must succeed. One that found no leader had no effect, and is repeated.
-    pub(super) fn run_at(&self, place: Place, line: &str) -> String {
+    pub(crate) fn run_at(&self, place: Place, line: &str) -> String {
         let mut ended = (0, String::new());
         wait_until("the cluster has a leader", || {
             ended = self.attempt(place, line);

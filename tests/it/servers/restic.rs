@@ -4,11 +4,14 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::json;
 use traffic::namespaces::Place::{Host1, Host2};
 
 use super::Lab;
 use super::lab::ELSEWHERE;
-use crate::support::{output_of, wait_for};
+use crate::cluster::people::{ADA, PASSWORD};
+use crate::support::{Scratch, output_of, wait_for, wait_until};
+use crate::upgrade::unpack;
 
 impl Lab {
     /// Adds the dataset `cloud` with these options and a job for it, and returns the password.
@@ -102,4 +105,38 @@ fn recover(lab: &mut Lab, state: &Path) {
     );
     let mut tar = Command::new("/usr/bin/tar");
     assert_eq!(output_of(tar.arg("-xOf").arg(export).arg("rootfs/mark")), "saved\n");
+}
+
+#[test]
+fn a_state_and_an_export_of_format_1_open_completely() {
+    let Some(mut lab) = Lab::bare("a_state_and_an_export_of_format_1_open_completely") else { return };
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
+    lab.add_other_cluster(false);
+    lab.run_at(ELSEWHERE, "storage init --loop 1G");
+    lab.run_at(ELSEWHERE, "network remove SPARE");
+    lab.cluster.kill(ELSEWHERE);
+    lab.run_at(ELSEWHERE, &format!("recover --from-state {}/state-1", stored.display()));
+    lab.cluster.restart(ELSEWHERE);
+    wait_for(2, "the host leads", || !lab.cluster.status(ELSEWHERE)["leader"].is_null());
+    assert!(lab.run_at(ELSEWHERE, "blocks").contains("198.51.100.0/24"));
+    assert!(lab.run_at(ELSEWHERE, "settings show").contains("rule dns: observe"));
+    assert!(lab.run_at(ELSEWHERE, "audit").contains("cluster.restore"));
+    assert_eq!(lab.rows_at(ELSEWHERE, "backup job list").len(), 4);
+
+    let old = Scratch::new("state");
+    unpack("format-14.tar.gz", old.path());
+    let code = fs::read_to_string(old.path().join("ada.recovery-code")).unwrap();
+    let sign_in = |code: &str| {
+        let body = json!({ "email": ADA, "password": PASSWORD, "code": code }).to_string();
+        let mut curl = lab.cluster.network.run_in(ELSEWHERE, "/usr/bin/curl");
+        output_of(curl.args(["-s", "--json", &body, "http://127.0.0.1:8443/api/v1/session"]))
+    };
+    assert!(sign_in("0").contains("wrong_code"), "password and seed open");
+    assert!(sign_in(code.trim()).contains("csrf_token"));
+
+    wait_until("the import is accepted", || {
+        lab.attempt(ELSEWHERE, &format!("vps import {}/export-1.tar.zst --no-start", stored.display())).0 == 0
+    });
+    assert_eq!(lab.run_at(ELSEWHERE, "vps cp stored:/srv/mark -"), "kept\n");
+    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["network"], "FOURTEEN");
 }

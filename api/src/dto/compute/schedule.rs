@@ -283,7 +283,7 @@ impl ComputeView<'_> {
             |id| self.compute.job(id).is_some_and(|job| job.end.is_none() && job.run() == Some(run.id));
         let live = self.progress.iter().filter(|(job, _)| is_live(*job));
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
-        let ended = run.tally.rate.map_or(0, |rate| rate.bytes);
+        let ended = run.tally.rate.map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
         let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Copies run side by side, and the largest one says most about the link.
         let live = live.max_by_key(|(bytes, _)| *bytes);

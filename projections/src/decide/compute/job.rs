@@ -301,10 +301,15 @@ pub struct Tally {
     /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
     pub rate: Option<Rate>,
     largest: u64,
+    /// The size of the jobs' backups in a repository.
+    pub uploaded_bytes: u64,
 }
 
 impl Tally {
     pub(super) fn add(&mut self, job: &Job, ending: &JobOutcome) {
+        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
+            self.uploaded_bytes = self.uploaded_bytes.saturating_add(*bytes);
+        }
         match ending {
             JobOutcome::Completed => self.completed += 1,
             JobOutcome::Failed(_) => self.failed += 1,

@@ -143,6 +143,7 @@ export const health: Words['health'] = {
     service: 'Prüfung der Telefonanlagen',
     sip_reports: 'SIP-Berichte der Server',
     sites: 'Kontakt zu den Standorten',
+    state_backup: 'Sicherung des Cluster-Zustands',
     vps_bridges: 'Bridges der Netze',
     vps_duties: 'Server und ihre Aufgaben',
     vps_leases: 'Leases der Server',

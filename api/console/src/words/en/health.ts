@@ -142,6 +142,7 @@ export const health = {
     service: 'Checks of telephone systems',
     sip_reports: 'SIP reports of the servers',
     sites: 'Contact with sites',
+    state_backup: 'Backup of the cluster’s state',
     vps_bridges: 'Bridges of the networks',
     vps_duties: 'Servers and their tasks',
     vps_leases: 'Leases of the servers',
