@@ -104,13 +104,9 @@ impl<'a> Repository<'a> {
 
     /// The backup with this id.
     pub(crate) fn find(&self, point: PointId) -> Result<Backup, Problem> {
-        self.lookup(point)?.ok_or_else(|| {
+        self.list(&snapshots::point_tag(point))?.backups.into_iter().next().ok_or_else(|| {
             missing(format!("the repository {} has no backup {point}", quoted(&self.location.shown)))
         })
-    }
-
-    fn lookup(&self, point: PointId) -> Result<Option<Backup>, Failure> {
-        Ok(self.list(&snapshots::point_tag(point))?.backups.into_iter().next())
     }
 
     fn list(&self, tag: &str) -> Result<Listing, Failure> {

@@ -23,7 +23,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 use crate::runtime::{secrets, system};
 use crate::shared_files::SharedFiles;
 
-/// The most entries that are written at once. All but the lists fit into one such batch.
+/// The most entries that are written at once. All but the lists usually fit into one batch.
 const ENTRIES_AT_ONCE: usize = 256;
 
 /// The result of a recovery from a state.
@@ -59,15 +59,17 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     store_beside_log(config, &state)?;
 
     let (previous, saved_at) = (state.cluster, state.saved_at);
-    let (lists, mut others): (Vec<_>, Vec<_>) =
+    let (lists, others): (Vec<_>, Vec<_>) =
         state.events.into_iter().partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
     let event = StateRestored { previous, saved_at, by: past::operator() }.into();
-    others.push(Recorded { observed_at: system::now(), salt: Salt::default(), event });
+    let record = [Recorded { observed_at: system::now(), salt: Salt::default(), event }];
+    let lists = Vec::from_iter(lists.chunks(EVENTS_AT_ONCE));
+    let others = Vec::from_iter(others.chunks(EVENTS_AT_ONCE).chain([&record[..]]));
     let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
     let mut last = found.last.index;
-    for batch in [lists, others].iter().flat_map(|part| part.chunks(EVENTS_AT_ONCE * ENTRIES_AT_ONCE)) {
+    for batch in lists.chunks(ENTRIES_AT_ONCE).chain(others.chunks(ENTRIES_AT_ONCE)) {
         let mut entries = Vec::new();
-        for events in batch.chunks(EVENTS_AT_ONCE) {
+        for events in batch {
             last = last.next();
             let envelope = past::envelope(host, model.last_accepted_at(), events.to_vec())?;
             model.evolve(last, &envelope);

@@ -5,8 +5,8 @@
 
 Needs root, and the packages lxd, lxd-client and restic. Exports and backups run in turns, and are timed
 until their commands return. Each backup goes into a new repository in a folder. The site lies behind a link of
-100 Mbit/s with a round trip of 80 ms, and gets random data; the time is that of the whole command. Prints
-JSON, with medians.
+100 Mbit/s with a round trip of 80 ms, and gets random data. Its share of the link is given for the
+transfer, and for the whole command. Prints JSON, with medians.
 """
 
 import argparse
@@ -133,12 +133,14 @@ def far_copies(hosts: Hosts, folder: Path, rounds: int, far: list[str]) -> Figur
         hosts.palisade("vps create noise --template busybox --grace 0")
         hosts.palisade("replication add geo --to-site offsite --every 24h --vps noise --no-measure")
         hosts.palisade("replication run geo")
-        shares = []
+        shares, sending = [], []
         for _ in range(rounds):
             (hosts.volume("noise") / "rootfs/noise").write_bytes(b"".join(os.urandom(1 << 20) for _ in range(NOISE_MIB)))
             seconds = timed(lambda: hosts.palisade("replication run geo"))
             shares.append((NOISE_MIB << 23) / seconds / (LINK_MBPS * 1e6))
-        return {"share_of_the_link": median(shares), "lowest": min(shares)}
+            rate = hosts.last_task()["rate"]
+            sending.append(rate["mbps"] / LINK_MBPS)
+        return {"share_while_sending": median(sending), "share_over_the_command": median(shares)}
     finally:
         site.end()
 

@@ -126,7 +126,10 @@ fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", password(Host3))
             .env("PALISADE_SITE", "http://127.0.0.1:8444")
-            .env("PALISADE_SITE_PASSWORD", format!("ip netns exec {} {}", lab.cluster.network.name(ELSEWHERE), password(ELSEWHERE)))
+            .env(
+                "PALISADE_SITE_PASSWORD",
+                format!("ip netns exec {} {}", lab.cluster.network.name(ELSEWHERE), password(ELSEWHERE)),
+            )
             .env("PALISADE_REPOSITORY", lab.cluster.data(Host1).with_file_name("repository")),
     );
 }
@@ -134,12 +137,15 @@ fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
 /// Offers the console of one host on a port of another one's loopback, as `ssh -L` would.
 fn forward_console(lab: &Lab, of: Place, to: Place, port: u16) {
     let network = &lab.cluster.network;
-    let listener = thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port))).join().unwrap().unwrap();
+    let listener =
+        thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port))).join().unwrap().unwrap();
     thread_in(network, of, move || {
         for near in listener.incoming().flatten() {
             let Ok(far) = TcpStream::connect("127.0.0.1:8443") else { return };
             for (mut from, mut to) in [(near.try_clone().unwrap(), far.try_clone().unwrap()), (far, near)] {
-                std::thread::spawn(move || io::copy(&mut from, &mut to).map(drop).and(to.shutdown(Shutdown::Write)));
+                std::thread::spawn(move || {
+                    io::copy(&mut from, &mut to).map(drop).and(to.shutdown(Shutdown::Write))
+                });
             }
         }
     });

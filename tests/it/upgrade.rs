@@ -177,7 +177,10 @@ fn a_data_directory_of_format_13_opens_completely() {
 #[test]
 fn a_data_directory_of_format_14_opens_completely() {
     let kinds = ["RepositoryDefined", "StateBackedUp", "SiteDefined"];
-    opens_completely("format-14.tar.gz", &[&kinds[..], &["work=import", "access=export", "step=upload"]].concat());
+    opens_completely(
+        "format-14.tar.gz",
+        &[&kinds[..], &["work=import", "access=export", "step=upload"]].concat(),
+    );
 }
 
 /// Each archive has the events of the one before, and `more`.

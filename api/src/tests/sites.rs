@@ -99,7 +99,7 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
         assert_eq!(refusal(&local.post(&path, &form).await), expected, "{form}");
     }
     assert_eq!(local.post(&path, &everything()).await.ok()["skipped"][0]["code"], "network_missing");
-    assert_eq!(local.get(SOURCE).await.ok()["networks"], json!([{ "network": "lan", "to": null }]));
+    assert_eq!(local.get(SOURCE).await.ok()["networks"], json!([{ "network": "LAN", "to": null }]));
     assert_eq!(
         refusal(&local.post(&format!("{SOURCE}/failback"), &json!({ "all": true })).await),
         "409 wrong_side"

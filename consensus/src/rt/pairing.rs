@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{StartHandshake, TlsConnector};
 
 use super::bulk::{RawStream, Serving};
-use super::tls::{key_hash, no_tls12, without_memory};
+use super::tls::{key_hash, no_tls12, signature_checks, without_memory};
 
 /// Leads only to the [`PairingDesk`].
 pub(super) const PAIRING_ALPN: &[u8] = b"palisade-site";
@@ -132,33 +132,6 @@ impl KeyVerifier {
         let is_right = key_hash(shown).is_ok_and(|hash| self.pin.is_none_or(|pin| pin == hash));
         is_right.then_some(()).ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))
     }
-}
-
-/// The methods that rustls wants of both kinds of verifiers.
-macro_rules! signature_checks {
-    () => {
-        fn verify_tls12_signature(
-            &self,
-            _message: &[u8],
-            _cert: &CertificateDer<'_>,
-            _dss: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, TlsError> {
-            Err(no_tls12())
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            message: &[u8],
-            cert: &CertificateDer<'_>,
-            dss: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, TlsError> {
-            verify_tls13_signature(message, cert, dss, &self.algorithms)
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.algorithms.supported_schemes()
-        }
-    };
 }
 
 impl ServerCertVerifier for KeyVerifier {

@@ -50,7 +50,7 @@ test('a site is paired, drills, takes over and gives the server back', async ({ 
 
   await site.goto('/sites/main');
   await press(site, 'Drill pbx1');
-  await expect.poll(async () => (await read(site, '/sites/main')).servers[0].check?.state).toBe('completed');
+  await expect.poll(async () => (await read(site, '/sites/main')).servers[0].check?.state).toBe('passed');
   await press(site, 'Map LAN');
   await site.getByLabel('Network in this cluster').selectOption({ value: 'SPARE' });
   await press(site, 'Map');
@@ -58,6 +58,7 @@ test('a site is paired, drills, takes over and gives the server back', async ({ 
   await checkLooks(site, 'source');
   await press(site, 'Take over pbx1');
   await site.getByLabel('I know that they are off at main').check();
+  await site.getByLabel('Type main to go on').fill('main');
   await checkLooks(site, 'site-takeover');
   await press(site, 'Take over');
   await expect.poll(async () => (await read(site, '/vps')).items[0]?.state).toBe('running');

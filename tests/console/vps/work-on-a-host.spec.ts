@@ -70,6 +70,7 @@ test('the servers of a host are taken over, and failed back', EXTRA, async ({ wa
   await page.goto(`/hosts?open=${depot.host.id}`);
   for (const [button, host] of [['Take over its servers', 'host1'], ['Fail its servers back', 'host2']] as const) {
     await page.getByRole('button', { name: button }).click();
+    if (host === 'host1') await dialog.getByLabel('Type host2 to go on').fill('host2');
     await checkLooks(page, `servers-to-${host}`);
     await dialog.getByRole('button', { name: /^(Take over|Fail back)$/ }).click();
     await expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name: host } });

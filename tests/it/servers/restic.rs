@@ -120,7 +120,7 @@ fn a_state_and_an_export_of_format_1_open_completely() {
     wait_for(2, "the host leads", || !lab.cluster.status(ELSEWHERE)["leader"].is_null());
     assert!(lab.run_at(ELSEWHERE, "blocks").contains("198.51.100.0/24"));
     assert!(lab.run_at(ELSEWHERE, "settings show").contains("rule dns: observe"));
-    assert!(lab.run_at(ELSEWHERE, "audit").contains("cluster.restore"));
+    assert!(lab.run_at(ELSEWHERE, "audit list").contains("cluster.restore"));
     assert_eq!(lab.rows_at(ELSEWHERE, "backup job list").len(), 4);
 
     let old = Scratch::new("state");

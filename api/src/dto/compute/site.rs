@@ -271,8 +271,7 @@ impl<'a> ComputeView<'a> {
         let mut networks = Vec::from_iter(mapped);
         for spec in self.newest_points_of(source).map(|point| self.compute.spec_at_source(point)) {
             let unmapped = self.compute.unmapped_networks(&spec, terms).into_iter();
-            networks
-                .extend(unmapped.map(|name| SiteNetwork { network: name.to_ascii_lowercase(), to: None }));
+            networks.extend(unmapped.map(|name| SiteNetwork { network: name.to_owned(), to: None }));
         }
         networks.sort_by(|one, other| one.network.cmp(&other.network));
         networks.dedup();

@@ -298,9 +298,9 @@ impl<'a> Rules<'a> {
         self.rights.need(Privilege::ReplicationEdit)?;
         self.need_all_partitions()?;
         let (site, terms) = self.source(name)?;
-        let (theirs, mut terms) = (theirs.to_ascii_lowercase(), terms.clone());
-        check_name("network", &theirs)?;
-        terms.networks.retain(|(other, _)| *other != theirs);
+        let mut terms = terms.clone();
+        check_name("network", &theirs.to_ascii_lowercase())?;
+        terms.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
         if let Some(own) = own {
             let advice = "is no network that this site's servers can use; `palisade network list` shows them";
             let own = self
@@ -309,7 +309,7 @@ impl<'a> Rules<'a> {
             if MAX_MAPPED_NETWORKS <= terms.networks.len() {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
-            terms.networks.push((theirs, own.name.clone()));
+            terms.networks.push((theirs.to_owned(), own.name.clone()));
             terms.networks.sort();
         }
         Ok(with_terms(site, terms))
