@@ -382,7 +382,11 @@ impl Startup<'_> {
         self.start_task(SiteTask::new(engines()));
         let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
         self.start_task(StateBackupTask { engines: engines(), vault, files });
-        self.start_task(ScheduleTask { engines: engines(), asked: (0, Duration::ZERO) });
+        self.start_task(ScheduleTask {
+            engines: engines(),
+            asked: (0, Duration::ZERO),
+            looked: (0, Duration::ZERO),
+        });
     }
 
     /// Starts the tasks that watch virtual servers, which need the sensors. Returns the client of

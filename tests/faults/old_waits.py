@@ -29,7 +29,8 @@ def notes(host: Host) -> list[str]:
 def copy_to(rack: Rack, target: Host) -> None:
     """Makes a fresh recovery point. Below its level 11 a cluster's jobs do not follow their servers."""
     rack.settle()
-    rack.hosts[2].palisade(f"replication set copy --to {target.name}")
+    rack.when_free("replication remove copy")
+    rack.when_free(f"replication add copy --to {target.name} --every 24h --no-measure")
     rack.when_free("replication run copy")
 
 

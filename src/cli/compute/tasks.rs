@@ -223,7 +223,7 @@ pub(super) fn poll<T: DeserializeOwned>(
             Err(failure) => return Err(failure),
         }
         std::thread::sleep(pause);
-        pause = (pause * 5 / 4).min(POLL_INTERVAL_RANGE.1);
+        pause = (pause + pause / if silent == 0 { 10 } else { 4 }).min(POLL_INTERVAL_RANGE.1);
     }
 }
 

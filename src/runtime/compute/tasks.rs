@@ -121,6 +121,8 @@ pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
     pub(crate) asked: (u64, Duration),
+    /// The same for the last look at the jobs.
+    pub(crate) looked: (u64, Duration),
 }
 
 impl BackgroundTask for ScheduleTask {
@@ -131,11 +133,16 @@ impl BackgroundTask for ScheduleTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));
         let (revision, may_be_due) = {
-            let views = self.engines.host.views();
-            (views.compute.revision(), views.compute.may_be_due(now.wall))
+            let compute = &self.engines.host.views().compute;
+            // Most entries of the log are about attacks, and need no look at the jobs.
+            if compute.revision() == self.looked.0 && now.monotonic < self.looked.1 + second / 2 {
+                return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
+            }
+            (compute.revision(), compute.may_be_due(now.wall))
         };
+        self.looked = (revision, now.monotonic);
         if !may_be_due {
-            return TaskOutcome::ok(Next::After(second / 2));
+            return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
         }
         let next = Next::OnLogOrAfter(second);
         if revision == self.asked.0 && now.monotonic < self.asked.1 + second {

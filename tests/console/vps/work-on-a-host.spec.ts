@@ -62,18 +62,21 @@ test('a short cycle proposes the automatic failover, and a drained host gets its
   await expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name: 'host2' } });
 });
 
-test('the servers of a host are taken over, and failed back', EXTRA, async ({ watch }) => {
+test('a server is taken over, and its host gets it back', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps');
   const dialog = page.getByRole('dialog');
   const depot = await read(page, '/vps/depot');
-  await expect.poll(async () => (await read(page, '/vps/depot/points')).items.length, { timeout: 120_000 }).toBeGreaterThan(0);
+  const runsOn = (name: string) => expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name } });
+  await page.goto('/vps/depot?part=recovery');
+  await page.getByRole('button', { name: /^Take over/ }).first().click({ timeout: 90_000 });
+  await dialog.getByLabel(/^Type \w+ to go on/).fill('depot');
+  await checkLooks(page, 'takeover');
+  await dialog.getByRole('button', { name: 'Take over', exact: true }).click();
+  await runsOn('host1');
+
   await page.goto(`/hosts?open=${depot.host.id}`);
-  for (const [button, host] of [['Take over its servers', 'host1'], ['Fail its servers back', 'host2']] as const) {
-    await page.getByRole('button', { name: button }).click();
-    if (host === 'host1') await dialog.getByLabel('Type host2 to go on').fill('host2');
-    await checkLooks(page, `servers-to-${host}`);
-    await dialog.getByRole('button', { name: /^(Take over|Fail back)$/ }).click();
-    await expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name: host } });
-    await page.keyboard.press('Escape');
-  }
+  await page.getByRole('button', { name: 'Fail its servers back' }).click({ timeout: 60_000 });
+  await checkLooks(page, 'failback');
+  await dialog.getByRole('button', { name: 'Fail back', exact: true }).click();
+  await runsOn('host2');
 });

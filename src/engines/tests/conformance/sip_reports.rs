@@ -74,9 +74,10 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
     report(&first_run, &[&long, &long, b"last"]);
     assert_eq!([0; 3].map(|_| next_report(&session).1.len()), [60_000, 60_000, 4]);
 
-    host.shell(2, "(reboot -f &) >/dev/null 2>&1");
+    // The reboot would kill a shell that has not ended yet.
+    host.shell(2, "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &");
     assert_eq!(next_report(&session), (vps(2), Vec::new()), "the service listens after a reboot");
-    assert!(!is_listened_to(&first_run));
+    wait_until("the socket of the first run is closed", || !is_listened_to(&first_run));
     let second_run = network_of(&host, 2);
     report(&second_run, &[b"again"]);
     assert_eq!(next_report(&session), (vps(2), b"again".to_vec()));
