@@ -25,7 +25,7 @@ const RETRY: &str = " returned error, retrying";
 const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
 
 /// The kinds of failure with their words in lower case. The first match counts.
-const SIGNS: [(Cause, &[&str]); 7] = [
+const SIGNS: [(Cause, &[&str]); 8] = [
     (Cause::WrongPassword, &["wrong password or no key found"]),
     (
         Cause::Full,
@@ -71,6 +71,7 @@ const SIGNS: [(Cause, &[&str]); 7] = [
             "/repository/config: no such file",
         ],
     ),
+    (Cause::NoSession, &["unable to start the sftp session"]),
 ];
 
 /// Why a call of restic has failed.
@@ -86,6 +87,8 @@ pub(super) enum Cause {
     Unreachable,
     /// The server has answered that there is no repository.
     Absent,
+    /// `ssh` has failed, and restic has ended before it passed the reason on.
+    NoSession,
     Stalled,
     /// A snapshot was saved without some files.
     Incomplete,
@@ -197,6 +200,12 @@ impl<'a> Messages<'a> {
             Cause::Unreachable => {
                 (ProblemCode::TargetUnreachable, format!("cannot reach the repository {place}: {said}"))
             }
+            Cause::NoSession => (
+                ProblemCode::Invalid,
+                format!(
+                    "ssh cannot sign in at {place}; check the address, SFTP_HOST_KEY and SFTP_PRIVATE_KEY"
+                ),
+            ),
             Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {place}")),
             Cause::Stalled => (
                 ProblemCode::CopyTimeout,

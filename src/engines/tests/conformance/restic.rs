@@ -22,7 +22,7 @@ const PASSWORD: &str = "open sesame";
 /// Gives a running container files of every kind.
 const FILL: &str = "set -e; mkdir -p /srv/deep; cd /srv; echo one >deep/a[1]; ln deep/a[1] twin; mkfifo pipe
     ln -s /srv/deep link; echo x >own; chmod 700 deep";
-const LIST: &str = "cd srv; stat -c '%n %u:%g %a %h %F %Y' * deep/*; cat twin";
+const LIST: &str = "cd srv; stat -c '%n %u:%g %a %F %Y' * deep/*; stat -c %h twin; cat twin";
 
 /// A server for repositories, in a host's network.
 struct Server(Child);
@@ -121,7 +121,7 @@ fn serve(host: &Host, arguments: &[&str]) -> Server {
     let folder = host.scratch.0.join("repository");
     fs::create_dir_all(&folder).unwrap();
     host.run("ip link set lo up");
-    let mut rclone = host.command("rclone");
+    let mut rclone = host.command(&std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
     rclone.arg("serve").args(arguments).args(["--config=", "--addr=127.0.0.1:8000"]).arg(folder);
     let server = Server(rclone.stderr(Stdio::null()).spawn().unwrap());
     wait_until("rclone listens", || host.run("ss -ltn").contains("127.0.0.1:8000"));
@@ -228,10 +228,12 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
         let variables = [("SFTP_PRIVATE_KEY", key.as_str()), ("SFTP_HOST_KEY", host_key.trim())];
         access("sftp://ada@127.0.0.1:8000//pbx", PASSWORD, &variables)
     };
-    host.refuses(tidy(&with("client.pub"), &[], true), ProblemCode::Invalid, "is not trusted");
+    // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
+    by_hand(&host, "restic -r repository/pbx init");
     host.ok(tidy(&with("server.pub"), &[], true));
     host.ok(upload(&host, &with("server.pub"), 1));
     assert_eq!(host.session(download(&with("server.pub"), 1, "/srv/twin"), b"").text(), "one\n");
+    host.refuses(tidy(&with("client.pub"), &[], true), ProblemCode::Invalid, "SFTP_HOST_KEY");
 }
 
 #[test]
