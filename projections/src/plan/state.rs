@@ -111,3 +111,34 @@ pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit>
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use log_format::event::{Factor, PasswordSet, Person, Profile, Sealed, TotpEnrolled, UserCreated};
+    use log_format::ids::{SecretId, UserId};
+    use log_format::time::Timestamp;
+
+    use super::*;
+
+    #[test]
+    fn a_spent_recovery_code_does_not_come_back() {
+        let (id, secret) = (UserId::default(), Sealed { key: SecretId::new([1; 16]), bytes: vec![2] });
+        let user = Person { id, email: String::new(), name: String::new(), partitions: Vec::new() };
+        let enrolled = |recovery_codes| TotpEnrolled {
+            user: user.clone(),
+            seed: secret.clone(),
+            step: 0,
+            recovery_codes,
+        };
+        let factor = Factor::RecoveryCode([3; 32]);
+        let history: [AccountEvent; 3] = [
+            UserCreated { user: id, profile: Profile::default(), password: None, link: None }.into(),
+            enrolled(vec![[3; 32], [4; 32]]).into(),
+            PasswordSet { user: user.clone(), password: secret.clone(), link: None, factor }.into(),
+        ];
+        let mut accounts = Accounts::default();
+        history.iter().for_each(|event| accounts.evolve(event, Timestamp::ZERO));
+        let saved = kept(enrolled(vec![[3; 32], [4; 32]]).into(), &accounts, &BTreeSet::new());
+        assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));
+    }
+}

@@ -66,3 +66,26 @@ fn an_address_with_a_password_is_refused_without_being_quoted() {
     assert!(check_repository_location("rclone:any:").is_err());
     assert!(check_repository_location("sftp:ann@backup.example.net:/srv").is_ok());
 }
+
+#[test]
+fn the_state_is_due_after_each_run_and_after_a_day() {
+    let (mut cluster, mut command) = (Cluster::new(), vault());
+    let RemoteCommand::AddRepository(_, repository) = &mut command else { panic!() };
+    repository.keeps_state = true;
+    cluster.complete(ComputeCommand::Remote(command));
+    let [_, job] = backups(last(1), false);
+    cluster.grant(job);
+    let is_due_then_saved = |cluster: &mut Cluster, seconds| {
+        cluster.world.pass(seconds);
+        let is_due = cluster.state().repository("vault").unwrap().state_overdue(cluster.world.now).is_some();
+        cluster.learn(RemoteReport::StateBackedUp("vault".to_owned())).unwrap();
+        is_due
+    };
+    assert_eq!(
+        [1, 86_000, 86_401].map(|seconds| is_due_then_saved(&mut cluster, seconds)),
+        [true, false, true]
+    );
+    cluster.run("nightly");
+    cluster.finish_runs();
+    assert!(is_due_then_saved(&mut cluster, 1));
+}

@@ -20,7 +20,7 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
     let variables = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
         variable(line).ok_or_else(|| {
-            format!("line {number} is not NAME=VALUE, as in AWS_ACCESS_KEY_ID=abc; give a key file as one line, from `base64 -w0 FILE`")
+            format!("line {number} is not NAME=VALUE, as in AWS_ACCESS_KEY_ID=abc; quote a value that has a comment behind it, and give a key file as one line, from `base64 -w0 FILE`")
         })
     });
     variables.collect()
@@ -32,7 +32,12 @@ fn variable(line: &str) -> Option<(String, String)> {
     let is_name = name.starts_with(|first: char| first.is_ascii_uppercase())
         && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_');
     let value = match ['"', '\''].into_iter().find_map(|quote| Some((quote, value.strip_prefix(quote)?))) {
-        Some((quote, rest)) => rest.strip_suffix(quote)?,
+        Some((quote, rest)) => {
+            let (inside, after) = rest.split_once(quote)?;
+            (after.is_empty() || after.trim_start().starts_with('#')).then_some(inside)?
+        }
+        // A shell sees a comment here, and systemd a part of the key.
+        None if value.contains(" #") || value.contains("\t#") => return None,
         None => value,
     };
     is_name.then(|| (name.to_owned(), value.to_owned()))
@@ -44,14 +49,14 @@ mod tests {
 
     #[test]
     fn variables_are_read_as_a_shell_or_an_editor_writes_them() {
-        let read = parse("\u{feff}# keys\r\nexport A_1='x y'\r\n\r\nB = \"c=#d\"\nC=e==\n").unwrap();
+        let read = parse("\u{feff}# keys\r\nexport A_1='x y'\r\n\r\nB = \"c=#d\" # why\nC=e==\n").unwrap();
         let pairs = Vec::from_iter(read.iter().map(|(name, value)| [name.as_str(), value]));
         assert_eq!(pairs, [["A_1", "x y"], ["B", "c=#d"], ["C", "e=="]]);
     }
 
     #[test]
     fn an_error_names_the_line_and_quotes_no_secret() {
-        for line in ["s3cret", "s3cret==", "KEY=\"s3cret", "=s3cret"] {
+        for line in ["s3cret", "s3cret==", "KEY=\"s3cret", "=s3cret", "KEY=s3cret # why"] {
             let error = parse(&format!("A=b\n{line}")).unwrap_err();
             assert!(error.starts_with("line 2 ") && !error.contains("s3cret"), "{error}");
         }
