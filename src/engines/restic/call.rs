@@ -31,6 +31,8 @@ const GRACE_PERIOD: Duration = Duration::from_secs(3);
 const PROGRESS_BYTES: u64 = 128 << 10;
 /// The processor time that counts as progress, in ticks of 10 ms.
 const PROGRESS_TICKS: u64 = 300;
+/// A folder with less room counts as full: restic removes the files that it could not finish.
+const FULL_BELOW_BYTES: u64 = 128 << 20;
 
 /// One call of restic.
 #[derive(Default)]
@@ -110,11 +112,18 @@ impl Repository<'_> {
                 let written = work.measure(running.0.id(), output.total_bytes + errors.total_bytes);
                 call.watch.map_or(Ok(()), |watch| watch(written))?;
                 if work.at.elapsed() >= PATIENCE {
-                    return Err(messages.stall());
+                    return Err(messages.stall(self.is_folder_full()));
                 }
             }
             wait_for_output([&output, &errors], &mut running.0);
         }
+    }
+
+    /// restic 0.14 can hang without a word when its folder is full.
+    fn is_folder_full(&self) -> bool {
+        let Place::Folder(folder) = &self.location.place else { return false };
+        rustix::fs::statvfs(folder)
+            .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_BELOW_BYTES)
     }
 
     fn start(&self, call: &Call<'_>) -> Result<Running, Problem> {

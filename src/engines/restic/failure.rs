@@ -162,8 +162,8 @@ impl<'a> Messages<'a> {
         }
     }
 
-    pub(super) fn stall(&self) -> Failure {
-        self.explain(Cause::Stalled, &self.last_lines())
+    pub(super) fn stall(&self, is_full: bool) -> Failure {
+        self.explain(if is_full { Cause::Full } else { Cause::Stalled }, &self.last_lines())
     }
 
     fn last_lines(&self) -> String {
