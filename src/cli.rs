@@ -197,9 +197,11 @@ enum Command {
     /// Manage users and their sessions, or print a one-time password
     #[command(subcommand)]
     User(user::Command),
-    /// Manage partitions: the tenants to which users belong
+    /// Manage customers: add, suspend, resume and remove their partitions
     #[command(subcommand)]
     Partition(partition::Command),
+    /// Show what the servers of customers have used in a month, for billing
+    Usage(compute::usage::Arguments),
     /// Manage roles: what users may do
     #[command(subcommand)]
     Role(role::Command),
@@ -386,6 +388,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Recover(arguments) => recover::run(&arguments),
         Command::User(command) => user::run(&command),
         Command::Partition(command) => partition::run(&command),
+        Command::Usage(arguments) => compute::usage::run(&arguments),
         Command::Role(command) => role::run(&command),
         Command::Token(command) => token::run(&command),
         Command::Access(command) => access::run(&command),

@@ -29,6 +29,8 @@ pub(crate) enum Permission {
     SignedIn,
     /// A privilege.
     Has(Privilege),
+    /// A privilege of protection, which a customer has for the systems of own partitions.
+    HasInOwn(Privilege),
     /// Make one-time passwords, as the user of this host's command line.
     UseHostShell,
     /// Read the published blocklist; networks of the configuration need no credentials for it.
@@ -138,7 +140,7 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
             return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
         }
         Permission::Public | Permission::SignedIn | Permission::UseHostShell => return Ok(()),
-        Permission::Has(privilege) => privilege,
+        Permission::Has(privilege) | Permission::HasInOwn(privilege) => privilege,
         Permission::ReadPublishedFeed => Privilege::SipRead,
         Permission::ReadMetrics => Privilege::HostRead,
     };
@@ -148,7 +150,8 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
             "your role needs a second factor; set it up under Account",
         ));
     }
-    caller.rights.need(privilege)?;
+    let is_in_own = matches!(permission, Permission::HasInOwn(_));
+    if is_in_own { caller.rights.need_in_own(privilege) } else { caller.rights.need(privilege) }?;
     Ok(())
 }
 
@@ -163,7 +166,9 @@ pub(crate) fn check_freshness(
     let is_personal = matches!(
         permission,
         Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | VpsRead)
-    ) || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
+    ) || (matches!(permission, Permission::HasInOwn(_))
+        && !caller.rights.reaches(projections::decide::SYSTEM))
+        || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
     if is_personal && caller.rights.token.is_some() && STALE_AFTER <= app.ports.reads.cluster().staleness {
         return Err(cut_off());
     }
@@ -193,7 +198,9 @@ fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
             app.subscribers.iter().any(|network| network.contains(&address))
         }
         Permission::ReadMetrics => app.auth.is_monitoring(&request.headers),
-        Permission::SignedIn | Permission::Has(_) | Permission::UseHostShell => false,
+        Permission::SignedIn | Permission::Has(_) | Permission::HasInOwn(_) | Permission::UseHostShell => {
+            false
+        }
     }
 }
 

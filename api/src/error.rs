@@ -77,6 +77,8 @@ codes! {
     LinkVoid = "link_void", UNAUTHORIZED, "This link does not work";
     /// The caller's role or token does not allow it.
     Forbidden = "forbidden", FORBIDDEN, "You may not do that";
+    /// The partition of the caller, or of the server that is to start, is suspended.
+    PartitionSuspended = "partition_suspended", FORBIDDEN, "This partition is suspended";
     /// The caller's role needs a second factor.
     SecondFactorMissing = "second_factor_missing", FORBIDDEN, "Set up a second factor first";
     /// A repeated request cannot get the secret of the first.
@@ -187,6 +189,7 @@ impl ApiError {
             ("wrong_password", _) => Self::new(Code::WrongPassword, detail),
             ("wrong_code", _) => Self::new(Code::WrongFactor, detail),
             ("link_void", _) => Self::new(Code::LinkVoid, detail),
+            ("partition_suspended", _) => Self::new(Code::PartitionSuspended, detail),
             ("session_ended" | "token_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
             ("too_many_attempts", _) => {
@@ -205,6 +208,12 @@ impl ApiError {
     /// A value that is not allowed.
     pub(crate) fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
         Self::new(Code::InvalidField, format!("{field}: {}", reason.into())).with("field", field)
+    }
+
+    /// The same error for a member of the body that has fields of its own.
+    pub(crate) fn within(self, member: &str) -> Self {
+        let field = self.field().map(|field| format!("{member}.{field}"));
+        field.into_iter().fold(self, |error, field| error.with("field", field))
     }
 
     /// A parameter that cannot be read.

@@ -39,6 +39,9 @@ impl Viewer<'_> {
             Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
                 false
             }
+            Topic::PartitionAttack { ref partition, .. } | Topic::PartitionSummary { ref partition, .. } => {
+                self.sees_partition(partition, message.queued_at)
+            }
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
             | Topic::Summary { .. }
@@ -87,7 +90,10 @@ impl Viewer<'_> {
         let Event::Mail(event) = event else { return matches!(event, Event::Access(_) | Event::Account(_)) };
         match &**event {
             MailEvent::Chosen(_) | MailEvent::LoginOrdered(_) => true,
-            MailEvent::Queued(queued) => queued.topics.iter().any(is_account_mail),
+            MailEvent::Queued(queued) => queued.topics.iter().any(|topic| {
+                is_account_mail(topic)
+                    || matches!(topic, Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. })
+            }),
             // The mail server's answer may quote the address.
             MailEvent::Failed(_) => !self.rights.reaches_all(),
             MailEvent::ServerSet(_)
@@ -102,6 +108,7 @@ impl Viewer<'_> {
     }
 
     /// An event that names only an id or a name is hidden once the cluster has forgotten its owner.
+    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
         use ComputeEvent as E;
         let compute = &self.views.compute;
@@ -116,7 +123,9 @@ impl Viewer<'_> {
         };
         match event {
             E::VpsAdded(added) => partition(&added.profile.partition),
-            E::VpsChanged(changed) => partition(&changed.after.partition),
+            E::VpsChanged(changed) => {
+                partition(&changed.after.partition) && partition(&changed.before.partition)
+            }
             E::VpsPowerSet(event) => subject(&event.subject),
             E::VpsObserved(event) => subject(&event.subject),
             E::VpsMoved(event) => subject(&event.subject),
@@ -152,6 +161,13 @@ impl Viewer<'_> {
             E::NetworkClassified(event) => network(&event.network),
             E::BridgeObserved(event) => network(&event.network),
             E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),
+            E::PartitionListed(event) => partition(&event.partition),
+            E::PartitionDelisted(event) => partition(&event.partition),
+            E::PartitionUnblocked(event) => partition(&event.partition),
+            E::PartitionCountriesSet(event) => partition(&event.partition),
+            E::UnblockEnded(event) => event.partition.iter().all(partition),
+            E::NetworkOffered(event) => network(&event.name) && event.partition.iter().all(partition),
+            E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
             E::QuotasSet(set) => partition(&set.partition),
             E::ImageDefined(defined) => offered(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {

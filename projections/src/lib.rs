@@ -40,6 +40,7 @@ pub mod plan;
 pub mod projection;
 mod ranked;
 pub mod read;
+pub mod spans;
 pub mod times;
 pub mod url;
 

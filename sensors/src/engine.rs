@@ -257,7 +257,7 @@ impl Engine {
         if let Some(datagram) = &packet::usual(frame)
             && !self.is_forged((datagram.source, datagram.destination), seen)
         {
-            if !self.is_blocked(datagram.source, seen, findings) {
+            if !self.is_blocked((datagram.source, datagram.destination), seen, findings) {
                 self.datagram(datagram, seen, findings);
             }
             return;
@@ -355,8 +355,14 @@ impl Engine {
 
     /// Whether the kernel drops the packets of this source, so that they are only counted.
     #[inline(always)]
-    fn is_blocked(&mut self, source: IpAddr, seen: Seen, findings: &mut Vec<Finding>) -> bool {
-        match self.blocked.check(source, seen.now) {
+    fn is_blocked(
+        &mut self,
+        (source, to): (IpAddr, IpAddr),
+        seen: Seen,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
+        match self.blocked.check(source, seen.now, || self.setting.policy.partitions.lets_through(source, to))
+        {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {
                 self.mark_unblocked(source);
@@ -376,8 +382,7 @@ impl Engine {
         if packet.ends().is_some_and(|ends| self.is_forged(ends, seen)) {
             return self.forged_packet(&packet, seen);
         }
-        if !seen.is_tunnelled && packet.source().is_some_and(|source| self.is_blocked(source, seen, findings))
-        {
+        if !seen.is_tunnelled && packet.ends().is_some_and(|ends| self.is_blocked(ends, seen, findings)) {
             return;
         }
         match packet {

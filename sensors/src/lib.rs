@@ -28,6 +28,7 @@ mod keyed;
 mod observation;
 mod packet;
 mod paged;
+pub mod partitions;
 mod pcap_file;
 mod policy;
 mod prefetch;

@@ -36,18 +36,8 @@ pub(crate) enum Packet<'a> {
 }
 
 impl Packet<'_> {
-    /// The sender of a packet that the engine analyses.
+    /// The sender and the receiver of a packet that the engine analyses.
     #[inline]
-    pub(crate) const fn source(&self) -> Option<IpAddr> {
-        match self {
-            Self::Udp(datagram) => Some(datagram.source),
-            Self::Tcp(segment) => Some(segment.source),
-            Self::Fragment(fragment) => Some(fragment.source),
-            Self::Unreachable(_) | Self::OtherIp | Self::NotIp | Self::Unreadable => None,
-        }
-    }
-
-    /// The sender and the receiver of such a packet.
     pub(crate) const fn ends(&self) -> Option<(IpAddr, IpAddr)> {
         match self {
             Self::Udp(datagram) => Some((datagram.source, datagram.destination)),

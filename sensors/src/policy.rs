@@ -100,6 +100,9 @@ pub struct Policy {
     pub never: Vec<IpAddr>,
     /// Allowlisted networks: attacks are reported without a sanction.
     pub allowed: Vec<IpNet>,
+    /// Sources that partitions let through to their own systems. Those that they allow count as
+    /// allowlisted there.
+    pub partitions: crate::partitions::PartitionPasses,
     /// Networks without any host. A source that sends there is scanning.
     pub decoys: Vec<IpNet>,
     /// Users that do not exist. A source that asks for one is guessing.
@@ -245,6 +248,7 @@ impl Default for Policy {
             agent_soft_block_seconds: 300,
             never: Vec::new(),
             allowed: Vec::new(),
+            partitions: Default::default(),
             decoys: Vec::new(),
             canary_users: Vec::new(),
             protected: Vec::new(),

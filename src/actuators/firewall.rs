@@ -21,6 +21,7 @@ mod netlink;
 mod nft;
 mod notices;
 mod parse;
+mod partition_script;
 mod privilege;
 mod ranges;
 mod script;
@@ -34,13 +35,14 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-pub use contents::{Change, Desired};
+pub use contents::{Change, CountryNetworks, Desired};
 pub use coverage::Covered;
 pub use flows::Flows;
 pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, Shaped, TableName, Traffic, UseFastPath};
 pub use netlink::NetlinkError;
 pub use nft::NftError;
 pub use notices::Notices;
+pub use partition_script::sets_of as sets_of_countries;
 pub use sets::PROVISIONAL_SIZE;
 pub use transaction::TransactionError;
 
@@ -65,7 +67,8 @@ pub type SetName = &'static str;
 /// Decodes the name of one of the table's sets.
 fn set_name<'de, D: Deserializer<'de>>(from: D) -> Result<SetName, D::Error> {
     let name = String::deserialize(from)?;
-    let known = script::definitions().map(|(known, _)| known).find(|known| *known == name);
+    let known =
+        script::definitions().map(|(known, _)| known).chain(script::counters()).find(|known| *known == name);
     known.ok_or_else(|| D::Error::custom("no set has this name"))
 }
 
@@ -421,6 +424,15 @@ impl Firewall {
         match &mut self.state {
             State::Watching(_) => {}
             State::Acting(kernel) => kernel.set_countries(ranges),
+        }
+    }
+
+    /// Holds the networks of these countries for the rules of partitions, and no others. They are
+    /// loaded by [`Firewall::step_countries`]; a partition's countries apply once all are there.
+    pub fn set_partition_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
+        match &mut self.state {
+            State::Watching(_) => Ok(()),
+            State::Acting(kernel) => kernel.set_partition_countries(networks),
         }
     }
 

@@ -11,6 +11,7 @@ use clap::Args;
 use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
 use serde_json::{Value, json};
 
+use super::compute::own_protection::Within;
 use super::table::each_item;
 use super::{Failure, Format, Host, ask};
 
@@ -42,6 +43,8 @@ pub(super) struct Unblock {
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     allow_for: Option<u64>,
     #[command(flatten)]
+    within: Within,
+    #[command(flatten)]
     host: Host,
 }
 
@@ -54,6 +57,8 @@ pub(super) struct List {
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
     #[command(flatten)]
+    within: Within,
+    #[command(flatten)]
     host: Host,
 }
 
@@ -61,6 +66,9 @@ pub(super) struct List {
 pub(super) const PAGE: u32 = 200;
 
 pub(super) fn list(arguments: &List) -> Result<(), Failure> {
+    if let Some(partition) = arguments.within.at(&arguments.host) {
+        return partition.blocks(arguments.limit, arguments.format);
+    }
     let mut is_first = true;
     each_item(&arguments.host, "/blocks?", arguments.limit, |block| match arguments.format {
         Format::Jsonl => println!("{block}"),
@@ -125,7 +133,10 @@ fn item(address: IpAddr, arguments: &Block) -> Value {
 }
 
 pub(super) fn unblock(arguments: &Unblock) -> Result<(), Failure> {
-    let Unblock { addresses, allow_for, host } = arguments;
+    let Unblock { addresses, allow_for, within, host } = arguments;
+    if let Some(partition) = within.at(host) {
+        return partition.unblock(addresses, *allow_for);
+    }
     let count = addresses.len();
     if MAX_UNBLOCKED < count {
         let reason = format!("{count} addresses are too many for one command; give up to {MAX_UNBLOCKED}");

@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::client::escaped;
+use super::compute::own_protection::Within;
 use super::print::{counted, plain, text, time};
 use super::table::{Table, each_item};
 use super::when::{Period, exact};
@@ -44,13 +45,15 @@ pub(super) struct Search {
     more: Vec<String>,
     #[command(flatten)]
     period: Period,
+    #[command(flatten)]
+    within: Within,
 }
 
 impl Search {
     /// As parameters of the API, each followed by `&`.
     pub(super) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
-        let mut parameters = format!("q={}&", escaped(&self.terms()));
+        let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
         parameters.extend(self.period.since.map(|since| format!("since={}&", exact(since))));
         // The API leaves out the instant of `until`.
         let after = self.period.until.map(|until| until.after(Duration::from_nanos(1)));

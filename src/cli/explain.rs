@@ -10,6 +10,7 @@ use log_format::verify::LogView;
 use serde_json::Value;
 
 use super::address::address;
+use super::compute::own_protection::Within;
 use super::log::{Until, until};
 use super::replay::{check_reached, plain, replay};
 use super::{DocumentFormat, Failure, Host, ask};
@@ -24,16 +25,21 @@ pub(super) struct Arguments {
     port: Option<u16>,
     /// Explain the past: a log index, or a time such as 2h (ago) or "2026-01-02 03:04:05 UTC". A
     /// host on this machine need not run for that
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = until, conflicts_with = "partition")]
     at: Option<Until>,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: DocumentFormat,
     #[command(flatten)]
+    within: Within,
+    #[command(flatten)]
     host: Host,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    if let Some(partition) = arguments.within.at(&arguments.host) {
+        return partition.explain(arguments.address, arguments.format);
+    }
     let explained = match arguments.at {
         Some(at) if !arguments.host.is_remote() => then(arguments, at)?,
         Some(_) | None => from_host(arguments)?,
@@ -45,7 +51,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn from_host(Arguments { address, port, at, host, format: _ }: &Arguments) -> Result<Value, Failure> {
+fn from_host(Arguments { address, port, at, host, .. }: &Arguments) -> Result<Value, Failure> {
     let query = [port.map(|port| format!("port={port}")), at.map(|at| format!("at={at}"))];
     let query: Vec<String> = query.into_iter().flatten().collect();
     ask(host, "GET", format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'), None)
@@ -66,6 +72,7 @@ fn then(arguments: &Arguments, at: Until) -> Result<Value, Failure> {
 /// packets.
 fn text(explained: &Value) -> Vec<String> {
     let mut lines = vec![plain(&explained["sentence"])];
+    lines.extend(each(&explained["partitions"]).map(|own| plain(&own["sentence"])));
     lines.push(String::new());
     lines.push(format!("Decided by: {}", plain(&explained["step"])));
     lines.extend(

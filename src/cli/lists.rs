@@ -18,6 +18,7 @@ use projections::decide::MAX_BATCH;
 use serde_json::{Value, json};
 
 use super::address::{PAGE, seconds};
+use super::compute::own_protection::Within;
 use super::print::Output;
 use super::{Failure, Format, Host, ask, block_on, checked};
 
@@ -47,6 +48,8 @@ struct Add {
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
+    within: Within,
+    #[command(flatten)]
     host: Host,
 }
 
@@ -72,6 +75,8 @@ struct Remove {
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
+    within: Within,
+    #[command(flatten)]
     host: Host,
 }
 
@@ -80,6 +85,8 @@ struct List {
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
+    #[command(flatten)]
+    within: Within,
     #[command(flatten)]
     host: Host,
 }
@@ -140,9 +147,18 @@ const LEFT_OUT: [(&str, &str); 7] = [
 
 pub(super) fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
-        None => add(list, &arguments.add),
-        Some(Command::Remove(arguments)) => remove(list, arguments),
-        Some(Command::List(arguments)) => show(list, arguments),
+        None => {
+            let Add { networks, duration, note, within, host, confirm: _ } = &arguments.add;
+            within
+                .at(host)
+                .map_or_else(|| add(list, &arguments.add), |own| own.add(list, networks, *duration, note))
+        }
+        Some(Command::Remove(arguments @ Remove { networks, within, host, .. })) => {
+            within.at(host).map_or_else(|| remove(list, arguments), |own| own.remove(list, networks))
+        }
+        Some(Command::List(arguments @ List { format, within, host })) => {
+            within.at(host).map_or_else(|| show(list, arguments), |own| own.show(list, *format))
+        }
         Some(Command::Import(arguments)) => import(list, arguments),
         Some(Command::Export(arguments)) => export(list, arguments),
     }
@@ -154,7 +170,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         let reason = format!("{count} networks are too many for one command; use `import FILE`");
         return Err(Failure::Usage(reason));
     }
-    let Add { networks, duration, note, confirm, host } = arguments;
+    let Add { networks, duration, note, confirm, within: _, host } = arguments;
     let item = |network: &IpNet| json!({ "network": network, "seconds": duration, "note": note });
     let items: Vec<Value> = networks.iter().map(item).collect();
     let body = json!({ "items": items, "confirm": confirm });
@@ -173,7 +189,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
 }
 
 fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
-    let Remove { networks, confirm, host } = arguments;
+    let Remove { networks, confirm, within: _, host } = arguments;
     for some in networks.chunks(MAX_BATCH) {
         let items: Vec<Value> = some.iter().map(|network| json!({ "network": network })).collect();
         let body = json!({ "items": items, "confirm": confirm });

@@ -1,29 +1,28 @@
-//! `palisade partition`: the tenants to which users belong.
-
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
+//! `palisade partition`: the customers, to which users and servers belong.
 
 use clap::{Args, Subcommand};
-use serde_json::json;
 
-use super::client::{escaped, named};
+use super::client::named;
+use super::compute::customers;
+use super::compute::own_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
 use super::print::{number, text};
 use super::table::{Table, items};
 use super::{DocumentFormat, Failure, Format, Host, ask};
 
-const TABLE: Table<2> = Table {
-    headings: ["PARTITION", "USERS"],
-    row: |partition| [text(&partition["name"]).to_owned(), number(&partition["users"])],
+const TABLE: Table<4> = Table {
+    headings: ["PARTITION", "USERS", "SERVERS", "STATE"],
+    row: |partition| {
+        let [users, servers] = ["users", "servers"].map(|count| number(&partition[count]));
+        [text(&partition["name"]).to_owned(), users, servers, text(&partition["state"]).to_owned()]
+    },
     empty: "no partitions",
 };
 
 #[derive(Subcommand)]
 pub(super) enum Command {
-    /// Add a partition
-    Add(Named),
+    /// Add a customer: a partition, and if you name them its quotas, its first user and a server
+    Add(Box<customers::Add>),
     /// List the partitions. The partition system holds the hosts and their protection
     List {
         /// Output format
@@ -32,7 +31,7 @@ pub(super) enum Command {
         #[command(flatten)]
         host: Host,
     },
-    /// Show the quotas of a partition, and what it uses
+    /// Show the quotas of a partition, what it uses, and what it has
     Show {
         #[command(flatten)]
         partition: Named,
@@ -41,14 +40,38 @@ pub(super) enum Command {
         format: DocumentFormat,
     },
     /// Set quotas of a partition. The value `default` takes one back
+    #[command(mut_group("quotas", |group| group.required(true)))]
     Set {
         #[command(flatten)]
         partition: Named,
         #[command(flatten)]
         quotas: Quotas,
     },
-    /// Remove a partition that no user, role or token names
-    Remove(Named),
+    /// Show or choose the countries that may connect to a partition's systems
+    Countries {
+        #[command(flatten)]
+        partition: Named,
+        #[command(flatten)]
+        countries: Countries,
+    },
+    /// Shut out the users and tokens of a partition, and stop its servers
+    Suspend {
+        #[command(flatten)]
+        partition: Named,
+        /// One line for your own people, such as "invoice 2027-01 unpaid"
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+    /// End a suspension, and start the servers that ran
+    Resume(Named),
+    /// Remove a partition. If it has servers, backups or users, this lists them and asks
+    Remove {
+        #[command(flatten)]
+        partition: Named,
+        /// Delete all that it has without a question
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 #[derive(Args)]
@@ -62,19 +85,20 @@ pub(super) struct Named {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add(Named { name, host }) => {
-            let answer = ask(host, "POST", "/partitions", Some(&json!({ "name": name })))?;
-            println!("added partition {name} (log index {})", answer["log_index"]);
-        }
+        Command::Add(arguments) => customers::add(arguments)?,
         Command::List { format, host } => {
             TABLE.print(items(&ask(host, "GET", "/partitions", None)?), *format)
         }
         Command::Show { partition: Named { name, host }, format } => quotas::show(host, name, *format)?,
         Command::Set { partition: Named { name, host }, quotas } => quotas::set(host, name, quotas)?,
-        Command::Remove(Named { name, host }) => {
-            let answer = ask(host, "DELETE", &format!("/partitions/{}", escaped(name)), None)?;
-            println!("removed partition {name} (log index {})", answer["log_index"]);
+        Command::Countries { partition: Named { name, host }, countries } => {
+            Partition { host, name }.countries(countries)?
         }
+        Command::Suspend { partition: Named { name, host }, reason } => {
+            customers::suspend(host, name, reason.as_deref())?
+        }
+        Command::Resume(Named { name, host }) => customers::resume(host, name)?,
+        Command::Remove { partition: Named { name, host }, yes } => customers::remove(host, name, *yes)?,
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! What this host measures of its machine and its servers, and the history that it keeps of each
-//! server. None of it is in the log.
+//! server. Only the usage of each day goes into the log.
 //!
 //! ```text
 //! engine service ─> sampler ─> rates ─> ring ─> store ─┐
@@ -14,3 +14,4 @@ pub(crate) mod reports;
 mod ring;
 pub(crate) mod sampler;
 mod store;
+pub(crate) mod usage;

@@ -38,6 +38,7 @@ use super::driver::{self, Outlets};
 use super::figures::handover::HandoverTask;
 use super::figures::reports::FigureReports;
 use super::figures::sampler::SamplerTask;
+use super::figures::usage::UsageTask;
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
 use super::firewall::exemptions::Exemptions;
@@ -397,6 +398,7 @@ impl Startup<'_> {
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
         self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
         self.start_task(HandoverTask::new(Arc::clone(&services.figures)));
+        self.start_task(UsageTask::new(self.config, Arc::clone(&services.figures), services.health.clone()));
         Arc::clone(&services.engines)
     }
 
@@ -494,6 +496,7 @@ impl Startup<'_> {
             protected: self.config.selftest.protected(),
             surroundings: self.config.surroundings.clone(),
             servers: Servers::default(),
+            passes: Default::default(),
             vicinity: Default::default(),
             guests: Default::default(),
         });

@@ -6,6 +6,7 @@
 
 #![expect(missing_docs, reason = "a member whose name says all has no description")]
 
+mod customer;
 mod failover;
 mod figures;
 mod filter;
@@ -20,8 +21,13 @@ mod service;
 mod site;
 mod storage;
 mod task;
+mod usage;
 mod vps;
 
+pub use self::customer::{
+    BlockCause, FirstUser, PartitionAdded, PartitionAddress, PartitionBlock, PartitionChanged,
+    PartitionContents, PartitionCountries, PartitionListEntry,
+};
 pub use self::failover::VpsFailover;
 pub use self::figures::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 pub use self::filter::FilteredPackets;
@@ -43,6 +49,7 @@ pub use self::site::{
 };
 pub use self::storage::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
 pub use self::task::{IdleWait, NewSipAccount, TransferRate, VpsCreated, VpsTask, VpsTaskStarted};
+pub use self::usage::{MonthUsage, UsageRow};
 pub use self::vps::{
     Vps, VpsAddress, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsStorage, VpsWithUsage,
 };

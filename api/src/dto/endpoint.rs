@@ -26,7 +26,7 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     pub(crate) fn new((network, endpoint): (IpNet, &decide::Endpoint)) -> Self {
-        let decide::Endpoint { name, customer, by, since, log_index } = endpoint;
+        let decide::Endpoint { name, customer, by, since, log_index, .. } = endpoint;
         Self {
             network: address_text(network),
             name: shown(name),

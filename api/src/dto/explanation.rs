@@ -50,6 +50,8 @@ pub(crate) struct Explained {
     system_name: Option<String>,
     standing: Vec<Standing>,
     standing_total: usize,
+    /// What applies at the systems of the partitions that have a list entry or an unblock for it.
+    partitions: Vec<super::compute::PartitionAddress>,
     /// What this host lacks; `None`: it is up to date.
     behind: Option<Behind>,
 }
@@ -127,6 +129,11 @@ pub(crate) struct Note {
 }
 
 impl Explained {
+    /// Adds what partitions have decided for their own systems.
+    pub(crate) fn in_partitions(self, partitions: Vec<super::compute::PartitionAddress>) -> Self {
+        Self { partitions, ..self }
+    }
+
     /// The explanation of these read models as JSON. `spared` and `named` are what this host knows
     /// about the address.
     pub(crate) fn new(
@@ -176,6 +183,7 @@ impl Explained {
             system_name: Named::new(explanation.system).name,
             standing: standing.map(|row| Standing::new(row, &views.endpoints)).collect(),
             standing_total: explanation.standing.len(),
+            partitions: Vec::new(),
             behind: None,
         }
     }

@@ -122,6 +122,7 @@ pub(crate) struct Me {
     privileges: Vec<&'static str>,
     partitions: Vec<String>,
     all_partitions: bool,
+    partition_privileges: Vec<&'static str>,
     must_set_up_second_factor: bool,
     recovery_codes_left: usize,
     has_administrator: bool,
@@ -143,6 +144,12 @@ impl Me {
                 .filter(|name| rights.reaches(name))
                 .map(str::to_owned)
                 .collect(),
+            partition_privileges: Vec::from_iter(
+                projections::decide::OF_OWN_SYSTEMS
+                    .into_iter()
+                    .filter(|one| rights.need_in_own(*one).is_ok())
+                    .map(Privilege::name),
+            ),
             all_partitions: rights.reaches_all(),
             must_set_up_second_factor: rights.lacks_second_factor,
             recovery_codes_left: user

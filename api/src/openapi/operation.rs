@@ -89,6 +89,8 @@ impl Described {
         };
         implied.extend((!route.method.is_safe() && takes_a_session(route)).then_some("CsrfToken"));
         implied.extend((route.audit == Audit::Event).then_some("IdempotencyKey"));
+        implied.extend(route.is_by_partition.then_some("OnlyPartition"));
+        implied.extend(route.can_wait.then_some("Wait"));
         implied.retain(|name| !self.without_parameters.iter().any(|ignored| ignored == name));
         in_path.chain(own).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()
     }
@@ -113,6 +115,9 @@ impl Described {
                 for (header, name) in READ_HEADERS {
                     response["headers"][header] = reference("headers", name);
                 }
+            }
+            if route.can_wait && status == "202" {
+                response["headers"]["Location"] = reference("headers", "Location");
             }
             all.insert(status, response);
         }
@@ -168,7 +173,7 @@ pub(super) fn problem(error: &Value) -> Value {
 fn security(permission: Permission) -> Value {
     match permission {
         Permission::Public => json!([]),
-        Permission::SignedIn | Permission::Has(_) => {
+        Permission::SignedIn | Permission::Has(_) | Permission::HasInOwn(_) => {
             json!([{ "session": [] }, { "local_token": [] }, { "api_token": [] }])
         }
         Permission::UseHostShell => json!([{ "local_token": [] }]),

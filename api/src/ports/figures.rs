@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use log_format::ids::{HostId, VpsId};
+use projections::plan::meter::OpenDays;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{HostLoad, VpsFigures};
@@ -46,6 +47,10 @@ pub trait Figures: Send + Sync + 'static {
 
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
     fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;
+
+    /// The usage that the log lacks, as far as a host knows it: its own, and that of hosts whose
+    /// copies it keeps; `None` if it does not answer.
+    fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>>;
 
     /// A host's load now, or else as it was last known.
     fn load(&self, host: HostId) -> BoxFuture<'_, HostLoad>;

@@ -17,7 +17,7 @@ use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/alerts", |call| Box::pin(list(call))).needs(SignedIn),
+    Route::get("/alerts", |call| Box::pin(list(call))).needs(SignedIn).by_partition(),
     Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call))).may(Privilege::HostOperate),
     Route::delete("/alerts/{alert}/silence", |call| Box::pin(set_silence(call, 0)))
         .may(Privilege::HostOperate),

@@ -36,6 +36,16 @@ pub(super) struct AttackQuery {
 }
 
 impl AttackQuery {
+    /// A customer reads only the present: another one may have had an address in the past, and
+    /// folding the past takes all of a host's time.
+    pub(super) async fn context(call: &mut Call) -> Result<ReadContext, ApiError> {
+        if call.rights()?.reaches(projections::decide::SYSTEM) {
+            return ReadContext::of(call).await;
+        }
+        ReadContext::of_present(call, "a partition's attacks are shown as they are now; use since and until")
+            .await
+    }
+
     /// Takes its parameters out of the query, and waits for the entry that they name.
     pub(super) async fn take(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
         let is_ours = |pair: &&str| NAMES.contains(&pair.split('=').next().unwrap_or_default());
@@ -47,9 +57,16 @@ impl AttackQuery {
         })?;
         context.catch_up(asked.as_of.map(LogIndex::new)).await?;
         let (cluster, now) = (context.cluster(), context.now());
-        let (attacks, endpoints, applied) =
-            context.view(|views| (views.attacks.clone(), views.endpoints.clone(), views.applied()));
-        let filter = filter(&asked, &cluster, &endpoints, now)?;
+        let rights = call.rights()?;
+        let is_own = |name: &str| rights.reaches(name);
+        let (attacks, (endpoints, systems), applied) = context.view(|views| {
+            let seen = match rights.reaches(projections::decide::SYSTEM) {
+                true => (views.endpoints.clone(), None),
+                false => (views.owners().endpoints(is_own), Some(views.owners().systems(is_own))),
+            };
+            (views.attacks.clone(), seen, views.applied())
+        });
+        let filter = systems.into_iter().fold(filter(&asked, &cluster, &endpoints, now)?, AttackFilter::on);
         let as_of = asked.as_of.map_or(applied, LogIndex::new);
         Ok(Self { attacks, filter: filter.as_of(as_of), cluster, endpoints, as_of, now })
     }

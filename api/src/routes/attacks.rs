@@ -7,7 +7,6 @@ use warp::reply::Response;
 
 use super::attack_query::AttackQuery;
 use super::call::Call;
-use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::dto::attack::{Attack, AttackSource, CSV_HEADING};
@@ -18,9 +17,13 @@ use crate::error::ApiError;
 const ROWS_AT_ONCE: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/attacks", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::get("/attacks/sources", |call| Box::pin(sources(call))).may(Privilege::SipRead),
-    Route::get("/attacks/export", |call| Box::pin(export(call))).may(Privilege::SipRead),
+    Route::get("/attacks", |call| Box::pin(list(call))).may_in_own(Privilege::SipRead).by_partition(),
+    Route::get("/attacks/sources", |call| Box::pin(sources(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_partition(),
+    Route::get("/attacks/export", |call| Box::pin(export(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_partition(),
 ];
 
 #[derive(Deserialize)]
@@ -32,7 +35,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let Query { sort, page, per } = call.query()?;
     let (page, order) = (page::parse(page, per)?, order(sort.as_deref())?);
@@ -51,7 +54,7 @@ struct SourcesQuery {
 }
 
 async fn sources(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let SourcesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
@@ -75,7 +78,7 @@ enum Format {
 
 /// Shows the attacks of the moment at which it begins, however long the client takes to read them.
 async fn export(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let AttackQuery { attacks, filter, cluster, endpoints, .. } =
         AttackQuery::take(&context, &mut call).await?;
     let ExportQuery { format, sort } = call.query()?;

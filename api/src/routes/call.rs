@@ -1,6 +1,7 @@
 //! One request to an endpoint, as its handler sees it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use log_format::event::{Actor, CredentialKind, HttpRequest, Privilege};
@@ -32,6 +33,8 @@ pub(crate) struct Call {
     body: Bytes,
     /// Whether random bytes stand in for the body.
     is_body_secret: bool,
+    /// How long the answer may wait for its work, and the place that it takes meanwhile.
+    wait: Option<(Duration, StreamPlace)>,
 }
 
 impl Call {
@@ -42,7 +45,16 @@ impl Call {
         path_values: PathValues,
         asked: Arc<HttpRequest>,
     ) -> Self {
-        Self { app, request, asked, caller, path_values, body: Bytes::new(), is_body_secret: false }
+        Self {
+            app,
+            request,
+            asked,
+            caller,
+            path_values,
+            body: Bytes::new(),
+            is_body_secret: false,
+            wait: None,
+        }
     }
 
     /// Who is calling; an error on a route that let the caller in without credentials.
@@ -104,6 +116,35 @@ impl Call {
     /// The caller with the credential, for the leader's check and the log.
     pub(super) fn by(&self) -> Result<Caller, ApiError> {
         Ok(Caller { request: Some(Box::new(HttpRequest::clone(&self.asked))), ..self.caller()?.caller() })
+    }
+
+    /// Takes the parameters out of the query that many routes share.
+    pub(super) fn take_shared_parameters(&mut self, route: &super::Route) -> Result<(), ApiError> {
+        if let Some(typed) = route.can_wait.then(|| self.take_parameter("wait")).flatten() {
+            self.wait = Some((super::waiting::parse(&typed)?, self.stream_place()?));
+        }
+        if let Some(typed) = route.is_by_partition.then(|| self.take_parameter("partition")).flatten() {
+            let name = projections::decide::plain_name(&typed);
+            let exists = self.app.ports.reads.views().accounts.has_partition(&name);
+            let rights = self.rights()?.within(&name).filter(|_| exists);
+            let rights = rights.ok_or(projections::decide::Refused::NotFound("partition", name))?;
+            self.caller = self.caller.take().map(|caller| Principal { rights, ..caller });
+        }
+        Ok(())
+    }
+
+    /// The last value of a parameter, which then is no part of the query.
+    fn take_parameter(&mut self, name: &str) -> Option<String> {
+        let is_it = |pair: &&str| pair.split('=').next() == Some(name);
+        let (own, rest): (Vec<&str>, Vec<&str>) = self.request.query.split('&').partition(is_it);
+        let values: Vec<(String, String)> = serde_urlencoded::from_str(own.last()?).ok()?;
+        self.request.query = rest.join("&");
+        values.into_iter().next().map(|(_, value)| value)
+    }
+
+    /// How long the answer may wait for its work.
+    pub(super) fn wait(&self) -> Duration {
+        self.wait.as_ref().map_or(Duration::ZERO, |(within, _)| *within)
     }
 
     /// The value of `{name}` in the route's path.

@@ -6,6 +6,7 @@ pub(super) mod adoption;
 pub(super) mod archives;
 pub(super) mod backups;
 mod batch;
+pub(super) mod customers;
 mod entering;
 pub(super) mod exec;
 pub(super) mod figures;
@@ -14,7 +15,9 @@ pub(super) mod host_servers;
 mod idle;
 pub(super) mod images;
 pub(super) mod networks;
+pub(super) mod new_customer;
 mod options;
+pub(super) mod partition_protection;
 pub(super) mod phones;
 pub(super) mod quotas;
 pub(super) mod repositories;
@@ -25,6 +28,7 @@ pub(super) mod snapshots;
 pub(super) mod storage;
 pub(super) mod switch;
 pub(super) mod tasks;
+pub(super) mod usage;
 pub(super) mod vps;
 
 use std::collections::BTreeSet;
@@ -72,6 +76,12 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<storage::PostPool>,
     SchemaGenerator::subschema_for::<storage::PatchPool>,
     SchemaGenerator::subschema_for::<quotas::PatchPartition>,
+    SchemaGenerator::subschema_for::<new_customer::PostPartition>,
+    SchemaGenerator::subschema_for::<customers::PostSuspension>,
+    SchemaGenerator::subschema_for::<partition_protection::PutPartitionCountries>,
+    SchemaGenerator::subschema_for::<partition_protection::PostPartitionUnblock>,
+    SchemaGenerator::subschema_for::<partition_protection::PostPartitionEntries>,
+    SchemaGenerator::subschema_for::<partition_protection::PostPartitionRemoval>,
     SchemaGenerator::subschema_for::<quotas::PutCapacity>,
     SchemaGenerator::subschema_for::<networks::PostNetwork>,
     SchemaGenerator::subschema_for::<networks::PatchNetwork>,
@@ -222,14 +232,61 @@ impl Call {
 
     /// Submits a command, and responds with the id of the task that the command has started.
     async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
-        respond::json(StatusCode::ACCEPTED, &self.start_task(command).await?)
+        let started = self.start_task(command).await?;
+        accepted(&started, &started)
     }
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
     async fn start_task(self, command: ComputeCommand) -> Result<VpsTaskStarted, ApiError> {
-        let (write, app) = (self.write()?, self.app);
-        start_task(&app, &write, command).await
+        let (write, app, within) = (self.write()?, std::sync::Arc::clone(&self.app), self.wait());
+        let started = start_task(&app, &write, command).await?;
+        Ok(await_task(&app, started, within).await)
     }
+
+    /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
+    async fn submit_power(self, vps: VpsId, command: ComputeCommand) -> Result<Response, ApiError> {
+        let (app, within) = (std::sync::Arc::clone(&self.app), self.wait());
+        let index = self.submit(CommandBody::compute(command)).await?;
+        let is_done = |views: &ReadModels| views.compute.vps(vps).is_none_or(|vps| is_settled(views, vps));
+        super::waiting::until(&app, within, is_done).await;
+        respond::written(StatusCode::OK, index)
+    }
+}
+
+/// Whether a server has reached the state that it was last told to have, or has failed to.
+fn is_settled(views: &ReadModels, vps: &projections::decide::Vps) -> bool {
+    use projections::decide::VpsState::{Failed, Running, Stopped};
+    matches!(views.compute.state_of(vps), Running | Stopped | Failed)
+}
+
+/// The answer to a request that has started a task, with that task as its `Location`.
+fn accepted(started: &VpsTaskStarted, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+    let mut response = respond::json(StatusCode::ACCEPTED, body)?;
+    let location = started.task.as_ref().and_then(|task| format!("/api/v1/vps-tasks/{task}").parse().ok());
+    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    Ok(response)
+}
+
+/// Waits until a task has ended and its server is in its wanted state, and says how the task stands.
+async fn await_task(app: &App, started: VpsTaskStarted, within: std::time::Duration) -> VpsTaskStarted {
+    let Some(id) = started.task.as_deref().and_then(JobId::parse) else { return started };
+    super::waiting::until(app, within, |views| is_task_done(views, id)).await;
+    let views = app.ports.reads.views();
+    let task = views.compute.job(id).map(|job| ComputeView::new(&views, views.last_accepted_at()).task(job));
+    VpsTaskStarted {
+        state: task.as_ref().map(|task| task.state.clone()),
+        problem: task.and_then(|task| task.problem),
+        ..started
+    }
+}
+
+fn is_task_done(views: &ReadModels, id: JobId) -> bool {
+    views.compute.job(id).is_none_or(|job| match &job.end {
+        Some((_, log_format::event::JobOutcome::Completed)) if job.work.target().is_none() => {
+            job.vps().and_then(|vps| views.compute.vps(vps)).is_none_or(|vps| is_settled(views, vps))
+        }
+        end => end.is_some(),
+    })
 }
 
 async fn start_task(
@@ -242,7 +299,7 @@ async fn start_task(
     let views = app.ports.reads.views();
     let job = views.compute.jobs().find(|job| job.command == write.id);
     let (task, vps) = (job.map(|job| job.id.to_string()), job.and_then(Job::vps).map(|id| id.to_string()));
-    Ok(VpsTaskStarted { log_index: index.get(), task, vps })
+    Ok(VpsTaskStarted { log_index: index.get(), task, vps, ..VpsTaskStarted::default() })
 }
 
 /// A bridge that the log calls missing may have been set up a moment ago.

@@ -94,6 +94,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     }
     permit(route.permission, call.caller()?)?;
     check_freshness(&call.app, route.permission, route.path, call.caller()?)?;
+    call.take_shared_parameters(route)?;
     if is_write {
         call.rights()?.need_to_write()?;
     }

@@ -1,7 +1,10 @@
 //! Why an address is blocked, or why not.
 
+use std::net::IpAddr;
+
 use log_format::event::{Privilege, RuleMode};
 use projections::read::LocalFacts;
+use projections::read::PartitionView;
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -9,13 +12,18 @@ use super::blocks::parse_address;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
+use crate::app::App;
 use crate::dto::block::Surroundings;
+use crate::dto::compute::PartitionAddress;
 use crate::dto::explanation::{Explained, Naming};
 use crate::error::ApiError;
 use crate::offline;
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/ip/{address}", |call| Box::pin(show(call))).may(Privilege::SipRead)];
+
+/// The most partitions whose own ruling an explanation shows.
+const MAX_PARTITIONS_SHOWN: usize = 16;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,20 +41,37 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return context.json(&offline::explanation(views, (address, port), now));
     }
     let reads = &call.app.ports.reads;
-    let (cluster, named) = (reads.cluster(), reads.named_by(address));
-    let (country, opened) = (reads.country_of(address), reads.opened());
-    let (is_partner, spared) = (reads.has_registered(address), reads.spared(address));
+    let (cluster, named, spared) = (reads.cluster(), reads.named_by(address), reads.spared(address));
+    let (here, rights) = (local_facts(&call.app, address), call.rights()?);
     let explained = context.view(|views| {
         let settings = views.settings.current();
-        let enforced: Vec<_> = named.iter().filter(|named| named.mode == RuleMode::Enforce).collect();
-        let quorum = usize::try_from(settings.feed_quorum).unwrap_or(usize::MAX);
-        let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);
-        let exclusion = views.hosts.get(cluster.this).and_then(|row| row.exclusion.clone());
-        let here = LocalFacts { feeds, country, is_partner, opened, exclusion };
+        let deciding = views.partitions_deciding(address, now).filter(|name| rights.reaches(name));
+        let ruled = deciding.take(MAX_PARTITIONS_SHOWN).map(|name| {
+            PartitionAddress::new(
+                name,
+                &PartitionView::new(views, name, now).ruling(address, &here),
+                here.country,
+            )
+        });
+        let partitions = ruled.collect();
         let around = Surroundings { threshold: settings.block_threshold, view: &cluster };
         let explanation = views.explain_with((address, port), here, now);
         let explained = (&explanation, spared, Naming::By(named));
-        Explained::new(explained, views, around).by_host(context.behind())
+        Explained::new(explained, views, around).by_host(context.behind()).in_partitions(partitions)
     });
     context.json(&explained)
+}
+
+/// What only this host knows of an address.
+pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
+    let reads = &app.ports.reads;
+    let (this, named) = (reads.cluster().this, reads.named_by(address));
+    let (country, opened, is_partner) =
+        (reads.country_of(address), reads.opened(), reads.has_registered(address));
+    let views = reads.views();
+    let enforced: Vec<_> = named.iter().filter(|named| named.mode == RuleMode::Enforce).collect();
+    let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
+    let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);
+    let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
+    LocalFacts { feeds, country, is_partner, opened, exclusion }
 }

@@ -53,6 +53,7 @@ mod summary;
 mod table;
 mod tasks;
 mod users;
+mod waiting;
 
 use std::sync::{Arc, PoisonError};
 
@@ -76,13 +77,17 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 58] = [
+const RESOURCES: [&[Route]; 62] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
     users::ROUTES,
     roles::ROUTES,
     partitions::ROUTES,
+    compute::new_customer::ROUTES,
+    compute::customers::ROUTES,
+    compute::partition_protection::ROUTES,
+    compute::usage::ROUTES,
     api_tokens::ROUTES,
     audit::ROUTES,
     summary::ROUTES,

@@ -118,7 +118,7 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
             "each_attack": choice.each_attack,
             "daily_summary": choice.daily_summary,
             "has_mail_server": views.mail.server.is_some(),
-            "may_choose": views.accounts.rights_of(&user, None).has(Privilege::SipRead),
+            "may_choose": views.accounts.rights_of(&user, None).need_in_own(Privilege::SipRead).is_ok(),
             "cluster_sends": { "each_attack": is_on && set.each_attack, "daily_summary": is_on && set.daily_summary },
         })
     }))

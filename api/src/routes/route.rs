@@ -33,6 +33,10 @@ pub(crate) struct Route {
     pub(crate) permission: Permission,
     pub(crate) audit: Audit,
     pub(crate) handler: Handler,
+    /// Whether `?partition=` narrows the answer to what that partition sees.
+    pub(crate) is_by_partition: bool,
+    /// Whether `?wait=` holds the answer back until the work is done.
+    pub(crate) can_wait: bool,
 }
 
 /// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
@@ -60,11 +64,34 @@ impl Route {
     }
 
     const fn new(method: Method, path: &'static str, audit: Audit, handler: Handler) -> Self {
-        Self { method, path, permission: Permission::UseHostShell, audit, handler }
+        Self {
+            method,
+            path,
+            permission: Permission::UseHostShell,
+            audit,
+            handler,
+            is_by_partition: false,
+            can_wait: false,
+        }
     }
 
     pub(super) const fn may(self, privilege: Privilege) -> Self {
         self.needs(Permission::Has(privilege))
+    }
+
+    /// For a customer, too, who gets what concerns own systems.
+    pub(super) const fn may_in_own(self, privilege: Privilege) -> Self {
+        self.needs(Permission::HasInOwn(privilege))
+    }
+
+    pub(super) const fn by_partition(mut self) -> Self {
+        self.is_by_partition = true;
+        self
+    }
+
+    pub(super) const fn waits(mut self) -> Self {
+        self.can_wait = true;
+        self
     }
 
     pub(super) const fn needs(mut self, permission: Permission) -> Self {

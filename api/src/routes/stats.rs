@@ -10,7 +10,6 @@ use warp::reply::Response;
 
 use super::attack_query::AttackQuery;
 use super::call::Call;
-use super::read_context::ReadContext;
 use super::route::Route;
 use crate::dto::attack::{CountryCount, RateBucket};
 use crate::dto::endpoint::{CustomerCount, EndpointCount, Named};
@@ -21,10 +20,16 @@ use crate::error::ApiError;
 const HOUR: u64 = 3_600;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/stats/endpoints", |call| Box::pin(endpoints(call))).may(Privilege::SipRead),
-    Route::get("/stats/customers", |call| Box::pin(customers(call))).may(Privilege::SipRead),
-    Route::get("/stats/countries", |call| Box::pin(countries(call))).may(Privilege::SipRead),
-    Route::get("/stats/rate", |call| Box::pin(rate(call))).may(Privilege::SipRead),
+    Route::get("/stats/endpoints", |call| Box::pin(endpoints(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_partition(),
+    Route::get("/stats/customers", |call| Box::pin(customers(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_partition(),
+    Route::get("/stats/countries", |call| Box::pin(countries(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_partition(),
+    Route::get("/stats/rate", |call| Box::pin(rate(call))).may_in_own(Privilege::SipRead).by_partition(),
 ];
 
 #[derive(Deserialize)]
@@ -60,7 +65,7 @@ async fn count<T: Serialize>(
     by: Dimension,
     show: fn((Shared, usize), &Endpoints) -> Option<T>,
 ) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
@@ -71,7 +76,7 @@ async fn count<T: Serialize>(
 }
 
 async fn customers(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
@@ -96,7 +101,7 @@ struct RateQuery {
 }
 
 async fn rate(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = AttackQuery::context(&mut call).await?;
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let RateQuery { seconds } = call.query()?;
     let seconds = seconds.unwrap_or(HOUR);

@@ -23,7 +23,7 @@ use crate::error::{ApiError, Code};
 use crate::proofs;
 
 /// How long the link of a user without a password works.
-const INVITATION: Duration = Duration::from_secs(24 * 3_600);
+pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
 /// How long a link works that replaces a password.
 const RESET: Duration = Duration::from_secs(15 * 60);
 

@@ -42,6 +42,13 @@ impl Figures for Meters {
         std::future::ready(Some(vec![self.figures()])).boxed()
     }
 
+    fn open_usage(
+        &self,
+        _: HostId,
+    ) -> BoxFuture<'_, Option<Vec<(HostId, projections::plan::meter::OpenDays)>>> {
+        std::future::ready(None).boxed()
+    }
+
     fn load(&self, _: HostId) -> BoxFuture<'_, HostLoad> {
         let processes = vec![HostProcess::default()];
         std::future::ready(HostLoad { processes, ..self.latest().host.clone() }).boxed()

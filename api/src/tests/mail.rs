@@ -135,7 +135,7 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
     put(&host.user("ana@a.net", "viewer", &[]).await, "/me/notifications", &wish(true)).await.ok();
     put(&host.user("ben@a.net", "viewer", &[]).await, "/me/notifications", &wish(false)).await.ok();
     let tenant = host.user("cy@a.net", "partition-admin", &["bank"]).await;
-    assert_eq!(put(&tenant, "/me/notifications", &wish(true)).await.status, 403);
+    put(&tenant, "/me/notifications", &wish(true)).await.ok();
     set_up(&host.local()).await;
     put(&host.local(), "/notifications", &json!({ "recipients": ["noc@a.net", "ben@a.net"] })).await.ok();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);

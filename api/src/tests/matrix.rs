@@ -33,6 +33,8 @@ fn expected(route: &Route) -> (&'static str, bool) {
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL, "AP"), false),
+        "partitions" if is_of_protection(route) => (by_method(VIEW, OPERATE), false),
+        "attacks" | "stats" | "usage" => (VIEW, false),
         "partitions" if is_read && has_object => (VIEW, false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
@@ -57,11 +59,17 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
             (by_method(VIEW, OPERATE), true)
         }
-        "summary" | "attacks" | "stats" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks"
-        | "processes" | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox"
-        | "webhook" => (by_method(VIEW, "A"), true),
+        "summary" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks" | "processes"
+        | "settings" | "geo" | "log" | "events" | "mail" | "notifications" | "outbox" | "webhook" => {
+            (by_method(VIEW, "A"), true)
+        }
         other => panic!("say who may call /{other}"),
     }
+}
+
+fn is_of_protection(route: &Route) -> bool {
+    let part = route.path.strip_prefix("/partitions/{partition}/").and_then(|rest| rest.split('/').next());
+    part.is_some_and(|part| ["blocks", "ip", "lists", "countries"].contains(&part))
 }
 
 fn enters_a_server(route: &Route) -> bool {
@@ -121,6 +129,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
             || (is_outside && path == "/partitions/{partition}")
+            || is_of_protection(route)
             || of_servers.iter().any(|name| path.contains(name))
             || (path.contains("{site}") && route.method != Method::PUT)
             || (route.method == Method::DELETE && removed.contains(&path))
@@ -185,11 +194,8 @@ async fn the_explanation_agrees_with_the_rights() {
                     let path = format!("/api/v1/access/explain?user={email}&action={action}&target={target}");
                     is_allowed |= client.get(&path).await.ok()["allowed"] == true;
                 }
-                assert_eq!(
-                    is_allowed,
-                    me["privileges"].as_array().unwrap().contains(&json!(action)),
-                    "{email} {action}"
-                );
+                let has = |list: &str| me[list].as_array().unwrap().contains(&json!(action));
+                assert_eq!(is_allowed, has("privileges") || has("partition_privileges"), "{email} {action}");
             }
         }
     }

@@ -150,10 +150,21 @@ impl World {
 
     /// A sensor reports an attack.
     pub(super) fn attack(&self, source: &str, user_agent: &[u8], evidence: Evidence) -> LogIndex {
+        self.attack_at(IpAddr::from([10, 1, 35, 18]), source, user_agent, evidence)
+    }
+
+    /// The same on another system.
+    pub(super) fn attack_at(
+        &self,
+        victim: IpAddr,
+        source: &str,
+        user_agent: &[u8],
+        evidence: Evidence,
+    ) -> LogIndex {
         let observed = AttackObserved {
             source: source.parse().unwrap(),
             source_port: 5_071,
-            victim: IpAddr::from([10, 1, 35, 18]),
+            victim,
             victim_port: 5_060,
             attack: AttackKind::Register,
             rule: Rule::BadRegistrations,

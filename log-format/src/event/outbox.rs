@@ -107,6 +107,21 @@ pub enum Topic {
         /// The position of one alert in that event; `None`: the message is about all of them.
         place: Option<u16>,
     },
+    /// The attack that begins the log entry, for the customer whose system it hit. This variant
+    /// needs log format level 13.
+    PartitionAttack {
+        /// The customer's partition.
+        partition: String,
+        /// The blocked source, or else the victim. No second mail about it follows for an hour.
+        group: IpAddr,
+    },
+    /// The attacks of one day on a customer's systems. This variant needs log format level 13.
+    PartitionSummary {
+        /// The customer's partition.
+        partition: String,
+        /// The day, counted from 1970-01-01.
+        day: u32,
+    },
 }
 
 named! {
@@ -125,8 +140,8 @@ impl Topic {
     /// The name in API, console and command line.
     pub const fn name(&self) -> &'static str {
         match self {
-            Self::Attack { .. } => "attack",
-            Self::Summary { .. } => "daily-summary",
+            Self::Attack { .. } | Self::PartitionAttack { .. } => "attack",
+            Self::Summary { .. } | Self::PartitionSummary { .. } => "daily-summary",
             Self::TokenCreated { .. } => "token-created",
             Self::TokenEnds { .. } => "token-ends",
             Self::Login { .. } => "login-details",

@@ -310,6 +310,10 @@ events! {
         0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
+        /// A partition was suspended, or is being removed.
+        0x0914 PartitionSuspended(PartitionSuspended), schema 1, Audit, level 13;
+        /// A partition was resumed.
+        0x0915 PartitionResumed(PartitionResumed), schema 1, Audit, level 13;
     }
     /// Alerts, mail settings, and the outbox of mails and webhook messages.
     Mail(MailEvent) in Box {
@@ -467,5 +471,19 @@ events! {
         0x0c3b WhereaboutsSet(WhereaboutsSet), schema 1, Audit, level 12;
         /// The cluster has the state that another one had backed up.
         0x0c3c StateRestored(StateRestored), schema 1, Audit, level 12;
+        /// A partition allows or denies a network at its own systems.
+        0x0c3d PartitionListed(PartitionListed), schema 1, Audit, level 13;
+        /// A network was removed from a list of a partition.
+        0x0c3e PartitionDelisted(PartitionDelisted), schema 1, Audit, level 13;
+        /// A blocked address reaches the systems of one partition.
+        0x0c3f PartitionUnblocked(PartitionUnblocked), schema 1, Audit, level 13;
+        /// The blocks of an address apply at a partition's systems again.
+        0x0c40 UnblockEnded(UnblockEnded), schema 1, Control, level 13;
+        /// A partition chose the countries that may reach its systems.
+        0x0c41 PartitionCountriesSet(PartitionCountriesSet), schema 1, Audit, level 13;
+        /// A network is offered to customers, or no longer.
+        0x0c42 NetworkOffered(NetworkOffered), schema 1, Audit, level 13;
+        /// What the servers of a host have used on one day.
+        0x0c43 UsageRecorded(UsageRecorded), schema 1, Control, level 13;
     }
 }

@@ -29,6 +29,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         failovers(),
         outside(),
         sites(),
+        customers(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -478,4 +479,42 @@ fn sites() -> Vec<Event> {
         SiteAllowlistSet { site: site(), networks: vec!["192.0.2.0/24".parse().expect("a network")] }.into(),
     ];
     defined.into_iter().chain(kept).chain(moved).chain(others).collect()
+}
+
+/// The kinds of level 13.
+fn customers() -> Vec<Event> {
+    let (partition, source) = (|| "city-bank".to_owned(), std::net::IpAddr::from([198, 51, 100, 7]));
+    let (list, network, note) = (AddressList::Allow, source.into(), Text::new(b"office"));
+    let countries = Country::read("DE").into_iter().collect();
+    let geo = GeoProtection { is_on: true, policy: GeoPolicy::Allow, countries };
+    let usage = Usage {
+        running_millis: 86_400_000,
+        cpu_micros: 2,
+        memory_kib_seconds: 3,
+        memory_limit_kib_seconds: 4,
+        disk_kib_seconds: 5,
+        backup_kib_seconds: 6,
+        received_bytes: 7,
+        sent_bytes: 8,
+        most_phones: Some(9),
+        most_calls: None,
+    };
+    let (servers, running) = (vec![ServerUsage { subject: subject(), until: AT, usage }], vec![subject().id]);
+    vec![
+        PartitionSuspended {
+            partition: partition(),
+            reason: "unpaid".to_owned(),
+            running,
+            is_removed: false,
+        }
+        .into(),
+        PartitionResumed { partition: partition() }.into(),
+        PartitionListed { partition: partition(), list, network, until: Some(AT), note }.into(),
+        PartitionDelisted { partition: partition(), list, network }.into(),
+        PartitionUnblocked { partition: partition(), source, until: AT }.into(),
+        UnblockEnded { source, partition: Some(partition()) }.into(),
+        PartitionCountriesSet { partition: partition(), geo }.into(),
+        NetworkOffered { name: "lan".to_owned(), partition: None, is_offered: true }.into(),
+        UsageRecorded { host: HostId::new(1), day: 20_454, month: 24_312, is_last: true, servers }.into(),
+    ]
 }

@@ -53,6 +53,13 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     let topics = Abuse::ALL.map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) }).into();
     let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
     events.push(("-abuse".to_owned(), MessagesQueued { topics, to }.into()));
+    let partition = || "city-bank".to_owned();
+    let topics = vec![
+        Topic::PartitionAttack { partition: partition(), group: v4(7) },
+        Topic::PartitionSummary { partition: partition(), day: 20_454 },
+    ];
+    let to = Addressees::Mail(vec!["ana@example.net".to_owned()]);
+    events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
     events.extend(standing().map(|event| (String::new(), event)));
     events
 }

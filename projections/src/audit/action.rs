@@ -103,6 +103,14 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::NetworkRemoved => ("network.remove", &[("name", "network")]),
         Kind::NetworkServicesSet => ("network.set-services", &[("name", "network")]),
         Kind::NetworkPolicySet => ("network.set-policy", &[("name", "network")]),
+        Kind::PartitionSuspended => ("partition.suspend", &[("partition", "partition")]),
+        Kind::PartitionResumed => ("partition.resume", &[("partition", "partition")]),
+        Kind::PartitionListed => ("partition.list-add", &[("network", "address")]),
+        Kind::PartitionDelisted => ("partition.list-remove", &[("network", "address")]),
+        Kind::PartitionUnblocked => ("partition.unblock", &[("source", "address")]),
+        Kind::PartitionCountriesSet => ("partition.set-countries", &[("partition", "partition")]),
+        Kind::NetworkOffered => ("network.offer", &[("network", "network")]),
+        Kind::UnblockEnded | Kind::UsageRecorded => return None,
         Kind::QuotasSet => ("partition.set-quotas", &[("partition", "partition")]),
         Kind::OverbookingSet => ("capacity.set-overbooking", &[]),
         Kind::CapacityMeasured | Kind::PoolJudged | Kind::PacketsFiltered => return None,
@@ -199,7 +207,14 @@ pub(super) fn partition_of_vps(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
     match &**event {
         ComputeEvent::VpsAdded(added) => Some(&added.profile.partition),
-        ComputeEvent::VpsChanged(changed) => Some(&changed.after.partition),
+        // The record of a move to another partition names both, so it is the provider's.
+        ComputeEvent::VpsChanged(changed) => {
+            Some(&changed.after.partition).filter(|after| **after == changed.before.partition)
+        }
+        ComputeEvent::PartitionListed(listed) => Some(&listed.partition),
+        ComputeEvent::PartitionDelisted(delisted) => Some(&delisted.partition),
+        ComputeEvent::PartitionUnblocked(unblocked) => Some(&unblocked.partition),
+        ComputeEvent::PartitionCountriesSet(set) => Some(&set.partition),
         ComputeEvent::VpsPowerSet(set) => Some(&set.subject.partition),
         ComputeEvent::VpsMoved(moved) => Some(&moved.subject.partition),
         ComputeEvent::VpsRemoved(removed) => Some(&removed.subject.partition),

@@ -236,6 +236,8 @@ pub(super) fn partitions(main: &Event, author: &Author<'_>) -> Vec<String> {
     match event {
         AccountEvent::PartitionCreated(event) => vec![event.partition.clone()],
         AccountEvent::PartitionRemoved(event) => vec![event.partition.clone()],
+        AccountEvent::PartitionSuspended(event) => vec![event.partition.clone()],
+        AccountEvent::PartitionResumed(event) => vec![event.partition.clone()],
         AccountEvent::RoleDefined(event) => {
             let before = event.before.as_ref().unwrap_or(&event.role);
             both(std::slice::from_ref(&before.partition), std::slice::from_ref(&event.role.partition))

@@ -109,7 +109,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 23;
+    pub(crate) const STATE_VERSION: u32 = 24;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -120,7 +120,13 @@ impl Model {
             self.standing.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             match event {
-                Event::Mail(_) | Event::Compute(_) | Event::Attack(AttackEvent::StandingSeen(_)) => {}
+                Event::Mail(_) | Event::Attack(AttackEvent::StandingSeen(_)) => {}
+                Event::Compute(event) => {
+                    // Else the next strike would end the unblock.
+                    if let log_format::event::ComputeEvent::PartitionUnblocked(unblocked) = &**event {
+                        self.strikes.forget(unblocked.source);
+                    }
+                }
                 // A note blocks no address, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
@@ -281,6 +287,11 @@ impl Model {
     /// Which sources have standing at which telephone system.
     pub fn standing(&self) -> &Standings {
         &self.standing
+    }
+
+    /// Which partition has which telephone system.
+    pub const fn owners(&self) -> super::Owners<'_> {
+        super::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
 
     /// The settings in force.

@@ -94,6 +94,37 @@ impl Writer<'_> {
         Some(if is_watching { mail.note(warning) } else { mail })
     }
 
+    /// The mail to a customer. It names no host, no server of others and no earlier attack.
+    pub(super) fn attack_for_customer(&self, entry: &Envelope) -> Option<RenderedMail> {
+        let Event::Attack(AttackEvent::Observed(observed)) = &entry.events.first()?.event else {
+            return None;
+        };
+        let Facts { source, victim, attack, rule, count } = Facts::of_attack(observed);
+        let action = entry.events.iter().find_map(|recorded| {
+            if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = &recorded.event {
+                self.action_texts_for_block(blocked, entry).into_iter().next()
+            } else if let Event::Denylist(DenylistEvent::AddressDenied(_)) = &recorded.event {
+                Some(format!("IP address {source} is blocked permanently; only your provider can end that"))
+            } else {
+                let is_again = recorded.event.kind() == log_format::event::Kind::UnblockEnded;
+                is_again.then(|| format!("IP address {source} was unblocked, and is blocked again"))
+            }
+        });
+        let [without_block, _] = action_texts_without_block(observed);
+        let lead =
+            format!("Palisade has detected an attack from {source} on your telephone system {victim}.");
+        let mail = self
+            .new_mail("SIP Attack Notification", entry.accepted_at, lead)
+            .with_subject_detail(&format!("{source} to {victim}"))
+            .fact("Method", method(attack))
+            .fact("Action", action.unwrap_or(without_block))
+            .fact("Reason", format!("It {}", describe_attack(rule, count)))
+            .fact("Account", observed.account.visible())
+            .fact("Country", observed.country.map(country_name).unwrap_or_default())
+            .fact("User Agent", observed.user_agent.visible());
+        Some(mail.link("If this is your office, unblock it", self.url("/protection")))
+    }
+
     /// The texts "Action" and "Action Note" for a block.
     fn action_texts_for_block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
         let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;

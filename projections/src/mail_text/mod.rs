@@ -73,6 +73,10 @@ impl<'a> Writer<'a> {
                 let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
                 Some(if *is_last { mail.note(attack::RATE_LIMIT_NOTE) } else { mail })
             }
+            Topic::PartitionAttack { .. } => self.attack_for_customer(entry?),
+            Topic::PartitionSummary { partition, day } => Some(
+                self.summary(Day(*day), context.attacks.as_ref()?, at).fact("Customer", visible(partition)),
+            ),
             Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
             Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
             Topic::Login { ordinal, .. } => {

@@ -34,11 +34,14 @@ impl DayOfAttacks {
     /// Counts the attacks of a day. That reads all of them, so call it with a copy of the log and
     /// on a thread of its own.
     pub fn count(log: AttackLog, calendar: Calendar, day: Day) -> Self {
+        Self::count_only(log, AttackFilter::default(), calendar, day)
+    }
+
+    /// The same for the attacks that match a filter.
+    pub fn count_only(log: AttackLog, filter: AttackFilter, calendar: Calendar, day: Day) -> Self {
         let (since, until) = (calendar.start_of(day), calendar.start_of(day.next()));
         let (mut attacks, mut rows) = (0, BTreeMap::new());
-        for row in
-            log.into_rows(AttackFilter::default().within(Some(since), Some(until)), AttackOrder::Oldest)
-        {
+        for row in log.into_rows(filter.within(Some(since), Some(until)), AttackOrder::Oldest) {
             attacks += 1;
             let key = (row.source, row.attack, row.victim);
             if rows.len() < MAX_ROWS || rows.contains_key(&key) {

@@ -25,6 +25,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 pub use self::pairs::MAX_PAIRS;
+use super::partitions::{self, PartitionRules, PartitionsChange};
 use crate::block_table::{network_of, networks_from};
 use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
 
@@ -47,6 +48,8 @@ pub struct FirewallPlan {
     pub allowed: BTreeSet<IpNet>,
     /// Never blocked: the cluster's own hosts.
     pub never_block: BTreeSet<IpNet>,
+    /// What partitions have decided for their own systems.
+    pub partitions: Vec<PartitionRules>,
     /// The cluster's settings for this host's kernel.
     pub terms: Terms,
 }
@@ -135,6 +138,8 @@ pub struct FirewallChange {
     pub allowed: BTreeMap<IpNet, Membership>,
     /// The whole never-block list, if it changed.
     pub never_block: Option<BTreeSet<IpNet>>,
+    /// What has changed of the partitions' rules. [`FirewallPlan::apply`] cannot follow it.
+    pub partitions: PartitionsChange,
     /// The settings, if they changed.
     pub terms: Option<Terms>,
 }
@@ -147,7 +152,18 @@ impl FirewallChange {
 
     /// Adds later changes; of two targets for the same entry the later one wins.
     pub fn merge(&mut self, later: Self) {
-        let Self { addresses, port_blocks, pairs, blocked_nets, denied, allowed, never_block, terms } = later;
+        let Self {
+            addresses,
+            port_blocks,
+            pairs,
+            blocked_nets,
+            denied,
+            allowed,
+            never_block,
+            partitions,
+            terms,
+        } = later;
+        self.partitions.merge(partitions);
         self.addresses.extend(addresses);
         self.port_blocks.extend(port_blocks);
         self.pairs = pairs.or_else(|| self.pairs.take());
@@ -170,6 +186,7 @@ impl FirewallPlan {
             denied,
             allowed,
             never_block,
+            partitions: _,
             terms,
         } = change;
         for (address, plan) in addresses {
@@ -234,6 +251,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
             .collect(),
         allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
         never_block: never_block(model),
+        partitions: partitions::rules(model.owners(), now),
         terms: Terms::of(model, host),
     };
     for address in model.addresses.blocks.addresses() {
@@ -277,6 +295,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         denied,
         allowed: list_difference(&from.allowed, &to.allowed),
         never_block: (from.never_block != to.never_block).then(|| to.never_block.clone()),
+        partitions: PartitionsChange { is_outdated: from.partitions != to.partitions, ..Default::default() },
         terms: (from.terms != to.terms).then(|| to.terms.clone()),
     }
 }
@@ -287,6 +306,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
     let now = envelope.accepted_at;
     let mut change = FirewallChange::default();
     for recorded in &envelope.events {
+        change.partitions.note(&recorded.event, &model.compute);
         match &recorded.event {
             Event::Attack(_) => {}
             Event::Denylist(event) => change.note_denylist(event, model, now),

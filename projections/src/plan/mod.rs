@@ -5,6 +5,8 @@ pub mod isolation;
 pub mod lapses;
 pub mod leases;
 pub mod manifests;
+pub mod meter;
+pub mod partitions;
 pub mod reconciler;
 pub mod remote;
 pub mod servers;

@@ -15,7 +15,7 @@ use log_format::ids::HostId;
 use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 34] = [
+const KEPT: [Kind; 40] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -27,6 +27,11 @@ const KEPT: [Kind; 34] = [
     Kind::FeedUnsubscribed,
     Kind::PartitionCreated,
     Kind::PartitionRemoved,
+    Kind::PartitionSuspended,
+    Kind::PartitionResumed,
+    Kind::PartitionListed,
+    Kind::PartitionDelisted,
+    Kind::PartitionCountriesSet,
     Kind::RoleDefined,
     Kind::RoleRemoved,
     Kind::UserCreated,
@@ -48,6 +53,7 @@ const KEPT: [Kind; 34] = [
     Kind::NetworkRemoved,
     Kind::NetworkServicesSet,
     Kind::NetworkPolicySet,
+    Kind::NetworkOffered,
     Kind::QuotasSet,
     Kind::OverbookingSet,
 ];
@@ -64,6 +70,12 @@ pub fn kept(mut event: Event, accounts: &Accounts, servers: &BTreeSet<IpNet>) ->
         && feed.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes())
     {
         return None;
+    }
+    // A restored cluster must not go on to delete the backups that it is made for.
+    if let Event::Account(account) = &mut event
+        && let AccountEvent::PartitionSuspended(suspended) = &mut **account
+    {
+        suspended.is_removed = false;
     }
     // Sign-ins are left out, so the codes that they have spent must not come back.
     if let Event::Account(account) = &mut event

@@ -43,6 +43,34 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let gives = set.policy.give.map_or("any address".to_owned(), |give| give.to_string());
             format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
         }
+        ComputeEvent::PartitionListed(listed) => {
+            let (network, list) = (crate::address::shown(&listed.network), listed.list.name());
+            format!("{network} is on the {list}list of {}.", named(&listed.partition))
+        }
+        ComputeEvent::PartitionDelisted(delisted) => {
+            let (network, list) = (crate::address::shown(&delisted.network), delisted.list.name());
+            format!("{network} was removed from the {list}list of {}.", named(&delisted.partition))
+        }
+        ComputeEvent::PartitionUnblocked(unblocked) => {
+            format!("{} was unblocked at the systems of {}.", unblocked.source, named(&unblocked.partition))
+        }
+        ComputeEvent::UnblockEnded(ended) => {
+            let partition = ended.partition.as_deref().map_or("every partition".to_owned(), named);
+            format!("The unblock of {} has ended for {partition}.", ended.source)
+        }
+        ComputeEvent::PartitionCountriesSet(set) => {
+            format!("The countries that may reach {} were changed.", named(&set.partition))
+        }
+        ComputeEvent::NetworkOffered(offered) => {
+            let partition = offered.partition.as_deref().map_or("all partitions".to_owned(), named);
+            let is = if offered.is_offered { "is" } else { "is no longer" };
+            format!("The network {} {is} offered to {partition}.", named(&offered.name))
+        }
+        ComputeEvent::UsageRecorded(recorded) => {
+            let (servers, day) =
+                (counted(recorded.servers.len() as u64, "server"), crate::decide::Day(recorded.day));
+            format!("The usage of {servers} of {} on {day} was recorded.", host(recorded.host))
+        }
         ComputeEvent::QuotasSet(set) => {
             let words = |(resource, amount): &(Resource, Option<u64>)| {
                 let amount =

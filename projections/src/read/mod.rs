@@ -42,6 +42,7 @@ pub use protection::history::{AttackHistory, MAX_ATTACK_COUNTS};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
 pub use protection::order::BlockKey;
+pub use protection::partition::{Cause, Outcome, PartitionBlock, PartitionView, Ruling as PartitionRuling};
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::sentence::moment;
 pub use protection::settings::{LastChange, SettingsView};
@@ -105,7 +106,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 22;
+    pub(crate) const STATE_VERSION: u32 = 23;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -213,6 +214,11 @@ impl ReadModels {
             Some(_) => Held { never, ..Held::default() },
             None => self.denylist.held(address, port, now),
         }
+    }
+
+    /// Which partition has which telephone system.
+    pub const fn owners(&self) -> crate::decide::Owners<'_> {
+        crate::decide::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
 
     /// The files beside the log that every host keeps, with their sizes.

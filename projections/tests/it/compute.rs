@@ -23,6 +23,7 @@ mod repositories;
 mod servers;
 mod sites;
 mod snapshots;
+mod usage;
 
 use copies::expect;
 use engine_protocol::Running;

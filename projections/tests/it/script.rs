@@ -390,8 +390,9 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         allowed,
         never_block,
         terms,
+        partitions,
     } = plan;
-    assert!(pairs.is_empty(), "scripts have no virtual servers");
+    assert!(pairs.is_empty() && partitions.is_empty(), "scripts have no virtual servers");
     let timed = |name: &str, (address, until): (&IpAddr, &Timestamp)| {
         format!("{name} {address} {}", end(Some(*until), now))
     };
@@ -415,9 +416,18 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
 
 /// Entries that the plan kept by changes alone still lacks.
 fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
-    let FirewallChange { addresses, port_blocks, pairs, blocked_nets, denied, allowed, never_block, terms } =
-        change;
-    assert_eq!((pairs, never_block, terms), (&None, &None, &None));
+    let FirewallChange {
+        addresses,
+        port_blocks,
+        pairs,
+        blocked_nets,
+        denied,
+        allowed,
+        never_block,
+        terms,
+        partitions,
+    } = change;
+    assert_eq!((pairs, never_block, terms, partitions), (&None, &None, &None, &Default::default()));
     let addresses = addresses.iter().map(|(address, plan)| match plan {
         AddressPlan::Free => format!("{address} free"),
         AddressPlan::SoftBlocked { until } => format!("{address} soft-block {}", end(Some(*until), now)),

@@ -118,15 +118,23 @@ impl BlockedSources {
         self.skipped
     }
 
-    /// Checks the source of a packet.
+    /// Checks the source of a packet. `passes` says whether the packet arrives in spite of a block.
     #[inline]
-    pub(super) fn check(&mut self, source: IpAddr, now: Timestamp) -> FirstCheck {
+    pub(super) fn check(
+        &mut self,
+        source: IpAddr,
+        now: Timestamp,
+        passes: impl FnOnce() -> bool,
+    ) -> FirstCheck {
         if self.switch == Switch::Off || self.table.len() == 0 {
             return FirstCheck::NotBlocked;
         }
         let Some(blocked) = self.table.get_mut(&source) else { return FirstCheck::NotBlocked };
         if blocked.until <= now {
             return FirstCheck::Expired;
+        }
+        if passes() {
+            return FirstCheck::NotBlocked;
         }
         self.skipped += 1;
         blocked.packets = blocked.packets.saturating_add(1);

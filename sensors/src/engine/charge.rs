@@ -255,7 +255,9 @@ impl Engine {
 
     /// Whether offences on this path are reported but never sanctioned.
     pub(super) fn is_excused(&self, path: Path) -> bool {
-        self.setting.is_allowed(path.source) || self.is_from_inside(path)
+        self.setting.is_allowed(path.source)
+            || self.is_from_inside(path)
+            || self.setting.policy.partitions.allows(path.source, path.victim)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not

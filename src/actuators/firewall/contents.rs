@@ -18,6 +18,10 @@ use super::sets::Family;
 /// router (DHCP, neighbour discovery).
 const BUILT_IN_NEVER_BLOCK: [&str; 5] = ["127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128", "fe80::/10"];
 
+/// The ranges of each country that a partition names, which neither overlap nor touch; under `None`
+/// those of all countries together.
+pub type CountryNetworks = BTreeMap<Option<log_format::event::Country>, Vec<(IpAddr, IpAddr)>>;
+
 /// Everything that the kernel shall hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Desired {
@@ -40,6 +44,8 @@ pub struct Desired {
     pub allowed: BTreeSet<IpNet>,
     /// Not dropped, whatever the other lists say: own addresses, peers, gateways.
     pub never_block: BTreeSet<IpNet>,
+    /// What partitions let through or drop at their own systems.
+    pub partitions: Vec<projections::plan::partitions::PartitionRules>,
     /// Flooded protected addresses, and until when unknown sources are rationed there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
     /// Addresses of blocklist feeds, dropped unless another list contains them; `None`: the kernel

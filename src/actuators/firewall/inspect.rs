@@ -8,6 +8,7 @@ use super::layout::Layout;
 use super::links::Link;
 use super::netlink::{Netlink, NetlinkError};
 use super::parse;
+use super::partition_script::is_of_partitions;
 use super::ranges::{Range, RangeEnd, Single, enclosed};
 use super::script::{self, CHAIN, MARK};
 use super::sets::SetId;
@@ -57,8 +58,11 @@ pub(super) fn standing(
     (coverage, links): (&Coverage, &[Link]),
 ) -> Result<Comparison, NetlinkError> {
     let place = place(layout);
-    let chains = netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
-    let sets = netlink.list(Verb::GetSet, place, parse::set)?;
+    let mut chains = netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
+    let mut sets = netlink.list(Verb::GetSet, place, parse::set)?;
+    // Those of partitions come and go, and are compared at each convergence.
+    chains.retain(|chain| !is_of_partitions(&chain.name));
+    sets.retain(|set| !is_of_partitions(&set.name));
     let counters: BTreeSet<String> = netlink
         .list(Verb::GetObject, place, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?
         .into_iter()

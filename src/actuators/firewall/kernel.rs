@@ -5,6 +5,7 @@ mod fast_path;
 mod feeds;
 mod momentary;
 mod pairs;
+mod partitions;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,6 +56,7 @@ pub(super) struct Kernel {
     countries: Countries,
     fast_path: FastPath,
     feeds: Feeds,
+    partitions: partitions::Partitions,
 }
 
 /// What passes before any drop, by family.
@@ -124,6 +126,7 @@ impl Kernel {
             countries: Countries::default(),
             fast_path: FastPath::default(),
             feeds: Feeds::default(),
+            partitions: partitions::Partitions::default(),
         };
         kernel.recall()?;
         kernel.ensure()?;
@@ -180,6 +183,8 @@ impl Kernel {
         self.lists = Lists::of(desired);
         self.passing = Passing::of(&self.lists);
         self.provisional.retain(|_, until| now < *until);
+        self.partitions.set_rules(&desired.partitions);
+        self.converge_partitions()?;
         self.home.retain(|_, until| now < *until);
         self.converge_countries().map_err(FirewallError::netlink("read the networks of countries"))?;
         let mut edits = Vec::new();
@@ -340,7 +345,8 @@ impl Kernel {
             Change::Unblock { address } => {
                 let address = address.to_canonical();
                 self.provisional.remove(&address);
-                for list in [List::Denied, List::Blocked, List::Provisional, List::Soft] {
+                for list in [List::Denied, List::Blocked, List::Provisional, List::PartlyBlocked, List::Soft]
+                {
                     batch.edit(list, address, Intent::Absent);
                 }
             }
@@ -367,7 +373,7 @@ impl Kernel {
     fn plan_block(&mut self, list: List, address: IpAddr, lasts: Duration, batch: &mut Batch) {
         let address = address.to_canonical();
         if self.provisional.remove(&address).is_some() {
-            batch.edit(List::Provisional, address, Intent::Absent);
+            batch.edit(self.list_for(List::Provisional, address), address, Intent::Absent);
         }
         self.plan_timed(list, (address, Single::new(address, 0)), lasts, batch);
     }
@@ -417,9 +423,16 @@ impl Kernel {
             return Granted::No;
         };
         let timeout = Some(timeout);
-        let set = SetId::new(list, Family::of(address));
+        let set = SetId::new(self.list_for(list, address), Family::of(address));
         batch.wanted.insert((set, single.into()), Intent::Held { timeout });
         Granted::Yes
+    }
+
+    /// The list that holds a block: one behind the rules of partitions, if one of them lets the
+    /// source through.
+    fn list_for(&self, list: List, address: IpAddr) -> List {
+        let is_block = matches!(list, List::Blocked | List::Provisional);
+        if is_block && self.partitions.passing.hold(address) { List::PartlyBlocked } else { list }
     }
 
     /// Compares the interval sets of a family with the lists. Removals precede additions, for they
@@ -449,10 +462,10 @@ impl Kernel {
     ) -> Vec<Refused> {
         let edit = |single: Single, want| Edit { set, range: single.into(), want };
         let before = edits.len();
-        let surplus = self
-            .mirror
-            .singles(set)
-            .filter(|(single, until)| !wanted.contains_key(single) && !ends_by_itself(set, until.since(now)));
+        let has_moved = |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
+        let surplus = self.mirror.singles(set).filter(|(single, until)| {
+            !wanted.contains_key(single) && (has_moved(single) || !ends_by_itself(set, until.since(now)))
+        });
         edits.extend(surplus.map(|(single, _)| edit(single, Want::Gone)));
         let freed = edits.len().saturating_sub(before);
         let mut room = self.mirror.room(set).saturating_add(freed);
@@ -483,7 +496,8 @@ impl Kernel {
                 return self.wanted_pairs(set, &desired.pairs, now);
             }
             List::Flooded => return momentary::flooded(set.family, &desired.flooded, now),
-            List::BlockedNets | List::Feeds | List::FeedNets => (&none, &none),
+            List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&none, &none),
+            List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
                 let denied = self.lists.denied_addresses(set.family);
                 return denied.map(|address| (Single::new(address, 0), None)).collect();
@@ -499,7 +513,10 @@ impl Kernel {
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
             let left = until.since(now).min(longest(set.list));
-            if Family::of(address) != set.family || self.passing.hold(address) {
+            if Family::of(address) != set.family
+                || self.passing.hold(address)
+                || self.list_for(set.list, address) != set.list
+            {
                 continue;
             }
             if let Some(timeout) = timeout(left) {
@@ -585,6 +602,7 @@ const fn longest(list: List) -> Duration {
         | List::Soft => LONGEST,
         List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => LONGEST,
         List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => LONGEST,
+        List::PartlyBlocked | List::OfCountry(_) => LONGEST,
         List::Probe => PROBE_LONGEST,
     }
 }

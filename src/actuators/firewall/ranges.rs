@@ -154,7 +154,11 @@ pub(super) struct Ranges {
 impl Ranges {
     /// Adds a network.
     pub(super) fn insert(&mut self, net: &IpNet) {
-        let mut whole = Range::of(net);
+        self.insert_range(Range::of(net));
+    }
+
+    /// Adds a range.
+    pub(super) fn insert_range(&mut self, mut whole: Range) {
         while let Some(near) = self.highest_from(whole.last.saturating_add(1))
             && whole.first <= near.last.saturating_add(1)
         {

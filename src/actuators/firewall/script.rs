@@ -7,7 +7,9 @@
 //!     0. drop    probe, over UDP (a test of this host, for seconds)
 //!     1. accept  allowed_nets   (the allowlist decides before every list that drops)
 //!     2. drop    blocked and provisional, to the ports that blocks close
-//!     3. drop    denied, denied_nets; then blocked_nets, to the ports that blocks close
+//!     3. drop    denied, denied_nets
+//!        jump    partitions     (their own lists and countries, if any partition has some)
+//!        drop    partly_blocked and blocked_nets, to the ports that blocks close
 //!     4. drop    narrow, to SIP ports over UDP and TCP
 //!     5. drop    soft, to SIP ports over UDP and TCP
 //!        drop    pairs, soft_pairs, narrow_pairs: as 2, 5 and 4, at one destination
@@ -35,6 +37,7 @@ use sha2::{Digest, Sha256};
 
 use super::coverage::Coverage;
 use super::layout::{DeviceName, Layout};
+use super::partition_script::{self, PARTITIONS};
 use super::ranges::{Range, address};
 use super::sets::{Family, Holds, List, Meter, SetId, Shape};
 use super::wire::Place;
@@ -90,7 +93,14 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         Shape::Strangers => is_awake(List::Flooded),
     };
     let sets = SetId::ALL.iter().filter(|set| set.list.woken_with().is_none_or(is_awake));
-    let mut rules: Vec<Rule> = sets.filter_map(|set| rule(*set, (&sip, &block))).collect();
+    let mut rules = Vec::new();
+    for set in sets {
+        if *set == SetId::new(List::PartlyBlocked, Family::V4) {
+            rules
+                .push(Rule { comment: format!("ask {PARTITIONS}"), statement: format!("jump {PARTITIONS}") });
+        }
+        rules.extend(rule(*set, (&sip, &block)));
+    }
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
     rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
     rules.extend(limits);
@@ -111,9 +121,12 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
             Rule { comment: format!("accept {name}"), statement: format!("{protocol} saddr @{name} accept") }
         }
         List::Denied | List::DeniedNets => drop_rule(name, &format!("{protocol} saddr @{name}"), ""),
-        List::Blocked | List::Provisional | List::BlockedNets | List::Feeds | List::FeedNets => {
-            drop_rule(name, &format!("{protocol} saddr @{name}"), block)
-        }
+        List::Blocked
+        | List::Provisional
+        | List::PartlyBlocked
+        | List::BlockedNets
+        | List::Feeds
+        | List::FeedNets => drop_rule(name, &format!("{protocol} saddr @{name}"), block),
         // Before connection tracking a later fragment has no port: it is no narrow block's.
         List::PortBlocks => {
             let source = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
@@ -129,7 +142,7 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
         List::PairPorts => {
             drop_rule(name, &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"), sip)
         }
-        List::Home | List::Flooded => return None,
+        List::Home | List::Flooded | List::OfCountry(_) => return None,
         List::Countries => {
             let home = SetId::new(List::Home, set.family).name();
             drop_rule(name, &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"), block)
@@ -210,7 +223,8 @@ fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
     }
 }
 
-const fn protocol(family: Family) -> &'static str {
+/// The header that has the addresses of a family.
+pub(super) const fn protocol(family: Family) -> &'static str {
     match family {
         Family::V4 => "ip",
         Family::V6 => "ip6",
@@ -228,7 +242,7 @@ fn named(ports: &str) -> String {
 }
 
 /// Ports as nft writes them.
-fn ports(ranges: &[PortRange]) -> String {
+pub(super) fn ports(ranges: &[PortRange]) -> String {
     let ranges: Vec<String> = ranges
         .iter()
         .map(|range| match (range.first, range.last) {
@@ -251,17 +265,17 @@ pub(super) const fn set_flags(set: SetId) -> u32 {
 /// Whether a set has a drop rule, and so a counter.
 pub(super) const fn counts(set: SetId) -> bool {
     match set.list {
-        List::Probe | List::AllowedNets | List::Home | List::Flooded => false,
+        List::Probe | List::AllowedNets | List::Home | List::Flooded | List::OfCountry(_) => false,
         List::Denied | List::DeniedNets | List::PortBlocks | List::Feeds | List::FeedNets => true,
         List::Blocked | List::BlockedNets | List::Provisional | List::Soft | List::Countries => true,
-        List::Pairs | List::SoftPairs | List::PairPorts => true,
+        List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked => true,
     }
 }
 
 /// The counters of the drop rules, in the order of decision.
 pub(super) fn counters() -> impl Iterator<Item = &'static str> {
     let sets = SetId::ALL.into_iter().filter(|set| counts(*set)).map(SetId::name);
-    sets.chain(Meter::ALL.into_iter().map(Meter::name))
+    sets.chain(Meter::ALL.into_iter().map(Meter::name)).chain(partition_script::COUNTERS)
 }
 
 /// Every set: its name, flags, bytes of a key, and size.
@@ -312,6 +326,12 @@ impl Script {
             ));
             self.line(format_args!("add counter {family} {table} {name}"));
         }
+        for name in partition_script::COUNTERS {
+            self.line(format_args!("add counter {family} {table} {name}"));
+        }
+        if layout.awake().contains(&List::PartlyBlocked) {
+            self.line(format_args!("add chain {family} {table} {PARTITIONS}"));
+        }
         self.line(format_args!("add chain {family} {table} {CHAIN}"));
         self.line(format_args!("flush chain {family} {table} {CHAIN}"));
         self.line(format_args!("delete chain {family} {table} {CHAIN}"));
@@ -340,7 +360,8 @@ impl Script {
         }
     }
 
-    fn set(&mut self, layout: &Layout, set: SetId) {
+    /// A set with its counter.
+    pub(super) fn set(&mut self, layout: &Layout, set: SetId) {
         let family = layout.family().name();
         let table = layout.table().get();
         let name = set.name();
@@ -359,7 +380,8 @@ impl Script {
         }
     }
 
-    fn line(&mut self, line: std::fmt::Arguments<'_>) {
+    /// One command.
+    pub(super) fn line(&mut self, line: std::fmt::Arguments<'_>) {
         // Writing to a text cannot fail.
         let _written = writeln!(self.text, "{line}");
     }

@@ -1,12 +1,16 @@
 //! The names, kinds and bounds of the kernel's sets.
 
+use log_format::event::Country;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 
 use projections::plan::firewall::MAX_PAIRS;
 
 /// Elements of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
 /// buckets when empty.
 const BLOCKED_SIZE: u32 = 262_144;
+/// Elements of a set of blocked sources that some partition allows or has unblocked.
+const PARTLY_BLOCKED_SIZE: u32 = 65_536;
 /// Elements of a set of unproven, soft-blocked sources: forged sources can fill this set and no
 /// other.
 const SOFT_SIZE: u32 = 65_536;
@@ -54,6 +58,12 @@ pub(super) enum List {
     PortBlocks,
     /// Dropped for a time.
     Blocked,
+    /// Blocked or provisionally blocked, and let through to the systems of some partition. With a
+    /// set of their own, the rules of partitions cost the other blocked sources nothing.
+    PartlyBlocked,
+    /// The networks of a country that a partition names; `None`: those of all countries. These
+    /// sets exist only while they are needed.
+    OfCountry(Option<Country>),
     /// Dropped at once by this host, until the cluster has decided.
     Provisional,
     /// Dropped on SIP ports only, for a time.
@@ -80,13 +90,13 @@ impl List {
     /// The list whose being awake gives this one its rules; `None`: it always has them.
     pub(super) const fn woken_with(self) -> Option<Self> {
         match self {
-            Self::Probe | Self::Flooded => Some(self),
+            Self::Probe | Self::Flooded | Self::PartlyBlocked => Some(self),
             Self::Pairs | Self::SoftPairs | Self::PairPorts => Some(Self::Pairs),
             Self::AllowedNets | Self::Denied | Self::DeniedNets | Self::BlockedNets | Self::PortBlocks => {
                 None
             }
             Self::Blocked | Self::Provisional | Self::Soft | Self::Feeds | Self::FeedNets => None,
-            Self::Home | Self::Countries => None,
+            Self::Home | Self::Countries | Self::OfCountry(_) => None,
         }
     }
 }
@@ -171,7 +181,7 @@ impl SetId {
     /// Every set, in the order of decision. Probes precede the allowlist, which holds this host's
     /// own addresses. Of the sets that drop, those with the cluster's blocks come first: floods
     /// come from there, and one more rule before them made each packet dearer.
-    pub(super) const ALL: [Self; 33] = [
+    pub(super) const ALL: [Self; 35] = [
         Self::new(List::Probe, Family::V4),
         Self::new(List::Probe, Family::V6),
         Self::new(List::AllowedNets, Family::V4),
@@ -184,6 +194,8 @@ impl SetId {
         Self::new(List::Denied, Family::V6),
         Self::new(List::DeniedNets, Family::V4),
         Self::new(List::DeniedNets, Family::V6),
+        Self::new(List::PartlyBlocked, Family::V4),
+        Self::new(List::PartlyBlocked, Family::V6),
         Self::new(List::BlockedNets, Family::V6),
         Self::new(List::PortBlocks, Family::V4),
         Self::new(List::PortBlocks, Family::V6),
@@ -213,8 +225,11 @@ impl SetId {
     }
 
     /// The set's name in the kernel; its drop counter has the same name.
-    pub(super) const fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match (self.list, self.family) {
+            (List::OfCountry(country), family) => name_of_country(country, family),
+            (List::PartlyBlocked, Family::V4) => "partly_blocked4",
+            (List::PartlyBlocked, Family::V6) => "partly_blocked6",
             (List::Probe, Family::V4) => "probe4",
             (List::Probe, Family::V6) => "probe6",
             (List::AllowedNets, Family::V4) => "allowed_nets4",
@@ -258,6 +273,8 @@ impl SetId {
             List::AllowedNets | List::DeniedNets | List::BlockedNets | List::FeedNets | List::Countries => {
                 Holds::Ranges
             }
+            List::OfCountry(_) => Holds::Ranges,
+            List::PartlyBlocked => Holds::TimedAddresses,
             List::Denied | List::Feeds => Holds::Addresses,
             List::Probe | List::PortBlocks => Holds::TimedPorts,
             List::Pairs | List::SoftPairs => Holds::TimedPairs,
@@ -294,15 +311,30 @@ impl SetId {
             List::Denied => DENIED_SIZE,
             List::PortBlocks => NARROW_SIZE,
             List::Blocked => BLOCKED_SIZE,
+            List::PartlyBlocked => PARTLY_BLOCKED_SIZE,
             List::Provisional => PROVISIONAL_SIZE,
             List::Soft => SOFT_SIZE,
             List::Pairs | List::SoftPairs | List::PairPorts => PAIRS_SIZE,
             List::Home => HOME_SIZE,
-            List::Countries => COUNTRIES_SIZE,
+            List::Countries | List::OfCountry(_) => COUNTRIES_SIZE,
             List::Probe => PROBE_SIZE,
             List::Flooded => FLOODED_SIZE,
         }
     }
+}
+
+/// The name of a country's set, such as `partitions_de4`.
+fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
+    static NAMES: LazyLock<Vec<[String; 2]>> = LazyLock::new(|| {
+        let codes = ('a'..='z').flat_map(|first| ('a'..='z').map(move |second| format!("{first}{second}")));
+        let codes = codes.chain(["known".to_owned()]);
+        codes.map(|code| [4, 6].map(|version| format!("partitions_{code}{version}"))).collect()
+    });
+    let place = country.map(<[u8; 2]>::from).map(|letters| {
+        letters.iter().fold(0, |place, letter| place * 26 + usize::from(letter.saturating_sub(b'A')))
+    });
+    let Some([v4, v6]) = place.and_then(|place| NAMES.get(place)).or(NAMES.last()) else { return "" };
+    if family == Family::V4 { v4 } else { v6 }
 }
 
 /// What there may be only so much of.

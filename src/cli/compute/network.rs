@@ -10,7 +10,7 @@ use crate::cli::print::plain;
 use crate::cli::table::all_pages;
 use crate::cli::{Failure, Format, ask};
 
-const TABLE: TableLayout<VpsNetwork, 13> = TableLayout {
+const TABLE: TableLayout<VpsNetwork, 14> = TableLayout {
     headings: [
         "NAME",
         "RANGE",
@@ -25,6 +25,7 @@ const TABLE: TableLayout<VpsNetwork, 13> = TableLayout {
         "VLAN",
         "GIVES",
         "OPEN TO",
+        "OFFERED TO",
     ],
     row: |network| {
         [
@@ -41,6 +42,7 @@ const TABLE: TableLayout<VpsNetwork, 13> = TableLayout {
             network.vlan.map(|vlan| vlan.to_string()).unwrap_or_default(),
             text_or_empty(network.give.as_ref()),
             plain(&network.open_to.join(",")),
+            plain(&network.offered_to.join(",")),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -51,7 +53,7 @@ pub(in crate::cli) enum Command {
     /// Add a network for virtual servers
     Add(Box<Add>),
     /// Change a network's name servers, NAT, given addresses or neighbours. It applies at once
-    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "reach_console"]))]
+    #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["give", "open_to", "offer_to", "reach_console"]))]
     Set {
         #[command(flatten)]
         network: NameArguments,
@@ -123,6 +125,10 @@ pub(in crate::cli) struct Policy {
     /// network of system
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     open_to: Option<Vec<String>>,
+    /// The partitions whose users may put their servers on this network of the provider, or all; ''
+    /// for none
+    #[arg(long, value_name = "A,B", value_delimiter = ',')]
+    offer_to: Option<Vec<String>>,
     /// Whether the network's servers may reach the hosts' console and API. At first they may not
     #[arg(long, value_parser = ["on", "off"])]
     reach_console: Option<String>,
@@ -132,6 +138,7 @@ impl Policy {
     fn added_to(&self, mut form: Value) -> Value {
         form["give"] = json!(self.give);
         form["open_to"] = json!(without_empty(self.open_to.as_ref()));
+        form["offered_to"] = json!(without_empty(self.offer_to.as_ref()));
         form["reaches_console"] = json!(self.reach_console.as_ref().map(|state| state == "on"));
         form
     }

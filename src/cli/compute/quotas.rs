@@ -30,9 +30,9 @@ const HOST_TABLE: TableLayout<HostCapacity, 6> = TableLayout {
     empty: "no host can have virtual servers",
 };
 
-/// The quotas of `partition set`.
+/// The quotas of `partition add` and `partition set`.
 #[derive(Args)]
-#[group(required = true, multiple = true)]
+#[group(id = "quotas", multiple = true)]
 pub(in crate::cli) struct Quotas {
     /// The most virtual servers
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
@@ -78,23 +78,32 @@ pub(in crate::cli) enum Capacity {
     },
 }
 
-pub(in crate::cli) fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
-    let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| json!(amount));
-    if let Some(Amount(Some(cpus))) = quotas.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
-    {
-        return Err(Failure::Usage(format!("'{cpus}' is no number of processors; use one such as 8 or 1.5")));
+impl Quotas {
+    /// The members of the request, for the quotas that are given.
+    pub(super) fn form(&self) -> Result<Map<String, Value>, Failure> {
+        let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| json!(amount));
+        if let Some(Amount(Some(cpus))) =
+            self.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
+        {
+            return Err(Failure::Usage(format!(
+                "'{cpus}' is no number of processors; use one such as 8 or 1.5"
+            )));
+        }
+        let members = [
+            ("servers", given(self.servers)),
+            ("memory_bytes", given(self.memory)),
+            ("cpus", self.cpus.map(|Amount(cpus)| json!(cpus))),
+            ("disk_bytes", given(self.disk)),
+            ("addresses", given(self.addresses)),
+            ("users", given(self.users)),
+            ("roles", given(self.roles)),
+        ];
+        Ok(members.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
     }
-    let members = [
-        ("servers", given(quotas.servers)),
-        ("memory_bytes", given(quotas.memory)),
-        ("cpus", quotas.cpus.map(|Amount(cpus)| json!(cpus))),
-        ("disk_bytes", given(quotas.disk)),
-        ("addresses", given(quotas.addresses)),
-        ("users", given(quotas.users)),
-        ("roles", given(quotas.roles)),
-    ];
-    let form: Map<_, _> =
-        members.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+}
+
+pub(in crate::cli) fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
+    let form = quotas.form()?;
     ask(host, "PATCH", &resource_path("partitions", partition), Some(&Value::Object(form)))?;
     println!("changed the quotas of {partition}");
     Ok(())
@@ -103,10 +112,24 @@ pub(in crate::cli) fn set(host: &Host, partition: &str, quotas: &Quotas) -> Resu
 pub(in crate::cli) fn show(host: &Host, partition: &str, format: DocumentFormat) -> Result<(), Failure> {
     let answer = ask(host, "GET", &resource_path("partitions", partition), None)?;
     match format {
-        DocumentFormat::Text => QUOTA_TABLE.print_text(&quota_rows(&parse_response(&answer)?)),
+        DocumentFormat::Text => print_partition(&parse_response(&answer)?),
         DocumentFormat::Json => println!("{answer:#}"),
     }
     Ok(())
+}
+
+fn print_partition(partition: &PartitionQuotas) {
+    QUOTA_TABLE.print_text(&quota_rows(partition));
+    if let Some(since) = &partition.suspended_since {
+        let reason = partition.reason.as_deref().filter(|reason| !reason.is_empty());
+        let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();
+        let state = if partition.state == "removing" { "being removed, and suspended" } else { "suspended" };
+        println!("\n{state} since {}{reason}", super::format_time(since));
+    }
+    let contents = partition.contents.as_ref().map(super::customers::contents_in_words).unwrap_or_default();
+    if !contents.is_empty() {
+        println!("\n{}", contents.join("\n"));
+    }
 }
 
 fn quota_rows(PartitionQuotas { quota, used, set, .. }: &PartitionQuotas) -> Vec<[String; 3]> {

@@ -29,7 +29,13 @@ pub(in crate::cli) enum Command {
     /// Make a virtual server and start it
     Create(Box<Create>),
     /// List the virtual servers
-    List(List),
+    List {
+        /// Only the servers of this partition
+        #[arg(long, value_name = "NAME", value_parser = crate::cli::client::named)]
+        partition: Option<String>,
+        #[command(flatten)]
+        list: List,
+    },
     /// Show a virtual server with its storage and its busiest processes
     Show {
         /// Output format
@@ -248,7 +254,8 @@ pub(in crate::cli) struct Set {
 }
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 9] = [
+const CHANGES: [&str; 10] = [
+    "partition",
     "memory",
     "cpus",
     "grace",
@@ -263,6 +270,9 @@ const CHANGES: [&str; 9] = [
 #[derive(Args)]
 #[group(skip)]
 struct Changes {
+    /// Give the server, with its snapshots and backups, to this partition
+    #[arg(long, value_name = "NAME")]
+    partition: Option<String>,
     /// The server's memory, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
@@ -311,8 +321,10 @@ fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
 pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Create(arguments) => create(arguments),
-        Command::List(List { format, host }) => {
-            let servers = all_pages(host, "/vps", "")?;
+        Command::List { partition, list: List { format, host } } => {
+            let filter =
+                partition.as_ref().map(|name| format!("&partition={}", crate::cli::client::escaped(name)));
+            let servers = all_pages(host, "/vps", &filter.unwrap_or_default())?;
             let lack =
                 if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
             shown::print_vps_list(&servers, lack.as_ref(), *format)
@@ -435,7 +447,7 @@ fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
     }
 }
 
-fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreated) {
+pub(super) fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreated) {
     let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
     accounts
@@ -467,6 +479,9 @@ fn change_settings(
         "time_zone": changes.time_zone,
         "exclude_from_backup": changes.exclude_from_backup,
     });
+    if let Some(partition) = &changes.partition {
+        form["partition"] = partition.as_str().into();
+    }
     if !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some() {
         let Vps { mut rules, bad_registrations_per_minute, .. } = get(host, &format!("{path}?usage=false"))?;
         rules.extend(changes.rule.iter().map(|(rule, mode)| (rule.clone(), mode.as_str().into())));

@@ -14,6 +14,7 @@ use log_format::event::HostRole;
 use log_format::ids::{HostId, VpsId};
 use node::Now;
 use projections::decide::Rejection;
+use projections::plan::meter::OpenDays;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
@@ -45,6 +46,7 @@ enum PeerRequest {
     /// the receiver fetches it, and answers `true` once it is stored.
     Offer(VpsId),
     Fetch(VpsId),
+    Usage,
 }
 
 pub(crate) struct FigureReports {
@@ -55,6 +57,8 @@ pub(crate) struct FigureReports {
     latest: Mutex<(Duration, Arc<LatestFigures>)>,
     /// The last load of each member that was asked, this host too.
     loads: Mutex<BTreeMap<HostId, (Now, HostLoad)>>,
+    /// The days that the log lacks: of this host, and of those whose copies it keeps.
+    usage: Mutex<Vec<(HostId, OpenDays)>>,
 }
 
 impl FigureReports {
@@ -65,11 +69,16 @@ impl FigureReports {
             store: Arc::new(Mutex::new(Store::new(&config.data))),
             latest: Mutex::default(),
             loads: Mutex::default(),
+            usage: Mutex::default(),
         }
     }
 
     pub(super) fn publish(&self, latest: LatestFigures) {
         *lock(&self.latest) = (self.host.clocks.now().monotonic, Arc::new(latest));
+    }
+
+    pub(super) fn publish_usage(&self, usage: Vec<(HostId, OpenDays)>) {
+        *lock(&self.usage) = usage;
     }
 
     /// Works with the files on a thread that may block.
@@ -91,6 +100,7 @@ impl FigureReports {
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
             Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
+            Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
             Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
             Ok(PeerRequest::Offer(vps)) => serde_json::to_vec(&self.take(from, vps).await.is_some()),
             Ok(PeerRequest::Fetch(vps)) => {
@@ -164,6 +174,16 @@ impl Figures for FigureReports {
             let reading = self.with_store(move |store| store.read(vps).points(step, now));
             let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
             Some(points.into_iter().map(|point| point.shown(step)).collect())
+        }
+        .boxed()
+    }
+
+    fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::Usage, ANSWER_TIMEOUT).await;
+            }
+            Some(lock(&self.usage).clone())
         }
         .boxed()
     }

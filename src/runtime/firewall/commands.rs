@@ -48,6 +48,7 @@ pub(crate) enum FirewallCommand {
     Countries {
         networks: Box<Networks>,
     },
+    PartitionCountries(actuators::firewall::CountryNetworks),
     Plan {
         plan: Box<FirewallPlan>,
         upto: LogIndex,
@@ -174,6 +175,11 @@ impl FirewallHandle {
     /// Replaces the networks that country blocks drop. Waits while the queue is full.
     pub(crate) fn countries(&self, networks: Networks) {
         let _ = self.sender.send(FirewallCommand::Countries { networks: Box::new(networks) }); // The process is stopping.
+    }
+
+    /// Replaces the networks of the countries that partitions name. Waits while the queue is full.
+    pub(crate) fn partition_countries(&self, networks: actuators::firewall::CountryNetworks) {
+        let _ = self.sender.send(FirewallCommand::PartitionCountries(networks)); // The process is stopping.
     }
 
     /// Converges the kernel with the whole plan.

@@ -47,6 +47,7 @@ enum Order<'a> {
     LoadFeeds,
     Relayout(Layout),
     SetCountries(Vec<(IpAddr, IpAddr)>),
+    SetPartitionCountries(Cow<'a, actuators::firewall::CountryNetworks>),
     StepCountries,
     FollowDevices,
     IsIntact,
@@ -129,6 +130,13 @@ impl FirewallProcess {
         self.ask(&Order::SetCountries(ranges))
     }
 
+    pub(crate) fn set_partition_countries(
+        &mut self,
+        networks: &actuators::firewall::CountryNetworks,
+    ) -> anyhow::Result<()> {
+        self.ask(&Order::SetPartitionCountries(Cow::Borrowed(networks)))
+    }
+
     pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
         self.ask(&Order::StepCountries)
     }
@@ -204,6 +212,9 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
             Order::SetCountries(ranges) => {
                 server.firewall.set_countries(ranges.into_iter());
                 server.answer(|_| Ok(()))
+            }
+            Order::SetPartitionCountries(networks) => {
+                server.answer(|firewall| firewall.set_partition_countries(networks.into_owned()))
             }
             Order::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
             Order::FollowDevices => server.answer(Firewall::follow_devices),

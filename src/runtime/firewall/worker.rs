@@ -88,6 +88,10 @@ struct FirewallWorker {
     rations: Rations,
     /// Networks that country blocks drop.
     countries: Box<Networks>,
+    /// Networks of the countries that partitions name.
+    partition_countries: actuators::firewall::CountryNetworks,
+    /// Whether the rules of partitions wait for the next plan.
+    awaits_partitions: bool,
     /// Since when they are being loaded into the kernel; `None`: all are there.
     loads_countries_since: Option<Duration>,
     /// Addresses that the log has released: sensors must treat them as new sources.
@@ -147,6 +151,8 @@ pub(crate) fn start(
         pairs: PairBlocks::default(),
         rations: Rations::default(),
         countries: Box::default(),
+        partition_countries: BTreeMap::new(),
+        awaits_partitions: false,
         loads_countries_since: None,
         released: Vec::new(),
         upto: LogIndex::new(0),
@@ -302,6 +308,7 @@ impl FirewallWorker {
                     self.countries = networks;
                     self.set_countries();
                 }
+                FirewallCommand::PartitionCountries(networks) => self.set_partition_countries(networks),
                 FirewallCommand::SetExemptions { networks } => {
                     self.never_block = networks;
                     self.ask_for_plan();
@@ -389,8 +396,10 @@ impl FirewallWorker {
         for &address in change.port_blocks.keys() {
             self.provisional.lift_ports(address);
         }
+        self.released.extend(&change.partitions.forgotten);
+        self.awaits_partitions |= change.partitions.is_outdated;
         // These are rare and affect everything: the whole plan is simpler.
-        if change.never_block.is_some() || change.terms.is_some() {
+        if change.never_block.is_some() || change.terms.is_some() || change.partitions.is_outdated {
             self.ask_for_plan();
         }
     }
@@ -418,7 +427,7 @@ impl FirewallWorker {
     }
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
-        self.is_plan_asked = false;
+        (self.is_plan_asked, self.awaits_partitions) = (false, false);
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_EVERY;
         self.counters.next = Duration::ZERO;
         let watching = why_watching(&plan.terms, self.host.identity.host);
@@ -437,6 +446,7 @@ impl FirewallWorker {
         let is_new = was_closed || has_mode_changed;
         if is_new {
             self.set_countries();
+            self.set_partition_countries(self.partition_countries.clone());
             if self.firewall.is_none() && self.may_drop() {
                 return;
             }
@@ -544,6 +554,7 @@ impl FirewallWorker {
             allowed: plan.allowed.clone(),
             never_block: plan.never_block.union(&self.never_block).copied().collect(),
             flooded: self.rations.current(now),
+            partitions: plan.partitions.clone(),
             feeds: self.feeds.clone(),
         };
         self.provisional.renew(&mut desired, now);
@@ -563,6 +574,19 @@ impl FirewallWorker {
         }
     }
 
+    fn set_partition_countries(&mut self, networks: actuators::firewall::CountryNetworks) {
+        self.partition_countries = networks;
+        match self
+            .firewall
+            .as_mut()
+            .map(|firewall| firewall.set_partition_countries(&self.partition_countries))
+        {
+            Some(Ok(())) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
+            Some(Err(error)) => self.fail(&error),
+            None => {}
+        }
+    }
+
     /// Loads a few networks at a time, so that no block waits for them.
     fn load_countries(&mut self) {
         let (Some(firewall), Some(since)) = (&mut self.firewall, self.loads_countries_since) else { return };
@@ -579,7 +603,7 @@ impl FirewallWorker {
     }
 
     fn note_enforced(&self) {
-        if self.failure.is_none() {
+        if self.failure.is_none() && !self.awaits_partitions {
             self.shared.enforce(self.upto);
         }
     }

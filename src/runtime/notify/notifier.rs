@@ -222,16 +222,20 @@ impl Notifier {
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
         let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
         let read = spawn_blocking(move || {
-            let Topic::Summary { day } = topic else {
+            let (Topic::Summary { day } | Topic::PartitionSummary { day, .. }) = topic else {
                 return Ok(RenderContext {
                     entry: Some(read_log_entry(&host, index)?),
                     ..RenderContext::default()
                 });
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
-            let log = host.views().attacks.clone();
+            let (log, mut filter) =
+                (host.views().attacks.clone(), projections::read::AttackFilter::default());
+            if let Topic::PartitionSummary { partition, .. } = &topic {
+                filter = filter.on(host.views().owners().systems(|owner| owner == partition));
+            }
             anyhow::Ok(RenderContext {
-                attacks: Some(DayOfAttacks::count(log, calendar, Day(day))),
+                attacks: Some(DayOfAttacks::count_only(log, filter, calendar, Day(day))),
                 ..RenderContext::default()
             })
         });

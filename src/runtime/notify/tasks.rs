@@ -46,7 +46,12 @@ impl BackgroundTask for MailTask {
             self.next_look = now + DUE_MAIL_CHECK_INTERVAL;
             let due = {
                 let views = host.views();
-                views.mail.due(&views.accounts, host.clocks.system())
+                let now = host.clocks.system();
+                [
+                    views.mail.due(&views.accounts, now),
+                    views.mail.partition_summaries_due(&views.accounts, now),
+                ]
+                .concat()
             };
             for topic in due.into_iter().take(MAX_MAILS_QUEUED_PER_CHECK) {
                 self.worker.queue(topic).await;

@@ -20,6 +20,8 @@ pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
     orders: FirewallHandle,
     known: Terms,
+    /// The countries that partitions name, and the database from which their networks are.
+    of_partitions: (Named, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
     next_count: Duration,
 }
@@ -28,6 +30,9 @@ struct Lookup {
     geo: Geo,
     host: Arc<HostHandle>,
 }
+
+/// Countries; `None` stands for all that the database knows.
+type Named = std::collections::BTreeSet<Option<log_format::event::Country>>;
 
 /// What the blocked networks depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +45,13 @@ impl CountryBlocks {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo, orders: FirewallHandle) -> Self {
         // A new firewall blocks no country.
         let known = Terms { protection: GeoProtection::default(), database: None };
-        Self { lookup: Arc::new(Lookup { geo, host }), orders, known, next_count: Duration::ZERO }
+        Self {
+            lookup: Arc::new(Lookup { geo, host }),
+            orders,
+            known,
+            of_partitions: Default::default(),
+            next_count: Duration::ZERO,
+        }
     }
 }
 
@@ -59,6 +70,18 @@ impl BackgroundTask for CountryBlocks {
             if moved.await.is_err() {
                 return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
+        }
+        let named = self.lookup.named_by_partitions();
+        let database = terms.database.filter(|_| !named.is_empty());
+        let wanted = (named, database);
+        if wanted != self.of_partitions {
+            let (lookup, orders, named) = (Arc::clone(&self.lookup), self.orders.clone(), wanted.0.clone());
+            let moved =
+                tokio::task::spawn_blocking(move || orders.partition_countries(lookup.networks_of(named)));
+            if moved.await.is_err() {
+                return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
+            }
+            self.of_partitions = wanted;
         }
         self.known = terms;
         if self.next_count <= now {
@@ -80,6 +103,24 @@ impl Lookup {
         let views = self.host.views();
         let protection = views.settings.current().geo.clone();
         Terms { protection, database: self.geo.now().database.map(|database| database.file.digest) }
+    }
+
+    /// A partition that allows countries drops all others that are known.
+    fn named_by_partitions(&self) -> Named {
+        let views = self.host.views();
+        let chosen = views.compute.partition_lists().map(|(_, lists)| &lists.geo).filter(|geo| geo.is_on);
+        chosen.flat_map(actuators::firewall::sets_of_countries).collect()
+    }
+
+    fn networks_of(&self, named: Named) -> actuators::firewall::CountryNetworks {
+        let Some(database) = self.geo.now().database else { return Default::default() };
+        let ranges = |wanted: Option<_>| {
+            let Networks { v4, v6 } =
+                database.countries.networks(|country| wanted.is_none_or(|one| one == country));
+            let v4 = v4.into_iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
+            v4.chain(v6.into_iter().map(|range| ((*range.start()).into(), (*range.end()).into()))).collect()
+        };
+        named.into_iter().map(|country| (country, ranges(country))).collect()
     }
 
     /// The networks to block. Addresses of unknown countries pass.

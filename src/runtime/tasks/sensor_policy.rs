@@ -20,6 +20,8 @@ use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
 const VICINITY_EVERY: Duration = Duration::from_secs(30);
+/// How often the lists of partitions are read for entries that have ended, and for new names.
+const PASSES_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of the machine's addresses that the sensors know; they search the list.
 const MAX_ADDRESSES: usize = 256;
 
@@ -34,6 +36,8 @@ pub(crate) struct SensorPolicy {
     pub(crate) protected: Vec<IpNet>,
     pub(crate) surroundings: Surroundings,
     pub(crate) servers: Servers,
+    /// What partitions let through, with the state's revision and the period from which that is.
+    pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
     /// Where this machine is, and when that is read again.
     pub(crate) vicinity: (Vicinity, Duration),
     /// The MAC addresses of its guests, and when they are read again.
@@ -77,10 +81,16 @@ impl BackgroundTask for SensorPolicy {
                     views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
                 self.servers = Servers::of(&views.compute, &hosts);
             }
+            let now = self.host.clocks.now();
+            let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_EVERY.as_secs());
+            if self.passes.1 != age {
+                self.passes =
+                    (passes_of(projections::plan::partitions::rules(views.owners(), now.wall)), age);
+            }
             views.settings.current().clone()
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
-        let policy = Policy { vicinity: self.vicinity(), ..policy };
+        let policy = Policy { vicinity: self.vicinity(), partitions: self.passes.0.clone(), ..policy };
         let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
         let guests = self.guests();
         let followed = self.sensors.service.follow(&self.host);
@@ -88,4 +98,15 @@ impl BackgroundTask for SensorPolicy {
         // Partners are read at most this often, so the last change may still wait.
         TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
     }
+}
+
+fn passes_of(
+    rules: Vec<projections::plan::partitions::PartitionRules>,
+) -> sensors::partitions::PartitionPasses {
+    let ends = |ranges: Vec<projections::spans::AddressRange>| {
+        ranges.iter().map(|range| (range.first, range.last)).collect()
+    };
+    sensors::partitions::PartitionPasses::new(
+        rules.into_iter().map(|own| (ends(own.systems), ends(own.allowed), own.unblocked)),
+    )
 }

@@ -34,6 +34,8 @@ pub struct VpsNetwork {
     pub open_to: Vec<String>,
     /// Whether the network's servers may reach the console and the API of the hosts.
     pub reaches_console: bool,
+    /// The partitions whose users may put their servers on it, or only `all`.
+    pub offered_to: Vec<String>,
     pub servers: usize,
     pub next_free_address: Option<String>,
 }
@@ -48,6 +50,29 @@ pub struct MissingBridge {
 }
 
 impl ComputeView<'_> {
+    /// A network of the provider as a customer sees it: without what would tell of neighbours.
+    pub(crate) fn offered_network(
+        self,
+        network: &log_format::event::VpsNetwork,
+        rights: &projections::decide::Rights,
+    ) -> VpsNetwork {
+        let is_own = |vps: &&Vps| {
+            rights.reaches(&vps.profile.partition)
+                && vps.profile.addresses().any(|own| network.range.contains(&own.address))
+        };
+        let mut shown = self.network(network);
+        shown.offered_to.retain(|name| name == "all" || rights.reaches(name));
+        let servers = self.compute.servers().filter(is_own).count();
+        VpsNetwork {
+            servers,
+            open_to: Vec::new(),
+            give: None,
+            decoys: false,
+            next_free_address: None,
+            ..shown
+        }
+    }
+
     pub(crate) fn network(self, network: &event::VpsNetwork) -> VpsNetwork {
         let lacking = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
@@ -73,6 +98,10 @@ impl ComputeView<'_> {
             give: policy.give.map(|give| give.to_string()),
             open_to: policy.open_to,
             reaches_console: policy.reaches_console,
+            offered_to: match self.compute.offer_of(network) {
+                log_format::event::ImageOffer::All => vec!["all".to_owned()],
+                log_format::event::ImageOffer::Partitions(names) => names,
+            },
             servers: self.compute.servers().filter(is_there).count(),
             next_free_address: next_free.map(|address| address.to_string()),
         }

@@ -19,6 +19,13 @@ pub struct PartitionQuotas {
     pub used: Amounts,
     /// The quotas that the provider has set. The others have their defaults.
     pub set: Vec<String>,
+    /// active, suspended or removing.
+    pub state: String,
+    pub suspended_since: Option<super::Time>,
+    /// Why it is suspended. Only for the provider, as is the next.
+    pub reason: Option<String>,
+    /// What goes when it is removed with its contents.
+    pub contents: Option<super::PartitionContents>,
 }
 
 /// An amount of everything that a quota limits.
@@ -85,6 +92,35 @@ impl ComputeView<'_> {
             quota: Amounts::of(|resource| self.compute.quota(partition, resource)),
             used: Amounts::of(used).unwrap_or_default(),
             set: set.map(|resource| resource.name().to_owned()).collect(),
+            state: self.partition_state(partition).to_owned(),
+            suspended_since: self
+                .views
+                .accounts
+                .suspension(partition)
+                .map(|suspension| suspension.since.into()),
+            reason: None,
+            contents: None,
+        }
+    }
+
+    /// The same with what only the provider sees.
+    pub(crate) fn customer(self, partition: &str) -> PartitionQuotas {
+        let accounts = &self.views.accounts;
+        PartitionQuotas {
+            reason: accounts.suspension(partition).map(|suspension| suspension.reason.clone()),
+            contents: Some(super::PartitionContents::new(
+                &self.compute.contents(accounts, partition, self.now),
+            )),
+            ..self.quotas(partition)
+        }
+    }
+
+    pub(crate) fn partition_state(self, partition: &str) -> &'static str {
+        match self.views.accounts.suspension(partition) {
+            Some(suspension) if suspension.is_removed => "removing",
+            Some(_) => "suspended",
+            None if self.views.accounts.has_partition(partition) => "active",
+            None => "removed",
         }
     }
 

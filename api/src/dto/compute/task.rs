@@ -109,6 +109,10 @@ pub struct VpsTaskStarted {
     pub log_index: u64,
     pub task: Option<String>,
     pub vps: Option<String>,
+    /// The task's state at the time of the answer. With `wait` it may have ended.
+    pub state: Option<String>,
+    /// Why the task has failed.
+    pub problem: Option<VpsProblem>,
 }
 
 /// The response to the creation of a server.

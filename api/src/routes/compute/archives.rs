@@ -8,7 +8,6 @@ use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
-use http::StatusCode;
 use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
 use log_format::ids::JobId;
 use projections::decide::{
@@ -26,7 +25,6 @@ use super::{find_host, find_point, start_task};
 use crate::dto::compute::VpsTaskStarted;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
-use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
@@ -124,7 +122,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         if started.is_err() {
             discard_rest(parts);
         }
-        respond::json(StatusCode::ACCEPTED, &started.map_err(ApiError::closing)?)
+        let started = started.map_err(ApiError::closing)?;
+        super::accepted(&started, &started)
     };
     tokio::spawn(work).await.map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
 }

@@ -27,9 +27,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/datasets", |call| Box::pin(add_dataset(call))).may(Privilege::ReplicationEdit),
     Route::delete("/datasets/{dataset}", |call| Box::pin(remove_dataset(call)))
         .may(Privilege::ReplicationEdit),
-    Route::get("/backups", |call| Box::pin(list_backups(call))).may(Privilege::VpsRead),
-    Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call))).may(Privilege::VpsEdit),
-    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::VpsEdit),
+    Route::get("/backups", |call| Box::pin(list_backups(call))).may(Privilege::VpsRead).by_partition(),
+    Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call)))
+        .may(Privilege::VpsEdit)
+        .waits(),
+    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::VpsEdit).waits(),
     Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
 ];
 

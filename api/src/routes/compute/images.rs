@@ -16,7 +16,7 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/images", |call| Box::pin(list_images(call))).may(Privilege::VpsRead),
-    Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit),
+    Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit).waits(),
     Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
     Route::delete("/images/{image}", |call| Box::pin(remove_image(call))).may(Privilege::StorageEdit),
 ];

@@ -4,8 +4,11 @@ use std::net::IpAddr;
 
 use http::StatusCode;
 use ipnet::IpNet;
+use log_format::event::ImageOffer;
 use log_format::event::{AddressSpan, NetworkPolicy, NetworkServices, Privilege, VpsNetwork};
-use projections::decide::{ComputeCommand, NetworkChange, PolicyChange, SYSTEM, plain_name, quoted};
+use projections::decide::{
+    CommandBody, ComputeCommand, NetworkChange, NetworkOffer, PolicyChange, SYSTEM, plain_name, quoted,
+};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -17,7 +20,7 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/networks", |call| Box::pin(list_networks(call))).may(Privilege::VpsRead),
+    Route::get("/networks", |call| Box::pin(list_networks(call))).may(Privilege::VpsRead).by_partition(),
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
     Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
     Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
@@ -27,9 +30,22 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, page, now) = (call.rights()?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
-        let own = views.compute.networks().filter(|network| rights.reaches(&network.partition));
+        let is_offered = |network: &VpsNetwork| {
+            network.partition == SYSTEM
+                && views
+                    .accounts
+                    .partitions()
+                    .any(|name| rights.reaches(name) && views.compute.is_offered(network, name))
+        };
+        let own = views
+            .compute
+            .networks()
+            .filter(|network| rights.reaches(&network.partition) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate(shown, own.collect(), page, |network| shown.network(network))
+        paginate(shown, own.collect(), page, |network| match rights.reaches(&network.partition) {
+            true => shown.network(network),
+            false => shown.offered_network(network, rights),
+        })
     }))
 }
 
@@ -62,6 +78,10 @@ pub(super) struct PostNetwork {
     /// Whether the network's servers may reach the console and the API of the hosts.
     #[serde(default)]
     reaches_console: bool,
+    /// The partitions whose users may put their servers on this network of the provider, or only
+    /// `all`.
+    #[serde(default)]
+    offered_to: Vec<String>,
 }
 
 /// Reads the addresses that a network gives; an empty text means all.
@@ -84,6 +104,30 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
     typed.iter().map(|typed| parse_field("dns", typed, "an address such as 9.9.9.9")).collect()
 }
 
+/// Refuses what the leader would, so that no network is added without its offer.
+fn offer_command(call: &Call, network: &VpsNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
+    let offer = parse_offer(typed);
+    let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_partition(name);
+    if let ImageOffer::Partitions(names) = &offer
+        && let Some(unknown) = names.iter().find(is_unknown)
+    {
+        let advice = format!("{} is no partition; `palisade partition list` shows them", quoted(unknown));
+        return Err(ApiError::invalid_field("offered_to", advice));
+    }
+    if network.partition != SYSTEM {
+        return Err(ApiError::invalid_field(
+            "offered_to",
+            "only networks of the partition system are offered",
+        ));
+    }
+    Ok(ComputeCommand::OfferNetwork(NetworkOffer(network.name.clone(), offer)))
+}
+
+fn parse_offer(typed: Vec<String>) -> ImageOffer {
+    let names = partition_names(typed);
+    if names == ["all"] { ImageOffer::All } else { ImageOffer::Partitions(names) }
+}
+
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let PostNetwork {
         name,
@@ -98,6 +142,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         give,
         open_to,
         reaches_console,
+        offered_to,
     } = call.json().await?;
     let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
     let policy = NetworkPolicy { vlan, give, open_to: partition_names(open_to), reaches_console };
@@ -114,10 +159,14 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         range,
         has_decoys: decoys,
     };
-    let app = call.app.clone();
+    let (write, app) = (call.write()?, call.app.clone());
+    let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
     let added = call
         .submit_compute(StatusCode::CREATED, ComputeCommand::add_network(network, services, policy))
         .await?;
+    if let Some(offer) = offer {
+        write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
+    }
     // Have the hosts report now: their existing bridges and routes decide whether they create the
     // network's bridge themselves.
     let hosts = Vec::from_iter(hosts_for_servers(&app.ports.reads.views()));
@@ -143,10 +192,13 @@ pub(super) struct PatchNetwork {
     open_to: Option<Vec<String>>,
     /// Whether the network's servers may reach the console and the API of the hosts.
     reaches_console: Option<bool>,
+    /// The partitions whose users may put their servers on this network of the provider, or only
+    /// `all`.
+    offered_to: Option<Vec<String>>,
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchNetwork { decoys, dns, nat, give, open_to, reaches_console } = call.json().await?;
+    let PatchNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to } = call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
     let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
     let change = NetworkChange {
@@ -155,6 +207,14 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         has_nat: nat,
     };
     let name = call.path_value("name").to_owned();
+    if let Some(typed) = offered_to {
+        let offer = ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed)));
+        if (&change, &policy) == (&NetworkChange::default(), &PolicyChange::default()) {
+            return call.submit_compute(StatusCode::OK, offer).await;
+        }
+        let (write, app) = (call.write()?, call.app.clone());
+        write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
+    }
     call.submit_compute(StatusCode::OK, ComputeCommand::change_network(name, change, policy)).await
 }
 

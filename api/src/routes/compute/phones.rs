@@ -24,7 +24,7 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::VpsRead),
-    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::VpsRead),
+    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::VpsRead).by_partition(),
 ];
 
 /// The most phones that a search takes from one host.

@@ -28,7 +28,10 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let (rights, name, now) = (call.rights()?, plain_name(call.path_value("partition")), context.now());
     let shown = context.view(|views| {
         let is_own = views.accounts.has_partition(&name) && rights.reaches(&name);
-        is_own.then(|| ComputeView::new(views, now).quotas(&name))
+        let shown = ComputeView::new(views, now);
+        let is_provider =
+            rights.has(Privilege::PartitionEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
+        is_own.then(|| if is_provider { shown.customer(&name) } else { shown.quotas(&name) })
     });
     context.json(&shown.ok_or(Refused::NotFound("partition", name))?)
 }
@@ -54,24 +57,34 @@ pub(super) struct PatchPartition {
     roles: Option<Option<u64>>,
 }
 
-async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } =
-        call.json().await?;
-    if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
-        let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
-        return Err(ApiError::invalid_field("cpus", advice));
+impl PatchPartition {
+    /// The quotas that are given.
+    pub(super) fn read(self) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
+        let Self { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } = self;
+        if let Some(Some(cpus)) =
+            cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus)))
+        {
+            let advice =
+                format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
+            return Err(ApiError::invalid_field("cpus", advice));
+        }
+        let quotas = [
+            (Resource::Servers, servers),
+            (Resource::Memory, memory_bytes),
+            (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
+            (Resource::Disk, disk_bytes),
+            (Resource::Addresses, addresses),
+            (Resource::Users, users),
+            (Resource::Roles, roles),
+        ];
+        let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
+        Ok(given.collect())
     }
-    let quotas = [
-        (Resource::Servers, servers),
-        (Resource::Memory, memory_bytes),
-        (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
-        (Resource::Disk, disk_bytes),
-        (Resource::Addresses, addresses),
-        (Resource::Users, users),
-        (Resource::Roles, roles),
-    ];
-    let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
-    let command = ComputeCommand::SetQuotas(plain_name(call.path_value("partition")), given.collect());
+}
+
+async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
+    let quotas = call.json::<PatchPartition>().await?.read()?;
+    let command = ComputeCommand::SetQuotas(plain_name(call.path_value("partition")), quotas);
     call.submit_compute(StatusCode::OK, command).await
 }
 

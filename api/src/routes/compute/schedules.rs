@@ -46,7 +46,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 /// How many recovery points of each server a job keeps if the request gives no number.
-const DEFAULT_RECOVERY_POINTS_KEPT: u16 = 2;
+pub(super) const DEFAULT_RECOVERY_POINTS_KEPT: u16 = 2;
 /// The most servers whose size is fetched for an estimate. The rest are assumed to be average.
 const MAX_SERVERS_SAMPLED_FOR_SIZE: usize = 32;
 

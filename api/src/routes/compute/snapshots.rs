@@ -12,10 +12,10 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/snapshots", |call| Box::pin(take_snapshot(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/snapshots", |call| Box::pin(take_snapshot(call))).may(Privilege::VpsEdit).waits(),
     Route::delete("/vps/{vps}/snapshots/{label}", |call| Box::pin(remove_snapshot(call)))
         .may(Privilege::VpsEdit),
-    Route::post("/vps/{vps}/rollback", |call| Box::pin(roll_back(call))).may(Privilege::VpsEdit),
+    Route::post("/vps/{vps}/rollback", |call| Box::pin(roll_back(call))).may(Privilege::VpsEdit).waits(),
 ];
 
 #[derive(Deserialize)]

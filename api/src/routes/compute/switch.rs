@@ -16,11 +16,12 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).may(Privilege::VpsRead),
-    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::VpsTakeover),
-    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover),
-    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover),
+    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::VpsTakeover).waits(),
+    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::VpsTakeover).waits(),
+    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::VpsTakeover).waits(),
     Route::post("/vps/{vps}/drill", |call| Box::pin(test_boot_recovery_point(call)))
-        .may(Privilege::VpsTakeover),
+        .may(Privilege::VpsTakeover)
+        .waits(),
 ];
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {

@@ -19,8 +19,8 @@ use crate::routes::users::present;
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps-tasks", |call| Box::pin(list_tasks(call))).may(Privilege::VpsRead),
-    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::VpsRead),
+    Route::get("/vps-tasks", |call| Box::pin(list_tasks(call))).may(Privilege::VpsRead).by_partition(),
+    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::VpsRead).waits(),
     // The cancel command also checks for the privilege that was needed to start the task.
     Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::VpsOperate),
 ];
@@ -61,6 +61,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
 async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (id, app) = (task_from_path(&call)?, call.app.clone());
+    crate::routes::waiting::until(&app, call.wait(), |views| super::is_task_done(views, id)).await;
     let health = fetch_calls(&app, |job| job.id == id).await;
     let (progress, now) = (fetch_task_progress(&app, |job| job.id == id).await, context.now());
     let task = context.view(|views| {

@@ -29,15 +29,15 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps", |call| Box::pin(list_vps(call))).may(Privilege::VpsRead),
-    Route::post("/vps", |call| Box::pin(create_vps(call))).may(Privilege::VpsEdit),
+    Route::get("/vps", |call| Box::pin(list_vps(call))).may(Privilege::VpsRead).by_partition(),
+    Route::post("/vps", |call| Box::pin(create_vps(call))).may(Privilege::VpsEdit).waits(),
     Route::get("/vps/{vps}", |call| Box::pin(show_vps(call))).may(Privilege::VpsRead),
     Route::patch("/vps/{vps}", |call| Box::pin(change_vps(call))).may(Privilege::VpsEdit),
-    Route::delete("/vps/{vps}", |call| Box::pin(delete_vps(call))).may(Privilege::VpsEdit),
-    Route::post("/vps/{vps}/start", |call| Box::pin(start_vps(call))).may(Privilege::VpsOperate),
-    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate),
-    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_vps(call))).may(Privilege::VpsOperate),
-    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit),
+    Route::delete("/vps/{vps}", |call| Box::pin(delete_vps(call))).may(Privilege::VpsEdit).waits(),
+    Route::post("/vps/{vps}/start", |call| Box::pin(start_vps(call))).may(Privilege::VpsOperate).waits(),
+    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate).waits(),
+    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_vps(call))).may(Privilege::VpsOperate).waits(),
+    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit).waits(),
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
 ];
 
@@ -236,7 +236,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     }
     let started =
         call.start_task(ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup)).await?;
-    respond::json(StatusCode::ACCEPTED, &VpsCreated::new(started, setup.accounts))
+    super::accepted(&started.clone(), &VpsCreated::new(started, setup.accounts))
 }
 
 #[derive(Deserialize)]
@@ -244,6 +244,8 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
 #[serde(deny_unknown_fields)]
 pub(super) struct PatchVps {
     name: Option<String>,
+    /// The partition that gets the server, with its snapshots and backups. Only for the provider.
+    partition: Option<String>,
     memory_bytes: Option<u64>,
     /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at
     /// once, and to a virtual machine at its next start.
@@ -333,7 +335,19 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         priority: form.priority,
     }
     .parse()?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, change, options)).await
+    let (write, app) = (call.write()?, call.app.clone());
+    let (is_all, changed) =
+        (change == VpsChange::default() && options.is_empty(), ComputeCommand::change(vps, change, options));
+    let Some(partition) = form.partition else { return call.submit_compute(StatusCode::OK, changed).await };
+    // The other settings come first, so that they can make the server fit the new quota.
+    if !is_all {
+        write.part(1).submit(&app.ports, projections::decide::CommandBody::compute(changed)).await?;
+    }
+    let moved = ComputeCommand::Partition(
+        plain_name(&partition),
+        projections::decide::PartitionCommand::TakeServer(vps),
+    );
+    call.submit_compute(StatusCode::OK, moved).await
 }
 
 #[derive(Deserialize)]
@@ -360,7 +374,7 @@ async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {
 
 async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Start(vps)).await
+    call.submit_power(vps, ComputeCommand::Start(vps)).await
 }
 
 #[derive(Deserialize)]
@@ -381,11 +395,11 @@ async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     let PostStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
     let deadline = PostWhenIdle { when_idle, deadline_seconds }.deadline()?;
     if deadline.is_none() {
-        return call.submit_compute(StatusCode::OK, ComputeCommand::Stop(vps, grace_seconds)).await;
+        return call.submit_power(vps, ComputeCommand::Stop(vps, grace_seconds)).await;
     }
     let started = call.start_task(command_for(vps, IdleWork::Stop(grace_seconds), deadline)).await?;
     match started.task {
-        Some(_) => respond::json(StatusCode::ACCEPTED, &started),
+        Some(_) => super::accepted(&started, &started),
         None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
     }
 }

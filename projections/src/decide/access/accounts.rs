@@ -32,6 +32,7 @@ pub struct Accounts {
     /// Without [`SYSTEM`]; each with the time at which it was added.
     pub(super) partitions: BTreeMap<String, Timestamp>,
     pub(super) tokens: BTreeMap<ApiTokenId, ApiToken>,
+    pub(super) suspended: BTreeMap<String, super::suspension::Suspension>,
     audit_days: Option<u32>,
 }
 
@@ -188,6 +189,13 @@ impl Accounts {
         self.tokens.get(&id)
     }
 
+    /// The active tokens that are narrowed to a partition, alone or with others.
+    pub fn tokens_naming(&self, partition: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
+        let names_it =
+            move |token: &ApiToken| token.narrowing.partitions.iter().any(|name| name == partition);
+        self.tokens.values().filter(move |token| token.is_active(now) && names_it(token))
+    }
+
     /// A user's active tokens.
     pub fn tokens_of<'a>(&'a self, user: &'a User, now: Timestamp) -> impl Iterator<Item = &'a ApiToken> {
         user.tokens.iter().filter_map(|id| self.tokens.get(id)).filter(move |token| token.is_active(now))
@@ -210,7 +218,12 @@ impl Accounts {
     pub(crate) fn evolve(&mut self, event: &AccountEvent, at: Timestamp) {
         match event.clone() {
             AccountEvent::PartitionCreated(created) => _ = self.partitions.insert(created.partition, at),
-            AccountEvent::PartitionRemoved(removed) => _ = self.partitions.remove(&removed.partition),
+            AccountEvent::PartitionRemoved(removed) => {
+                self.partitions.remove(&removed.partition);
+                self.suspended.remove(&removed.partition);
+            }
+            AccountEvent::PartitionSuspended(suspended) => self.suspend(suspended, at),
+            AccountEvent::PartitionResumed(resumed) => _ = self.suspended.remove(&resumed.partition),
             AccountEvent::RoleDefined(new) => _ = self.roles.insert(new.role.name.clone(), new.role),
             AccountEvent::RoleRemoved(removed) => _ = self.roles.remove(&removed.role.name),
             AccountEvent::UserCreated(UserCreated { user: id, profile, password, link }) => {

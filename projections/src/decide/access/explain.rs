@@ -39,10 +39,18 @@ impl Accounts {
         let mut steps = Vec::new();
         let mut add = |step, passed, sentence| steps.push(AccessStep { step, passed, sentence });
         add("status", user.is_active(), format!("{email} is {}.", user.profile.status.name()));
+        if self.suspension(partition).is_some()
+            && !super::reach::customer_partitions(&user.profile.partitions).is_empty()
+        {
+            add("status", false, format!("The partition {partition} is suspended."));
+        }
         if narrowed.lacks_second_factor {
             add("status", false, format!("The role {role} needs a second factor, which is not set up."));
         }
-        if is_of_system(privilege) && partition != SYSTEM {
+        if is_of_system(privilege)
+            && partition != SYSTEM
+            && !super::roles::OF_OWN_SYSTEMS.contains(&privilege)
+        {
             add("partition", false, format!("{action} applies only in the partition {SYSTEM}."));
         }
         let is = if own.reaches(partition) { "is" } else { "is not" };

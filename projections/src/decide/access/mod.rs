@@ -11,5 +11,6 @@ pub(super) mod roles;
 mod rules;
 pub(super) mod sessions;
 pub(super) mod sign_in;
+pub(super) mod suspension;
 mod users;
 pub(super) mod values;

@@ -33,11 +33,10 @@ impl Rules<'_> {
         if self.check_partition("partition", &partition).is_err() {
             return Err(Refused::NotFound("partition", partition));
         }
-        let mut tokens = self.accounts.tokens.values().filter(|token| token.is_active(self.now));
         let uses = [
             ("users", self.accounts.users().any(|user| user.profile.partitions.contains(&partition))),
             ("roles", self.accounts.roles().any(|role| role.partition == partition)),
-            ("API tokens", tokens.any(|token| token.narrowing.partitions.contains(&partition))),
+            ("API tokens", self.accounts.tokens_naming(&partition, self.now).next().is_some()),
         ];
         match uses.into_iter().find(|(_, is_used)| *is_used) {
             Some((what, _)) => Err(Refused::InUse(partition, what)),

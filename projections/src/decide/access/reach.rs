@@ -50,6 +50,7 @@ impl Accounts {
             CredentialKind::Session | CredentialKind::LocalToken => Ok(Rights::all()),
             CredentialKind::UserSession => {
                 let user = sessions.user_of(id).and_then(active).ok_or(Rejection::SessionEnded)?;
+                self.need_unsuspended(user)?;
                 Ok(self.rights_of(user, None))
             }
             CredentialKind::ApiToken => {
@@ -59,6 +60,7 @@ impl Accounts {
                         && (networks.is_empty() || networks.iter().any(|network| network.contains(&address)))
                 });
                 let user = token.and_then(|token| active(token.user)).ok_or(Refused::TokenEnded)?;
+                self.need_unsuspended(user)?;
                 Ok(self.rights_of(user, token))
             }
         }
@@ -75,6 +77,10 @@ impl Accounts {
         let limits =
             [&user.profile.partitions].into_iter().chain(token.map(|token| &token.narrowing.partitions));
         let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
+        let mut partitions = limits.reduce(|own, narrowed| &own & &narrowed);
+        if !customer_partitions(&user.profile.partitions).is_empty() {
+            partitions.iter_mut().for_each(|own| own.retain(|name| self.suspension(name).is_none()));
+        }
         Rights {
             user: Some(user.id),
             token: token.map(|token| token.id),
@@ -82,7 +88,7 @@ impl Accounts {
             needs_second_factor,
             is_read_only,
             privileges: role.into_iter().flat_map(privileges_of).filter(applies).collect(),
-            partitions: limits.reduce(|own, narrowed| &own & &narrowed),
+            partitions,
         }
     }
 }
@@ -117,6 +123,12 @@ impl Rights {
         }
     }
 
+    /// The same rights in one partition only; `None` if the caller does not reach it.
+    pub fn within(&self, partition: &str) -> Option<Self> {
+        self.reaches(partition)
+            .then(|| Self { partitions: Some([partition.to_owned()].into()), ..self.clone() })
+    }
+
     /// Whether the caller reaches a partition.
     pub fn reaches(&self, partition: &str) -> bool {
         self.partitions.as_ref().is_none_or(|own| own.contains(partition))
@@ -137,6 +149,19 @@ impl Rights {
         if is_of_system(privilege) && !self.reaches(SYSTEM) {
             return Err(Refused::OutsideSystem);
         }
+        self.need_in_own(privilege)
+    }
+
+    /// Refuses a caller who cannot use a privilege for the systems of one partition.
+    pub fn need_in(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
+        if !self.reaches(partition) {
+            return Err(Refused::NotFound("partition", partition.to_owned()));
+        }
+        self.need_in_own(privilege)
+    }
+
+    /// The same for all of the caller's partitions, whichever they are.
+    pub fn need_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
         if self.privileges.contains(&privilege) {
             return Ok(());
         }

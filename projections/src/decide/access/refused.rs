@@ -15,7 +15,10 @@ pub enum Refused {
     #[error("there is no {0} {name} in your partitions", name = quoted(.1))]
     NotFound(&'static str, String),
     /// The object is in the partition `system`, which the caller does not reach.
-    #[error("hosts and protection are in the partition system, which is not one of yours")]
+    #[error(
+        "hosts and the cluster's protection are in the partition system, which is not one of yours; name your \
+         own partition for its blocks and lists"
+    )]
     OutsideSystem,
     /// The caller's token opens nothing.
     #[error("this API token is unknown, revoked, expired, or not for this address; create a new one")]
@@ -48,6 +51,9 @@ pub enum Refused {
     /// The user is suspended.
     #[error("{} is suspended; activate the user first", quoted(.0))]
     Suspended(String),
+    /// The user's partition is suspended.
+    #[error("the partition {} is suspended; ask your provider", quoted(.0))]
+    PartitionSuspended(String),
     /// Another change of the user came first.
     #[error("{} was changed in the meantime; try again", quoted(.0))]
     Changed(String),
@@ -87,6 +93,7 @@ impl Refused {
             Self::BuiltIn(_) => "built_in",
             Self::LastAdministrator(_) => "last_administrator",
             Self::Suspended(_) => "user_suspended",
+            Self::PartitionSuspended(_) => "partition_suspended",
             Self::Changed(_) => "user_changed",
             Self::TokenLimit => "token_limit_reached",
             Self::WrongPassword => "wrong_password",

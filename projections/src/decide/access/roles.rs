@@ -19,6 +19,8 @@ pub const SYSTEM: &str = "system";
 pub const ADMINISTRATOR: &str = "administrator";
 /// The roles that a user may have in all partitions at once.
 pub const GLOBAL_ROLES: [&str; 4] = [ADMINISTRATOR, "operator", "auditor", "viewer"];
+/// The privileges of protection that a customer has for the systems of own partitions.
+pub const OF_OWN_SYSTEMS: [Privilege; 3] = [SipRead, SipBlock, SipLists];
 /// Maximum custom roles.
 const MAX_ROLES: usize = 4_096;
 

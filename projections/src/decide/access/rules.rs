@@ -54,6 +54,9 @@ impl Accounts {
             AccountEvent::ApiTokenCreated(created) => rules.create_token(created),
             AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
             AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
+            AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_) => {
+                Err(Refused::Forbidden("that is a command about servers, too".to_owned()))
+            }
             AccountEvent::CallerIdentified(_) => {
                 Err(Refused::Forbidden("only the leader names callers".to_owned()))
             }

@@ -31,6 +31,7 @@ impl Rules<'_> {
         let has_password = |user: &User| user.password.as_ref().is_some_and(|own| own.key == signed.password);
         let user = self.accounts.user(signed.user.id).filter(|user| user.is_active() && has_password(user));
         let user = user.ok_or(Refused::WrongPassword)?;
+        self.accounts.need_unsuspended(user)?;
         self.check_factor(user, signed.factor)?;
         Ok(vec![UserSignedIn { user: user.person(), ..signed }.into()])
     }
@@ -51,6 +52,7 @@ impl Rules<'_> {
             None => self.own(set.user.id)?,
             Some(hash) => {
                 let user = self.accounts.user_by_link(hash, self.now).ok_or(Refused::LinkVoid)?;
+                self.accounts.need_unsuspended(user)?;
                 self.check_factor(user, set.factor)?;
                 user
             }

@@ -2,6 +2,7 @@
 //! variants are only ever added at the end, and their fields never change:
 //! see docs/internals/versions.md.
 
+mod partition;
 mod remote;
 
 use std::net::IpAddr;
@@ -16,6 +17,7 @@ use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
 };
@@ -241,6 +243,8 @@ pub enum Report {
     Lapsed(JobId),
     /// The leader knows that the lease of this server has ended, and its host is down.
     FailOver(VpsId),
+    /// The usage of a day that is over.
+    Usage(UsageReport),
 }
 
 /// A command about virtual servers.
@@ -405,6 +409,10 @@ pub enum ComputeCommand {
     Remote(RemoteCommand),
     /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
     RemoteReport(RemoteReport),
+    /// A command about the customer whose partition has this name.
+    Partition(String, PartitionCommand),
+    /// Choose the partitions that may put servers on a network of the provider.
+    OfferNetwork(NetworkOffer),
 }
 
 impl ComputeCommand {
@@ -479,6 +487,7 @@ impl ComputeCommand {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each level")]
     pub fn level(&self) -> Level {
         match self {
+            Self::Partition(..) | Self::OfferNetwork(_) | Self::Report(Report::Usage(_)) => Level::new(13),
             Self::Remote(_)
             | Self::RemoteReport(_)
             | Self::Enter(_, GuestAccess::Export(_))

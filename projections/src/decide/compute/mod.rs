@@ -6,6 +6,7 @@ mod bridges;
 mod capacity;
 mod checks;
 mod command;
+mod customers;
 mod drain;
 mod endings;
 mod failover;
@@ -20,7 +21,9 @@ mod moves;
 mod networks;
 mod newcomers;
 mod nics;
+mod offers;
 mod options;
+mod partition_lists;
 mod placement;
 mod points;
 mod pools;
@@ -41,6 +44,7 @@ mod snapshots;
 mod state;
 mod steps;
 mod switch;
+mod usage;
 mod values;
 
 pub use command::{
@@ -48,12 +52,15 @@ pub use command::{
     NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, SealedSetup, SourceChange,
     VpsChange,
 };
+pub use command::{NetworkOffer, PartitionCommand, UsageReport};
+pub use customers::Contents;
 pub use drain::{Drain, DrainState};
 pub use failover::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use images::AddedImage;
 pub use job::{Job, Run, RunState, StepResult, Tally};
 pub use leases::HostLeases;
+pub use partition_lists::{MAX_PARTITION_ENTRIES, PartitionEntry, PartitionLists, Unblock};
 pub use points::{Check, PointFacts};
 pub use protection::ProtectionGap;
 pub(in crate::decide) use quotas::check_account_quotas;
@@ -68,4 +75,5 @@ pub use sites::{
 };
 pub use slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
+pub use usage::{Month, UsageBook};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};

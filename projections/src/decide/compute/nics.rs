@@ -201,7 +201,8 @@ impl Rules<'_> {
         let usual = usual.and_then(|name| self.former_network(name, partition));
         let may_use = |network: &&VpsNetwork| {
             let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
-            network.partition == partition || is_shared || Some(*network) == usual
+            let is_offered = self.compute.is_offered(network, partition);
+            network.partition == partition || is_shared || is_offered || Some(*network) == usual
         };
         if let Some(name) = &request.network {
             let network = self.compute.network(name).filter(may_use);
@@ -216,6 +217,14 @@ impl Rules<'_> {
                 .map(Some)
                 .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice));
         }
+        // A customer's own network comes first, then the one that is offered to the customer.
+        let only = |is_meant: &dyn Fn(&&VpsNetwork) -> bool| {
+            let mut meant = self.compute.networks().filter(is_meant);
+            meant.next().map(|first| meant.next().is_none().then_some(first))
+        };
+        let preferred = only(&|network| network.partition == partition)
+            .or_else(|| only(&|network| self.compute.is_offered(network, partition)));
+        let usual = usual.or(preferred.flatten().filter(|_| partition != SYSTEM));
         match (usual, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {

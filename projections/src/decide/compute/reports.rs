@@ -46,11 +46,13 @@ impl Rules<'_> {
             Report::Leased(servers) => Some(self.end_waivers(&servers)),
             Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
             Report::FailOver(vps) => self.fail_over(vps),
+            Report::Usage(report) => self.record_usage(report),
             Report::Due => self
                 .compute
                 .open_jobs()
                 .find_map(|job| self.hand_over_or_end_stuck_job(job).or_else(|| self.end_overdue_wait(job)))
                 .or_else(|| self.advance_drains())
+                .or_else(|| self.advance_removals())
                 .or_else(|| self.advance_runs())
                 .or_else(|| self.tidy_repository()),
         }

@@ -40,7 +40,18 @@ pub(in crate::decide) fn decide(
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let rules = Rules { model, compute: &model.compute, rights, command, now };
     let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
+    let is_resumption = matches!(asked, ComputeCommand::Partition(_, super::PartitionCommand::Resume));
     let mut events = dispatch(&rules, asked)?;
+    if is_report {
+        // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
+        let is_start = |event: &Event| event.kind() == log_format::event::Kind::VpsPowerSet;
+        events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
+    } else if let Some(partition) = events.iter().find_map(|event| rules.suspension_against(event))
+        && !is_resumption
+    {
+        let detail = format!("{partition} is suspended; run `palisade partition resume {partition}` first");
+        return Err(Refused::Conflict("partition_suspended", detail).into());
+    }
     // A report tells what has happened, so no quota can refuse it.
     if !is_report {
         events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
@@ -55,6 +66,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Report(report) => {
             allow(rules.command.by.credential.is_none(), "only a host reports that")
                 .map(|()| rules.report(report))
+        }
+        ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
+        ComputeCommand::OfferNetwork(super::NetworkOffer(name, offer)) => {
+            rules.set_network_offer(&name, offer)
         }
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
         ComputeCommand::RemoteReport(report) => {
@@ -195,7 +210,8 @@ impl<'a> Rules<'a> {
         if let ComputeEvent::VpsAdded(added) = &**event {
             self.check_quotas(None, &added.profile)
         } else if let ComputeEvent::VpsChanged(changed) = &**event {
-            self.check_quotas(Some(&changed.before), &changed.after)
+            let before = Some(&changed.before).filter(|before| before.partition == changed.after.partition);
+            self.check_quotas(before, &changed.after)
         } else {
             Ok(())
         }

@@ -44,6 +44,7 @@ impl Compute {
         !self.open.is_empty()
             || self.plans().any(is_due)
             || self.has_queued_moves()
+            || !self.removals.is_empty()
             || self.untidy_dataset().is_some()
     }
 

@@ -254,6 +254,14 @@ pub struct Compute {
     /// Addresses that servers no longer use. Phones still contact them, so they are not used as
     /// decoys.
     pub(super) retired: VecDeque<IpAddr>,
+    /// The partition that has each server's address, and since when.
+    pub(super) holders: BTreeMap<IpAddr, (String, Timestamp)>,
+    pub(super) lists: super::partition_lists::AllLists,
+    /// The partitions to which networks are offered, under the keys of `networks`; `None`: all.
+    pub(super) offers: BTreeMap<String, BTreeSet<Option<String>>>,
+    /// The partitions that are being removed.
+    pub(super) removals: BTreeSet<String>,
+    pub(super) usage: super::usage::UsageBook,
     /// The cluster's log format level, which says which events all hosts can read.
     level: Level,
     /// The number of events applied to this state.
@@ -291,6 +299,12 @@ impl Compute {
     /// Whether all hosts can read the events of log format level 12: sites and repositories.
     pub fn has_level_12(&self) -> bool {
         Level::new(12) <= self.level
+    }
+
+    /// Whether all hosts can read the events of log format level 13: the lists, the suspension and
+    /// the usage of partitions.
+    pub fn has_level_13(&self) -> bool {
+        Level::new(13) <= self.level
     }
 
     /// The hosts that have, or had, an engine service.

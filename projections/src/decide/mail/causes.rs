@@ -38,6 +38,12 @@ pub(in crate::decide) fn queue_messages(
             None if mail.notifications.each_attack => attack_mails(model, events, at),
             None => None,
         });
+        queued.extend(
+            mail.notifications
+                .each_attack
+                .then(|| super::customers::attack_mail(model, events, at))
+                .flatten(),
+        );
     }
     if mail.server.is_some()
         && let Some((topic, addresses)) = events.first().and_then(|first| account_mail(model, asked, first))
@@ -123,7 +129,7 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
     (!addresses.is_empty()).then_some(MessagesQueued { topics, to: Addressees::Mail(addresses) })
 }
 
-fn blocked_attacker(event: &Event) -> Option<IpAddr> {
+pub(super) fn blocked_attacker(event: &Event) -> Option<IpAddr> {
     let Event::Denylist(event) = event else { return None };
     match event {
         DenylistEvent::AddressBlocked(blocked) => {

@@ -4,6 +4,7 @@
 mod alerts;
 mod calendar;
 mod causes;
+mod customers;
 mod outbox;
 mod rations;
 mod rules;

@@ -110,15 +110,33 @@ fn choose_notifications(
     }
     let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
     if wants_any(choice) {
-        let may_know = model.accounts.rights_of(user, None).has(Privilege::SipRead);
-        allow(may_know, "mails about attacks need the privilege sip.read in the partition system")?;
-        let others = model.mail.choices.iter().filter(|(id, choice)| **id != user.id && wants_any(choice));
-        if MAX_SUBSCRIBERS <= others.count() {
-            return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
-        }
+        let may_know = model.accounts.rights_of(user, None).need_in_own(Privilege::SipRead).is_ok();
+        allow(may_know, "mails about attacks need the privilege sip.read")?;
+        check_room(model, user)?;
     }
     let is_new = model.mail.choices.get(&user.id) != Some(choice);
     Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
+}
+
+/// Refuses one more user who gets notifications: of the provider, or of one of the user's partitions.
+fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
+    use super::customers::MAX_SUBSCRIBERS as MAX_OF_PARTITION;
+    let own = crate::decide::customer_partitions(&user.profile.partitions);
+    if let Some(full) =
+        own.iter().find(|name| MAX_OF_PARTITION <= model.mail.subscriptions.others(name, user.id))
+    {
+        let detail = format!("{MAX_OF_PARTITION} users of {full} get notifications, which is the limit");
+        return Err(Refused::Conflict("list_full", detail));
+    }
+    let chosen =
+        model.mail.choices.iter().filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
+    let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
+    let of_provider =
+        others.filter(|other| crate::decide::customer_partitions(&other.profile.partitions).is_empty());
+    if own.is_empty() && MAX_SUBSCRIBERS <= of_provider.count() {
+        return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
+    }
+    Ok(())
 }
 
 fn request_login_mail(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
@@ -152,7 +170,9 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
             let is_wanted = !model.settings.webhook.is_empty() && model.knows_host(*host);
             (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
         }
+        Topic::PartitionSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
         Topic::Attack { .. }
+        | Topic::PartitionAttack { .. }
         | Topic::TokenCreated { .. }
         | Topic::Login { .. }
         | Topic::Security { .. }

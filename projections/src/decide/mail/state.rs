@@ -60,6 +60,7 @@ pub struct Mail {
     pub(super) failing: BTreeMap<HostId, LogIndex>,
     outbox_since: Option<LogIndex>,
     pub(super) customer_mails: CustomerMails,
+    pub(super) subscriptions: super::customers::Subscriptions,
 }
 
 impl Mail {
@@ -170,6 +171,15 @@ impl Mail {
             && let AccountEvent::UserRemoved(removed) = &**event
         {
             self.choices.remove(&removed.user.id);
+            self.subscribe(removed.user.id, &[], at);
+        } else if let Event::Account(event) = event
+            && let AccountEvent::UserChanged(changed) = &**event
+        {
+            self.subscribe(changed.user, &changed.after.partitions, at);
+        } else if let Event::Account(event) = event
+            && let AccountEvent::PartitionRemoved(removed) = &**event
+        {
+            self.subscriptions.forget(&removed.partition);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event
             && Kind::MessagesQueued.level() <= raised.level
         {
@@ -184,7 +194,10 @@ impl Mail {
                 self.outbox.end_retry_delays(Channel::Mail, at);
             }
             MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
-            MailEvent::Chosen(chosen) => _ = self.choices.insert(chosen.user.id, chosen.choice),
+            MailEvent::Chosen(chosen) => {
+                self.choices.insert(chosen.user.id, chosen.choice);
+                self.subscribe(chosen.user.id, &chosen.user.partitions, at);
+            }
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
                 queued.topics.iter().for_each(|topic| self.record_queued_topic(topic, at));
@@ -218,6 +231,9 @@ impl Mail {
             Topic::Abuse { kind, system, .. } => {
                 self.abuses.retain(|(mailed_at, ..)| at.since(*mailed_at) < DAY);
                 self.abuses.push((at, kind, system));
+            }
+            Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. } => {
+                self.subscriptions.record(topic, at)
             }
             Topic::Summary { day } => self.last_summary = day,
             Topic::TokenEnds { token, until, days, .. } => {

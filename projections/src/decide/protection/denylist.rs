@@ -106,9 +106,13 @@ fn report_attack(
     });
     // A sensor that does not know a rule's new mode yet still reports it.
     let offence = offence.filter(|_| model.settings.mode_of(observed.rule) == RuleMode::Enforce);
-    let sanction = offence.and_then(|offence| sanction(model, (offence, observed.source), at));
+    let (source, victim) = (observed.source, observed.victim);
+    let offence = offence.filter(|_| !super::unblocks::is_allowed_at(model, source, victim, at));
+    let ended =
+        offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
+    let sanction = offence.and_then(|offence| sanction(model, (offence, source), at));
     let fact = Event::from(observed);
-    std::iter::once(fact).chain(sanction.map(Event::Denylist)).collect()
+    std::iter::once(fact).chain(sanction.map(Event::Denylist)).chain(ended).collect()
 }
 
 /// The address or network to block: at most what the sensor suggests. Unproven attacks never block
@@ -147,9 +151,11 @@ fn count_strikes(
             let due = due(Sanction::Block, evidence)?;
             let reason = strikes_reason(source, evidence, tally.total());
             let scope = Scope::Address;
-            sanction(model, (Offence { source, scope, due, reason, block, seen }, source), at)
+            let sanction = sanction(model, (Offence { source, scope, due, reason, block, seen }, source), at);
+            let ended = super::unblocks::end_for_attack(model, source, None, seen.at.before(STRIKE_DELAY));
+            Some(sanction.map(Event::Denylist).into_iter().chain(ended))
         })
-        .map(Event::Denylist)
+        .flatten()
         .collect();
     let fact = Event::from(StrikesCounted { deltas });
     std::iter::once(fact).chain(triggered).collect()

@@ -39,6 +39,10 @@ pub struct Endpoint {
     pub since: Timestamp,
     /// The entry that named it last.
     pub log_index: LogIndex,
+    /// Its customer, written as the name of a partition. There need not be such a partition.
+    pub(crate) partition: String,
+    /// Since when it has that customer.
+    pub(crate) partition_since: Timestamp,
 }
 
 impl Listed for Endpoint {
@@ -74,13 +78,25 @@ impl Endpoints {
         self.0.covering(canonical(address), ANY_TIME).next().map(|(_, endpoint)| endpoint)
     }
 
+    /// A list of those that are meant.
+    pub(crate) fn only(&self, is_meant: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
+        let mut list = NetworkList::new();
+        for (network, endpoint) in self.iter().filter(|(network, endpoint)| is_meant(*network, endpoint)) {
+            list.insert(network, endpoint.clone());
+        }
+        Self(Arc::new(list))
+    }
+
     /// Folds one event.
     pub(crate) fn evolve(&mut self, event: &SettingsEvent, (log_index, at): (LogIndex, Timestamp)) {
         match event {
             SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by }) => {
                 let (name, customer, by) = (name.clone(), customer.clone(), by.clone());
                 let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
-                let endpoint = Endpoint { name, customer, by, since, log_index };
+                let partition = crate::decide::plain_name(&customer.visible());
+                let same = self.0.get(network, ANY_TIME).filter(|held| held.partition == partition);
+                let partition_since = same.map_or(at, |held| held.partition_since);
+                let endpoint = Endpoint { name, customer, by, since, log_index, partition, partition_since };
                 Arc::make_mut(&mut self.0).insert(*network, endpoint);
             }
             SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by: _ }) => {
@@ -146,7 +162,8 @@ impl<'de> Deserialize<'de> for Endpoints {
 
 impl Canonical for Endpoint {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { name, customer, by, since, log_index } = self;
+        let Self { name, customer, by, since, log_index, partition: _, partition_since } = self;
+        partition_since.put(out);
         name.put(out);
         customer.put(out);
         by.put(out);
@@ -258,7 +275,11 @@ mod tests {
             let (name, customer) = (text.clone(), text);
             let (by, since, log_index) = (Actor::System, Timestamp::ZERO, LogIndex::new(1));
             let address = IpAddr::V4((0x0a00_0000 + host).into());
-            list.insert(address.into(), Endpoint { name, customer, by, since, log_index });
+            let (partition, partition_since) = (String::new(), since);
+            list.insert(
+                address.into(),
+                Endpoint { name, customer, by, since, log_index, partition, partition_since },
+            );
         }
         let endpoints = Endpoints(Arc::new(list));
         assert_eq!(name(&endpoints, named("10.0.0.7/32", "b", "")).map(|events| events.len()), Ok(1));

@@ -7,6 +7,7 @@ pub(super) mod endpoints;
 pub(super) mod escalation;
 pub(super) mod feeds;
 pub(super) mod lists;
+pub(super) mod owners;
 pub(super) mod pairs;
 pub mod precedence;
 pub(super) mod presets;
@@ -15,6 +16,7 @@ mod seen;
 pub(super) mod settings;
 pub(super) mod standing;
 pub(super) mod strikes;
+pub(super) mod unblocks;
 
 // What the rest of the crate and other crates use; `decide` shows all of it.
 pub use self::addresses::{HISTORY, MAX_ALLOWED, MAX_DENIED, MAX_HISTORIES};
@@ -25,6 +27,7 @@ pub use self::feeds::{
     Feed, FeedFile, Feeds, MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, MIN_FEED_SECONDS, USUAL_FEED_SECONDS,
 };
 pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, too_wide};
+pub use self::owners::{Owners, Systems};
 pub use self::pairs::{Closed, Pair};
 pub use self::presets::Preset;
 pub use self::settings::{

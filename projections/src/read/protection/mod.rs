@@ -9,6 +9,7 @@ pub(super) mod lists;
 mod newest;
 pub(super) mod notes;
 pub(super) mod order;
+pub(super) mod partition;
 mod published;
 pub(super) mod search;
 pub(super) mod sentence;

@@ -2,6 +2,7 @@
 //! line of `golden/commands/compute.txt` is never changed; a new command gets a new line.
 
 use log_format::codec::{decode_command, encode_command};
+use projections::decide::{NetworkOffer, PartitionCommand, UsageReport};
 
 use super::*;
 
@@ -46,6 +47,17 @@ fn reports() -> Vec<Report> {
         Report::Leased(vec![(VPS, Timestamp::from_seconds(1))]),
         Report::Lapsed(JOB),
         Report::FailOver(VPS),
+        Report::Usage(UsageReport {
+            host: TWO,
+            day: 20_454,
+            skipped: 300,
+            is_last: true,
+            servers: vec![ServerUsage {
+                subject: Subject { id: VPS, name: text("pbx"), partition: text("acme") },
+                until: Timestamp::from_seconds(1),
+                usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
+            }],
+        }),
     ]
 }
 
@@ -274,6 +286,27 @@ fn remote_reports() -> Vec<RemoteReport> {
     ]
 }
 
+/// The variants inside [`ComputeCommand::Partition`], in their order.
+fn partition_commands() -> Vec<ComputeCommand> {
+    let (list, networks) = (AddressList::Deny, vec!["192.0.2.0/24".parse().unwrap()]);
+    let commands = [
+        PartitionCommand::Unblock(vec![[192, 0, 2, 1].into()]),
+        PartitionCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },
+        PartitionCommand::Delist(list, networks),
+        PartitionCommand::SetCountries(GeoProtection {
+            is_on: true,
+            policy: GeoPolicy::Deny,
+            countries: Default::default(),
+        }),
+        PartitionCommand::Suspend(text("unpaid")),
+        PartitionCommand::Resume,
+        PartitionCommand::Remove,
+        PartitionCommand::TakeServer(VPS),
+        PartitionCommand::OfferNetwork(text("lan")),
+    ];
+    commands.map(|command| ComputeCommand::Partition(text("acme"), command)).into()
+}
+
 /// One of each variant, in their order.
 fn commands() -> Vec<ComputeCommand> {
     [
@@ -284,6 +317,8 @@ fn commands() -> Vec<ComputeCommand> {
         vec![
             ComputeCommand::Remote(remote_commands().remove(0)),
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
+            partition_commands().remove(0),
+            ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
         ],
     ]
     .concat()
@@ -304,8 +339,14 @@ fn no_command_changes_its_bytes_or_its_level() {
     let reports = reports().into_iter().map(ComputeCommand::Report);
     let remote = remote_commands().into_iter().skip(1).map(ComputeCommand::Remote);
     let learnt = remote_reports().into_iter().skip(1).map(ComputeCommand::RemoteReport);
-    let lines: Vec<_> =
-        reports.chain(commands()).chain(waits).chain(remote).chain(learnt).map(line).collect();
+    let lines: Vec<_> = reports
+        .chain(commands())
+        .chain(waits)
+        .chain(remote)
+        .chain(learnt)
+        .chain(partition_commands().into_iter().skip(1))
+        .map(line)
+        .collect();
     let missing: Vec<_> = lines.iter().filter(|line| !golden.lines().any(|known| known == *line)).collect();
     assert!(
         missing.is_empty(),

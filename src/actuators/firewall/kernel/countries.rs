@@ -87,7 +87,7 @@ impl Kernel {
         let steps: Vec<Edit> =
             self.countries.steps.drain(..MAX_RANGES.min(self.countries.steps.len())).collect();
         if steps.is_empty() {
-            return Ok(0);
+            return self.step_partition_countries();
         }
         let place = inspect::place(&self.layout);
         match super::transaction::settle(&mut self.netlink, place, &steps) {
@@ -106,6 +106,9 @@ impl Kernel {
                 return Err(FirewallError::Transaction(error));
             }
         }
-        Ok(self.countries.steps.len())
+        match self.countries.steps.len() {
+            0 => self.step_partition_countries(),
+            left => Ok(left),
+        }
     }
 }

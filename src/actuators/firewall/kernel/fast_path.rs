@@ -40,6 +40,7 @@ impl Kernel {
             let address = address(set.family, range.first);
             match (*want, *outcome) {
                 (_, Outcome::Full) => {}
+                _ if reason == Reason::Soft && self.partitions.passing.hold(address) => {}
                 (Want::Gone, _) => self.fast_path.release(address, reason),
                 (Want::Added { timeout } | Want::Put { timeout }, _) => {
                     self.fast_path.hold(Hold { address, reason, scope, lasts: timeout });
@@ -72,7 +73,10 @@ impl Kernel {
                 })
             },
         );
-        self.fast_path.converge(holds);
+        // The program does not know destinations, so nftables decides on what a partition lets through.
+        let passing = &self.partitions.passing;
+        self.fast_path
+            .converge(holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)));
         self.fast_path.attach(&self.coverage.fast);
     }
 
@@ -134,7 +138,7 @@ const fn reason(list: List) -> Option<Reason> {
     match list {
         List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => None,
         List::BlockedNets | List::Feeds | List::FeedNets | List::Probe | List::Flooded => None,
-        List::Pairs | List::SoftPairs | List::PairPorts => None,
+        List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked | List::OfCountry(_) => None,
         List::Denied => Some(Reason::Denied),
         List::Blocked => Some(Reason::Blocked),
         List::Provisional => Some(Reason::Provisional),

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, HostEvent,
-    HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind,
-    LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection,
-    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
+    ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, HostEvent, HostSurveyed,
+    JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind, LeftoversNoted,
+    MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded,
+    VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -43,14 +43,8 @@ impl Compute {
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             self.level = self.level.max(raised.level);
-        } else if let Event::Account(event) = event
-            && let AccountEvent::PartitionRemoved(removed) = &**event
-        {
-            self.withdraw_offers(&removed.partition);
-            self.quotas.remove(&removed.partition);
-            self.policies
-                .values_mut()
-                .for_each(|policy| policy.open_to.retain(|name| *name != removed.partition));
+        } else if let Event::Account(event) = event {
+            self.evolve_partition(event);
         }
     }
 
@@ -58,6 +52,13 @@ impl Compute {
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
             ComputeEvent::HostSurveyed(surveyed) => self.apply_host_surveyed(surveyed, at),
+            ComputeEvent::PartitionListed(listed) => self.lists.apply_listed(listed, at),
+            ComputeEvent::PartitionDelisted(delisted) => self.lists.apply_delisted(delisted, at),
+            ComputeEvent::PartitionUnblocked(unblocked) => self.lists.apply_unblocked(unblocked, at),
+            ComputeEvent::UnblockEnded(ended) => self.lists.apply_unblock_ended(ended, at),
+            ComputeEvent::PartitionCountriesSet(set) => self.lists.apply_countries(set, at),
+            ComputeEvent::NetworkOffered(offered) => self.apply_network_offered(offered),
+            ComputeEvent::UsageRecorded(recorded) => self.usage.apply(recorded),
             ComputeEvent::LeaseTermsSet(set) => self.apply_lease_terms(set, at),
             ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
             ComputeEvent::FailoverSet(set) => {
@@ -91,6 +92,7 @@ impl Compute {
                 self.bridges.remove(&removed.name.to_ascii_lowercase());
                 self.services.remove(&removed.name.to_ascii_lowercase());
                 self.policies.remove(&removed.name.to_ascii_lowercase());
+                self.offers.remove(&removed.name.to_ascii_lowercase());
             }
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkPolicySet(set) => {
@@ -117,7 +119,11 @@ impl Compute {
                 self.bridges_mut(&found.network).is_own = Some(found.is_own)
             }
             ComputeEvent::VpsAdded(added) => self.apply_vps_added(added, at),
-            ComputeEvent::VpsChanged(changed) => self.apply_vps_changed(changed),
+            ComputeEvent::VpsChanged(changed) => {
+                self.note_holder(changed.vps, Some(&changed.after), at);
+                self.hand_over_copies(changed);
+                self.apply_vps_changed(changed);
+            }
             ComputeEvent::VpsPowerSet(set) => {
                 self.change_source_server(set.subject.id, |own| {
                     own.returning = own.returning.filter(|_| !set.is_on)
@@ -223,6 +229,7 @@ impl Compute {
 
     fn forget_host(&mut self, host: HostId) {
         self.capacities.forget_host(host);
+        self.usage.forget_host(host);
         self.leases.remove(&host);
         self.silent.remove(&host);
         self.drains.remove(&host);
@@ -240,6 +247,7 @@ impl Compute {
     fn apply_host_surveyed(&mut self, surveyed: &HostSurveyed, at: Timestamp) {
         let HostSurveyed { host, survey, lease_seconds } = surveyed.clone();
         if let Some(survey) = survey {
+            self.usage.expect(host);
             let failed_at = Timestamp::ZERO;
             self.hosts.insert(host, EngineHost { survey, is_answering: true, failed_at, lease_seconds });
         } else if let Some(known) = self.hosts.get_mut(&host) {
@@ -272,6 +280,7 @@ impl Compute {
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
+        self.note_holder(*id, Some(profile), at);
         self.servers.insert(*id, vps);
     }
 
@@ -361,6 +370,7 @@ impl Compute {
     }
 
     fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
+        self.note_holder(id, None, at);
         self.remember_deleted(id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);

@@ -81,6 +81,8 @@ pub(super) enum Condition {
     Rule(Rule),
     Country(Option<Country>),
     Host(Vec<HostId>),
+    /// The victim was one of these systems when it was attacked.
+    Owned(crate::decide::Systems),
     /// The victim is in these ranges, or outside of them.
     System {
         ranges: AddressRanges,
@@ -133,6 +135,12 @@ impl AttackFilter {
         self.and(Condition::Source(TextFilter::address(address)))
     }
 
+    /// Only attacks on these systems, since their partition has had them.
+    #[must_use]
+    pub fn on(self, systems: crate::decide::Systems) -> Self {
+        self.and(Condition::Owned(systems))
+    }
+
     /// Only attacks that match the text of a search box. Names become addresses here, once for the
     /// whole log.
     pub fn matching(mut self, text: &str, names: &KnownNames) -> Result<Self, FilterError> {
@@ -171,7 +179,7 @@ impl Condition {
     pub(super) fn text(&self) -> Option<&TextFilter> {
         match self {
             Self::Anywhere(text, _) | Self::Agent(text) | Self::Account(text) => Some(text),
-            Self::Source(_) | Self::Victim(_) => None,
+            Self::Source(_) | Self::Victim(_) | Self::Owned(_) => None,
             Self::Kind(_) | Self::Rule(_) | Self::Country(_) | Self::Host(_) | Self::System { .. } => None,
         }
     }
@@ -193,6 +201,7 @@ impl Condition {
             Self::Rule(rule) => *rule == row.rule,
             Self::Country(country) => *country == row.country,
             Self::Host(hosts) => hosts.contains(&row.host),
+            Self::Owned(systems) => systems.had(row.victim, row.at),
             Self::System { ranges, is_within } => ranges.contains(row.victim) == *is_within,
         }
     }

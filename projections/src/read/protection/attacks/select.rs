@@ -33,7 +33,8 @@ pub(super) struct Selected<'a> {
 
 /// Rows that match in at least one column; or, if excluded, those that match in none.
 struct Marking<'a> {
-    columns: Vec<Having<'a>>,
+    /// Each with the first row for which it counts.
+    columns: Vec<(usize, Having<'a>)>,
     is_excluded: bool,
 }
 
@@ -51,11 +52,15 @@ impl<'a> Selector<'a> {
         }
         let mut terms = Vec::new();
         for (Term { condition, is_excluded }, finder) in &self.terms {
+            if let Condition::Owned(systems) = condition {
+                terms.push(owned(systems, segment)?);
+                continue;
+            }
             let mut values = values(condition, finder.as_ref(), segment);
             values.retain(|(_, codes)| !codes.is_empty());
             let fits_all = values.iter().any(|(rows, codes)| codes.len() == rows.values());
             if !fits_all && !values.is_empty() {
-                let columns = values.iter().map(|(rows, codes)| rows.having(codes)).collect();
+                let columns = values.iter().map(|(rows, codes)| (0, rows.having(codes))).collect();
                 terms.push(Marking { columns, is_excluded: *is_excluded });
             } else if fits_all == *is_excluded {
                 return None;
@@ -63,6 +68,19 @@ impl<'a> Selector<'a> {
         }
         Some(Selected { segment, range, terms })
     }
+}
+
+/// The rows whose victim was one of these systems at their time; `None` if there are none.
+fn owned<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<Marking<'s>> {
+    let victims = &segment.victims;
+    let mut by_first_row = std::collections::BTreeMap::<usize, Vec<u16>>::new();
+    for code in victims.codes_where(|victim| systems.since(victim).is_some()) {
+        let since = victims.values.item(code.into()).and_then(|victim| systems.since(victim))?;
+        by_first_row.entry(segment.since(since)).or_default().push(code);
+    }
+    let columns =
+        Vec::from_iter(by_first_row.iter().map(|(first, codes)| (*first, victims.rows.having(codes))));
+    (!columns.is_empty()).then_some(Marking { columns, is_excluded: false })
 }
 
 /// The columns that a condition searches, with their matching values.
@@ -95,6 +113,7 @@ fn values<'s>(
         Condition::Rule(rule) => vec![some(rules, |value| value == *rule)],
         Condition::Country(country) => vec![some(countries, |value| value == *country)],
         Condition::Host(meant) => vec![some(hosts, |host| meant.contains(&host))],
+        Condition::Owned(_) => Vec::new(), // See `owned`.
         Condition::System { ranges, is_within } => {
             vec![(&victims.rows, victims.codes_where(|victim| ranges.contains(victim) == *is_within))]
         }
@@ -117,7 +136,7 @@ impl<'a> Selected<'a> {
     /// The number of selected rows.
     pub(super) fn count(&self) -> usize {
         if let [Marking { columns, is_excluded }] = self.terms.as_slice()
-            && let [Having { count, .. }] = columns.as_slice()
+            && let [(0, Having { count, .. })] = columns.as_slice()
             && self.range.len() == self.segment.len()
         {
             return if *is_excluded { self.range.len() - count } else { *count };
@@ -189,7 +208,10 @@ impl Marking<'_> {
     /// One for each row of the block that matches, zero for the others.
     fn marks(&self, block: Range<usize>) -> Vec<u8> {
         let mut marks = vec![0_u8; block.len()];
-        self.columns.iter().for_each(|having| having.mark(block.start, &mut marks));
+        for (first, having) in self.columns.iter().filter(|(first, _)| *first < block.end) {
+            let first = block.start.max(*first);
+            having.mark(first, marks.get_mut(first - block.start..).unwrap_or_default());
+        }
         if self.is_excluded {
             marks.iter_mut().for_each(|mark| *mark ^= 1);
         }

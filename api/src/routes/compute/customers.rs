@@ -1,0 +1,89 @@
+//! Routes that suspend, resume and remove a customer.
+
+use http::StatusCode;
+use log_format::event::{PartitionRemoved, Privilege};
+use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Vps, VpsState, plain_name};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::is_settled;
+use crate::dto::compute::{ComputeView, PartitionChanged};
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::waiting;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::post("/partitions/{partition}/suspend", |call| Box::pin(suspend(call)))
+        .may(Privilege::PartitionEdit)
+        .waits(),
+    Route::post("/partitions/{partition}/resume", |call| Box::pin(change(call, PartitionCommand::Resume)))
+        .may(Privilege::PartitionEdit)
+        .waits(),
+    Route::delete("/partitions/{partition}", |call| Box::pin(remove(call)))
+        .may(Privilege::PartitionEdit)
+        .waits(),
+];
+
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostSuspension {
+    /// One line for the provider's own people.
+    #[serde(default)]
+    reason: String,
+}
+
+async fn suspend(mut call: Call) -> Result<Response, ApiError> {
+    let PostSuspension { reason } = call.optional_json().await?;
+    change(call, PartitionCommand::Suspend(reason.trim().to_owned())).await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RemovalQuery {
+    #[serde(default)]
+    contents: bool,
+}
+
+async fn remove(call: Call) -> Result<Response, ApiError> {
+    // This route has always ignored parameters that it does not know.
+    if call.request.query.contains("contents") && call.query::<RemovalQuery>()?.contents {
+        return change(call, PartitionCommand::Remove).await;
+    }
+    let removed = PartitionRemoved { partition: plain_name(call.path_value("partition")) };
+    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+}
+
+async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiError> {
+    let (name, app, within) = (plain_name(call.path_value("partition")), call.app.clone(), call.wait());
+    let is_removal = command == PartitionCommand::Remove;
+    let index = call.submit(CommandBody::compute(ComputeCommand::Partition(name.clone(), command))).await?;
+    let is_done = |views: &ReadModels| match is_removal {
+        true => !views.accounts.has_partition(&name),
+        false => servers_of(views, &name).all(|vps| is_settled(views, vps)),
+    };
+    waiting::until(&app, within, is_done).await;
+    let views = app.ports.reads.views();
+    let names = |is_meant: &dyn Fn(VpsState) -> bool| {
+        let meant = servers_of(&views, &name).filter(|vps| is_meant(views.compute.state_of(vps)));
+        meant.map(|vps| vps.profile.name.clone()).collect()
+    };
+    let changed = PartitionChanged {
+        log_index: index.get(),
+        state: ComputeView::new(&views, views.last_accepted_at()).partition_state(&name).to_owned(),
+        running: names(&|state| state == VpsState::Running),
+        pending: names(&|state| !matches!(state, VpsState::Running | VpsState::Stopped)),
+    };
+    let mut response =
+        respond::json(if is_removal { StatusCode::ACCEPTED } else { StatusCode::OK }, &changed)?;
+    let location = format!("/api/v1/partitions/{name}").parse().ok().filter(|_| is_removal);
+    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    Ok(response)
+}
+
+fn servers_of<'a>(views: &'a ReadModels, partition: &'a str) -> impl Iterator<Item = &'a Vps> {
+    views.compute.servers().filter(move |vps| vps.profile.partition == partition)
+}

@@ -1,0 +1,336 @@
+//! The route that adds a partition, and with it a whole customer: quotas, first user, server and
+//! jobs.
+//!
+//! Each is a command of its own. If one of the first four is refused, the earlier ones are taken
+//! back. The jobs and the mail only add to a customer who works, so their refusals become notes.
+
+use std::sync::Arc;
+
+use engine_protocol::GuestSetup;
+use http::StatusCode;
+use log_format::event::{
+    Destination, LoginMailOrdered, PartitionCreated, PartitionRemoved, Privilege, Profile, Schedule,
+    Selection, Source, UserCreated, UserRemoved,
+};
+use log_format::ids::{LogIndex, UserId, VpsId};
+use projections::decide::{
+    Calendar, CommandBody, ComputeCommand, NewVps, NicRequest, PartitionCommand, SYSTEM, ScheduleState, Vps,
+    plain_email, plain_name,
+};
+use projections::read::ReadModels;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::quotas::PatchPartition;
+use super::schedules::DEFAULT_RECOVERY_POINTS_KEPT;
+use super::setup::{new_accounts, seal_setup};
+use super::{LONGEST_NAME, await_task, find_host, start_task};
+use crate::app::App;
+use crate::dto::compute::{ComputeView, FirstUser, PartitionAdded, VpsCreated};
+use crate::error::ApiError;
+use crate::ports::MAILED_LINK;
+use crate::proofs;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::INVITATION;
+use crate::write::IdempotentWrite;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
+
+/// The minutes between the runs of a new customer's replication job and backup job.
+const CYCLES: [u16; 2] = [60, 1_440];
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostPartition {
+    /// Lower-case letters, digits and hyphens. Blanks become hyphens.
+    name: String,
+    quota: Option<PatchPartition>,
+    admin: Option<PostFirstUser>,
+    server: Option<PostFirstServer>,
+}
+
+/// The customer's first user, who gets the role partition-admin and a link that sets a password.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+struct PostFirstUser {
+    email: String,
+    #[serde(default)]
+    first_name: String,
+    #[serde(default)]
+    last_name: String,
+}
+
+/// The customer's first server.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+struct PostFirstServer {
+    /// Such as asterisk.
+    template: String,
+    /// Defaults to the partition's name with -pbx.
+    name: Option<String>,
+    /// May be left out if there is only one. A network of the provider is then offered to the
+    /// partition.
+    network: Option<String>,
+    host: Option<String>,
+    memory_bytes: Option<u64>,
+    /// Whether the partition gets an hourly replication job and a daily backup job, unless other
+    /// jobs copy the server already. Defaults to true.
+    jobs: Option<bool>,
+}
+
+/// The commands of one request.
+struct Steps {
+    app: Arc<App>,
+    write: IdempotentWrite,
+    partition: String,
+}
+
+impl Steps {
+    fn part(&self, name: &str) -> IdempotentWrite {
+        // A request that was taken back and is sent again has another partition, and so other ids.
+        let since = self.app.ports.reads.views().accounts.partition_since(&self.partition);
+        self.write.part_named(format!("{name} {since}").as_bytes())
+    }
+
+    async fn submit(&self, name: &str, command: CommandBody) -> Result<LogIndex, ApiError> {
+        self.part(name).submit(&self.app.ports, command).await
+    }
+}
+
+async fn add(mut call: Call) -> Result<Response, ApiError> {
+    let PostPartition { name, quota, admin, server } = call.json().await?;
+    let quotas = quota.map(PatchPartition::read).transpose()?.unwrap_or_default();
+    let steps = Steps { app: call.app.clone(), write: call.write()?, partition: plain_name(&name) };
+    let created = || CommandBody::account(PartitionCreated { partition: steps.partition.clone() });
+    let mut index = steps.write.submit(&steps.app.ports, created()).await?;
+    let is_more = !quotas.is_empty() || admin.is_some() || server.is_some();
+    if is_more && !steps.app.ports.reads.views().accounts.has_partition(&steps.partition) {
+        let applied = steps.app.ports.reads.views().applied();
+        index = steps.submit(&format!("again {applied}"), created()).await?;
+    }
+    let mut added =
+        PartitionAdded { log_index: index.get(), name: steps.partition.clone(), ..Default::default() };
+    let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
+    let made = async {
+        if !quotas.is_empty() {
+            steps
+                .submit(
+                    "quotas",
+                    CommandBody::compute(ComputeCommand::SetQuotas(steps.partition.clone(), quotas)),
+                )
+                .await?;
+        }
+        if let Some(admin) = admin {
+            added.admin = Some(add_user(&steps, admin).await.map_err(|error| error.within("admin"))?);
+        }
+        if let Some(server) = server {
+            added.server =
+                Some(add_server(&mut call, &steps, server).await.map_err(|error| error.within("server"))?);
+        }
+        Ok::<_, ApiError>(())
+    };
+    if let Err(error) = made.await {
+        if error.status().is_client_error() {
+            take_back(&steps).await;
+        }
+        return Err(error);
+    }
+    let within = call.wait();
+    complete(&steps, &mut added, wants_jobs).await;
+    added.log_index = if is_more { steps.app.ports.reads.views().applied().get() } else { added.log_index };
+    if let Some(server) = &mut added.server {
+        server.started = await_task(&steps.app, server.started.clone(), within).await;
+    }
+    let mut response = respond::json(StatusCode::CREATED, &added)?;
+    let location = format!("/api/v1/partitions/{}", added.name).parse().ok();
+    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    Ok(response)
+}
+
+async fn add_user(
+    steps: &Steps,
+    PostFirstUser { email, first_name, last_name }: PostFirstUser,
+) -> Result<FirstUser, ApiError> {
+    let (email, user) = (plain_email(&email), UserId::new(steps.part("user").id.get()));
+    let profile = Profile {
+        email: email.clone(),
+        role: "partition-admin".to_owned(),
+        partitions: vec![steps.partition.clone()],
+        first_name: first_name.trim().to_owned(),
+        last_name: last_name.trim().to_owned(),
+        ..Profile::default()
+    };
+    let (link, secret) = proofs::draw_link(&steps.app, INVITATION)?;
+    steps
+        .submit("user", CommandBody::account(UserCreated { user, profile, password: None, link: Some(link) }))
+        .await?;
+    let stored = steps.app.ports.reads.views().accounts.user(user).and_then(|user| user.link.clone());
+    let is_first = stored.is_some_and(|link| link.hash == proofs::link_hash(&secret));
+    Ok(FirstUser { email, link: is_first.then(|| format!("/set-password#{secret}")), mailed: false })
+}
+
+async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Result<VpsCreated, ApiError> {
+    let PostFirstServer { template, name, network, host, memory_bytes, jobs: _ } = form;
+    let (source, write) = (Source::Template(template), steps.part("server"));
+    let setup = GuestSetup { accounts: new_accounts(call, &source)?, ..GuestSetup::default() };
+    let new = NewVps {
+        partition: Some(steps.partition.clone()),
+        host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
+        memory_bytes,
+        card: NicRequest { network, ..NicRequest::default() },
+        ..NewVps::named(&name.unwrap_or_else(|| name_with(&steps.partition, "pbx")), source)
+    };
+    let is_repeated = steps.app.ports.reads.views().compute.jobs().any(|job| job.command == write.id);
+    let sealed = seal_setup(call, &setup).await?;
+    let started = start_task(&steps.app, &write, ComputeCommand::create(new, Vec::new(), sealed)).await?;
+    Ok(VpsCreated::new(started, if is_repeated { Vec::new() } else { setup.accounts }))
+}
+
+/// Removes what the request has made. A partition that has got a server meanwhile stays.
+async fn take_back(steps: &Steps) {
+    let id = UserId::new(steps.part("user").id.get());
+    let user = steps.app.ports.reads.views().accounts.user(id).map(|user| user.person());
+    if let Some(user) = user {
+        drop(steps.submit("no user", CommandBody::account(UserRemoved { user })).await);
+    }
+    drop(
+        steps
+            .submit(
+                "no partition",
+                CommandBody::account(PartitionRemoved { partition: steps.partition.clone() }),
+            )
+            .await,
+    );
+}
+
+/// Offers the server's network to the customer, adds the jobs, and mails the link.
+async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
+    let id = added.server.as_ref().and_then(|server| VpsId::parse(server.started.vps.as_deref()?));
+    let commands = id
+        .map(|id| further_commands(&steps.app.ports.reads.views(), id, wants_jobs, added))
+        .unwrap_or_default();
+    for (name, command) in commands {
+        let job = if let ComputeCommand::AddSchedule(schedule) = &command {
+            Some(schedule.name.clone())
+        } else {
+            None
+        };
+        match steps.submit(name, CommandBody::compute(command)).await {
+            Ok(_) => added.jobs.extend(job),
+            Err(error) => added.notes.push(format!("no {name}: {}", error.detail())),
+        }
+    }
+    if let Some(admin) = &mut added.admin {
+        match mail_link(steps, admin).await {
+            Ok(is_mailed) => admin.mailed = is_mailed,
+            Err(error) => added.notes.push(format!("the link was not mailed: {}", error.detail())),
+        }
+    }
+}
+
+fn further_commands(
+    views: &ReadModels,
+    id: VpsId,
+    wants_jobs: bool,
+    added: &mut PartitionAdded,
+) -> Vec<(&'static str, ComputeCommand)> {
+    let Some(vps) = views.compute.vps(id) else { return Vec::new() };
+    let (partition, network) = (&vps.profile.partition, views.compute.networks_of(&vps.profile).next());
+    let offer = network.filter(|network| network.partition == SYSTEM).map(|network| {
+        (
+            "offer of the network",
+            ComputeCommand::Partition(
+                partition.clone(),
+                PartitionCommand::OfferNetwork(network.name.clone()),
+            ),
+        )
+    });
+    if network.is_none() {
+        added.notes.push(
+            "the server has no address: add a network, and then run `palisade vps address add`".to_owned(),
+        );
+    }
+    let kinds = [
+        ("replication job", "copies", other_host(views, vps), "there is no other host with a pool"),
+        (
+            "backup job",
+            "backups",
+            views.compute.datasets().next().map(|first| Destination::Dataset(first.name.clone())),
+            "there is no dataset",
+        ),
+    ];
+    let mut commands = Vec::from_iter(offer);
+    for (place, (kind, ending, destination, lack)) in kinds.into_iter().enumerate().filter(|_| wants_jobs) {
+        let copies_it = |plan: &&ScheduleState| {
+            let is_own_host =
+                matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
+            plan.schedule.is_enabled
+                && plan.selects(vps)
+                && plan.is_replication() == (place == 0)
+                && !is_own_host
+        };
+        match (views.compute.plans().find(copies_it), destination) {
+            (Some(plan), _) => added.jobs.push(plan.schedule.name.clone()),
+            (None, None) => added.notes.push(format!("no {kind}: {lack}")),
+            (None, Some(destination)) => {
+                let zone = Calendar::of(&views.mail.notifications);
+                let schedule = Schedule {
+                    name: name_with(partition, ending),
+                    destination,
+                    selection: Selection::Partition(partition.clone()),
+                    is_enabled: true,
+                    cycle_minutes: CYCLES.get(place).copied().unwrap_or_default(),
+                    start_minute: zone.minute_at(views.last_accepted_at()),
+                    time_zone: zone.name().to_owned(),
+                    limit_mbps: None,
+                };
+                commands.push((kind, ComputeCommand::AddSchedule(schedule)));
+            }
+        }
+    }
+    commands
+}
+
+/// The host with the fewest servers among the others that have a pool of the server's kind.
+fn other_host(views: &ReadModels, vps: &Vps) -> Option<Destination> {
+    let (compute, shown) = (&views.compute, ComputeView::new(views, views.last_accepted_at()));
+    let kind = compute.pool(&vps.place)?.kind;
+    let has_pool = |host| {
+        compute.host(host).is_some_and(|known| known.survey.pools.iter().any(|pool| pool.kind == kind))
+    };
+    let others = compute
+        .engine_hosts()
+        .filter(|host| *host != vps.place.host && shown.is_active(*host) && has_pool(*host));
+    let host =
+        others.min_by_key(|host| compute.servers().filter(|other| other.place.host == *host).count())?;
+    Some(Destination::Host(host, DEFAULT_RECOVERY_POINTS_KEPT))
+}
+
+/// Returns whether there was a link, and a mail server to send it.
+async fn mail_link(steps: &Steps, admin: &FirstUser) -> Result<bool, ApiError> {
+    let user = {
+        let views = steps.app.ports.reads.views();
+        views
+            .accounts
+            .user_by_email(&admin.email)
+            .filter(|_| views.mail.server.is_some())
+            .map(|user| user.person())
+    };
+    let Some((user, secret)) = user.zip(admin.link.as_deref().and_then(|link| link.rsplit('#').next()))
+    else {
+        return Ok(false);
+    };
+    let link = Some(steps.app.ports.secrets.seal(secret.into(), MAILED_LINK.to_owned()).await?);
+    steps.submit("mail", CommandBody::mail(LoginMailOrdered { user, link })).await.map(|_| true)
+}
+
+/// A name for something of a partition, such as `acme-pbx`.
+fn name_with(partition: &str, ending: &str) -> String {
+    format!("{partition:.length$}-{ending}", length = LONGEST_NAME - 1 - ending.len())
+}

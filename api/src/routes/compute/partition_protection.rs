@@ -1,0 +1,220 @@
+//! Routes for the protection of one partition's systems: its blocks, unblocks, lists and countries.
+
+use http::StatusCode;
+use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
+use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, plain_name, quoted};
+use projections::read::{PartitionView, ReadModels};
+use serde::Deserialize;
+use warp::reply::Response;
+
+use super::{paginate, parse_choice, parse_field, requested_page};
+use crate::dto::compute::{
+    ComputeView, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
+};
+use crate::error::{ApiError, Code};
+use crate::routes::call::Call;
+use crate::routes::explain::local_facts;
+use crate::routes::read_context::ReadContext;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/partitions/{partition}/blocks", |call| Box::pin(list_blocks(call)))
+        .may_in_own(Privilege::SipRead),
+    Route::post("/partitions/{partition}/blocks/remove", |call| Box::pin(unblock(call)))
+        .may_in_own(Privilege::SipBlock),
+    Route::get("/partitions/{partition}/ip/{address}", |call| Box::pin(explain(call)))
+        .may_in_own(Privilege::SipRead),
+    Route::get("/partitions/{partition}/lists/{list}", |call| Box::pin(show_list(call)))
+        .may_in_own(Privilege::SipRead),
+    Route::post("/partitions/{partition}/lists/{list}", |call| Box::pin(add_entries(call)))
+        .may_in_own(Privilege::SipLists),
+    Route::post("/partitions/{partition}/lists/{list}/remove", |call| Box::pin(remove_entries(call)))
+        .may_in_own(Privilege::SipLists),
+    Route::get("/partitions/{partition}/countries", |call| Box::pin(show_countries(call)))
+        .may_in_own(Privilege::SipRead),
+    Route::put("/partitions/{partition}/countries", |call| Box::pin(set_countries(call)))
+        .may_in_own(Privilege::SipLists),
+];
+
+const AN_ADDRESS: &str = "an address such as 203.0.113.7";
+
+/// The customer's partition that the path names.
+fn partition_of(call: &Call) -> Result<String, ApiError> {
+    let name = plain_name(call.path_value("partition"));
+    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_partition(&name) {
+        return Err(Refused::NotFound("partition", name).into());
+    }
+    if name == SYSTEM {
+        let advice = "the partition system has the cluster's own blocks and lists; leave the partition out";
+        return Err(ApiError::new(Code::NotFound, advice));
+    }
+    Ok(name)
+}
+
+/// The past of a partition may be that of a removed one with the same name.
+async fn begin_read(call: &mut Call) -> Result<(ReadContext, String), ApiError> {
+    let instead = "a partition's protection is shown as it is now; its attacks have since and until";
+    let context = ReadContext::of_present(call, instead).await?;
+    Ok((context, partition_of(call)?))
+}
+
+/// The same for a change, which may come right after the partition was added through another host.
+async fn begin_write(call: &mut Call) -> Result<String, ApiError> {
+    if partition_of(call).is_err() {
+        call.catch_up_with_log().await;
+    }
+    partition_of(call)
+}
+
+fn list_of(call: &Call) -> Result<AddressList, ApiError> {
+    let found = AddressList::ALL.into_iter().find(|list| list.name() == call.path_value("list"));
+    found.ok_or_else(|| ApiError::new(Code::NotFound, "the lists are allow and deny"))
+}
+
+async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
+    let (context, partition) = begin_read(&mut call).await?;
+    let (page, now) = (requested_page(&call)?, context.now());
+    context.json(&context.view(|views| {
+        let blocks = PartitionView::new(views, &partition, now).blocks();
+        let show = |block| PartitionBlock::new(&block, context.country_of(block.row.address));
+        paginate(ComputeView::new(views, now), blocks, page, show)
+    }))
+}
+
+/// The address `me` is the one from which the request comes.
+async fn explain(mut call: Call) -> Result<Response, ApiError> {
+    let (context, partition) = begin_read(&mut call).await?;
+    let address = match call.path_value("address") {
+        "me" => call.request.address(),
+        typed => parse_field("address", typed, AN_ADDRESS)?,
+    };
+    let here = local_facts(&call.app, address);
+    let rule =
+        |views: &ReadModels| PartitionView::new(views, &partition, context.now()).ruling(address, &here);
+    context.json(&PartitionAddress::new(&partition, &context.view(rule), here.country))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostPartitionUnblock {
+    /// 1 to 200. Those that are not blocked are left out, unless none is.
+    addresses: Vec<String>,
+}
+
+async fn unblock(mut call: Call) -> Result<Response, ApiError> {
+    let partition = begin_write(&mut call).await?;
+    let PostPartitionUnblock { addresses } = call.json().await?;
+    let sources = addresses
+        .iter()
+        .map(|typed| parse_field("addresses", typed, AN_ADDRESS))
+        .collect::<Result<_, _>>()?;
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Partition(partition, PartitionCommand::Unblock(sources)),
+    )
+    .await
+}
+
+async fn show_list(mut call: Call) -> Result<Response, ApiError> {
+    let (context, partition) = begin_read(&mut call).await?;
+    let (list, page, now) = (list_of(&call)?, requested_page(&call)?, context.now());
+    context.json(&context.view(|views| {
+        let entries = views.compute.lists_of(&partition).entries(now).filter(|(_, entry)| entry.list == list);
+        paginate(ComputeView::new(views, now), entries.collect(), page, PartitionListEntry::new)
+    }))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostPartitionEntries {
+    /// 1 to 200 addresses or networks. Each leaves the other list.
+    networks: Vec<String>,
+    /// For how long; without it, until a user removes them.
+    seconds: Option<u64>,
+    #[serde(default)]
+    note: String,
+}
+
+fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
+    let parse = |typed: &String| match typed.trim().parse::<std::net::IpAddr>() {
+        Ok(address) => Ok(address.into()),
+        Err(_) => parse_field("networks", typed, "an address or a network such as 203.0.113.0/24"),
+    };
+    typed.iter().map(parse).collect()
+}
+
+async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
+    let (partition, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let PostPartitionEntries { networks, seconds, note } = call.json().await?;
+    if Text::MAX_LENGTH < note.len() {
+        return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
+    }
+    let listed = PartitionCommand::List {
+        list,
+        networks: parse_networks(&networks)?,
+        seconds,
+        note: Text::new(note.as_bytes()),
+    };
+    call.submit_compute(StatusCode::CREATED, ComputeCommand::Partition(partition, listed)).await
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostPartitionRemoval {
+    /// 1 to 200 entries of the list.
+    networks: Vec<String>,
+}
+
+async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
+    let (partition, list) = (begin_write(&mut call).await?, list_of(&call)?);
+    let PostPartitionRemoval { networks } = call.json().await?;
+    let delisted = PartitionCommand::Delist(list, parse_networks(&networks)?);
+    call.submit_compute(StatusCode::OK, ComputeCommand::Partition(partition, delisted)).await
+}
+
+async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
+    let (context, partition) = begin_read(&mut call).await?;
+    context.json(&context.view(|views| {
+        PartitionCountries::new(
+            &views.compute.lists_of(&partition).geo,
+            views.settings.current().geo_database.is_some(),
+        )
+    }))
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutPartitionCountries {
+    /// off; allow: only these countries; deny: all but these.
+    policy: String,
+    /// Up to 64, with two letters each.
+    #[serde(default)]
+    countries: Vec<String>,
+}
+
+async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
+    let partition = begin_write(&mut call).await?;
+    let PutPartitionCountries { policy, countries } = call.json().await?;
+    let policies = [None, Some(GeoPolicy::Allow), Some(GeoPolicy::Deny)];
+    let policy = parse_choice("policy", &policy, &policies, |policy| policy.map_or("off", GeoPolicy::name))?;
+    let parse = |code: &String| {
+        let country = projections::read_country(&code.trim().to_ascii_uppercase());
+        country.ok_or_else(|| {
+            ApiError::invalid_field(
+                "countries",
+                format!("{} is not a country's code, such as DE", quoted(code)),
+            )
+        })
+    };
+    let countries = countries.iter().map(parse).collect::<Result<_, _>>()?;
+    let geo = GeoProtection { is_on: policy.is_some(), policy: policy.unwrap_or(GeoPolicy::Deny), countries };
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Partition(partition, PartitionCommand::SetCountries(geo)),
+    )
+    .await
+}

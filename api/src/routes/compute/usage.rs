@@ -1,0 +1,107 @@
+//! The route that shows what servers have used in a month.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use log_format::event::{Privilege, ServerUsage};
+use log_format::ids::HostId;
+use projections::decide::{Month, quoted};
+use projections::plan::meter::OpenDays;
+use serde::Deserialize;
+use warp::reply::Response;
+
+use crate::app::App;
+use crate::dto::compute::{ComputeView, MonthUsage};
+use crate::error::ApiError;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::VpsRead)];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Query {
+    month: Option<String>,
+    /// Not that of other lists: a removed partition has its last bill to come.
+    partition: Option<String>,
+    format: Option<String>,
+}
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let Query { month, partition, format } = call.query()?;
+    if !matches!(format.as_deref(), None | Some("json" | "csv")) {
+        return Err(ApiError::invalid_parameter("format", "choose json or csv"));
+    }
+    let (app, rights, now) = (call.app.clone(), call.rights()?.clone(), context.now());
+    let month = month.as_deref().map_or(Ok(Month::at(now)), |typed| {
+        let advice = || format!("{} is not a month such as {}", quoted(typed), Month::at(now));
+        Month::parse(typed).ok_or_else(|| ApiError::invalid_parameter("month", advice()))
+    })?;
+    // A host that is behind would show a closed month without its last day.
+    if app.ports.reads.confirm().await.is_none() {
+        return Err(crate::authorize::cut_off());
+    }
+    let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
+    let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };
+    let partition = partition.as_deref().map(projections::decide::plain_name);
+    let shown = context.view(|views| {
+        let (book, accounts) = (views.compute.usage(), &views.accounts);
+        if book.has_forgotten(month) {
+            return Err(ApiError::invalid_parameter(
+                "month",
+                "is more than three years ago; only the log has it",
+            ));
+        }
+        let days = open.iter().flat_map(|(host, days)| days.unrecorded(*host, book));
+        let further =
+            days.filter(|(day, _)| book.month_for(*day, now) == month).flat_map(|(_, rows)| rows.to_vec());
+        let mut rows = book.month_with(month, further);
+        // What is older than a partition belongs to a removed one of the same name.
+        let is_seen = |ServerUsage { subject, until, .. }: &ServerUsage| {
+            let name = &subject.partition;
+            partition.as_ref().is_none_or(|asked| asked == name)
+                && (rights.reaches_all()
+                    || (rights.reaches(name) && accounts.partition_since(name) <= *until))
+        };
+        rows.retain(is_seen);
+        if let Some(name) = partition
+            .clone()
+            .filter(|name| rows.is_empty() && !(accounts.has_partition(name) && rights.reaches(name)))
+        {
+            return Err(projections::decide::Refused::NotFound("partition", name).into());
+        }
+        let closed = month < book.first_open(now);
+        let mut hosts = views
+            .compute
+            .servers()
+            .filter(|vps| rights.reaches(&vps.profile.partition))
+            .map(|vps| vps.place.host);
+        let complete = closed || hosts.all(|host| open.contains_key(&host));
+        Ok(MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() }
+            .with_rows(&rows))
+    })?;
+    match format.as_deref() {
+        Some("csv") => Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", shown.to_csv()))),
+        _ => context.json(&shown),
+    }
+}
+
+/// The newest that any host knows of each host's days which the log lacks.
+async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
+    let hosts = {
+        let views = app.ports.reads.views();
+        let shown = ComputeView::new(&views, views.last_accepted_at());
+        let voters = views.hosts.rows().filter(|row| row.role != log_format::event::HostRole::SensorOnly);
+        Vec::from_iter(voters.map(|row| row.host).filter(|host| shown.is_active(*host)))
+    };
+    let answers = join_all(hosts.into_iter().map(|host| app.ports.figures.open_usage(host))).await;
+    let mut all = Vec::from_iter(answers.into_iter().flatten().flatten());
+    all.sort_by_key(|(_, days)| days.until);
+    let mut newest = BTreeMap::new();
+    newest.extend(all);
+    newest
+}

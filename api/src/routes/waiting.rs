@@ -1,0 +1,28 @@
+//! `?wait=SECONDS`: holds an answer back until its work is done, so that a script need not poll.
+
+use std::time::Duration;
+
+use projections::read::ReadModels;
+
+use crate::app::App;
+use crate::error::ApiError;
+
+/// The longest wait: enough to build a template.
+const LONGEST_SECONDS: u64 = 900;
+
+pub(super) fn parse(typed: &str) -> Result<Duration, ApiError> {
+    let seconds = typed.parse().ok().filter(|seconds| *seconds <= LONGEST_SECONDS);
+    let advice = || {
+        format!("{} is not a number of seconds up to {LONGEST_SECONDS}", projections::decide::quoted(typed))
+    };
+    seconds.map(Duration::from_secs).ok_or_else(|| ApiError::invalid_parameter("wait", advice()))
+}
+
+/// Waits until the state is as wanted, at most this long.
+pub(super) async fn until(app: &App, within: Duration, is_done: impl Fn(&ReadModels) -> bool) {
+    let mut applied = app.ports.reads.subscribe();
+    let waiting = async { while !is_done(&app.ports.reads.views()) && applied.changed().await.is_ok() {} };
+    if !within.is_zero() {
+        let _is_in_the_answer = tokio::time::timeout(within, waiting).await;
+    }
+}

@@ -1,0 +1,160 @@
+//! A partition as a customer: its own lists, unblocks and countries, and its suspension.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use super::{AddressList, Fields, GeoProtection, Text};
+use crate::ids::VpsId;
+use crate::time::Timestamp;
+
+/// A partition allows or denies an address or a network at its own systems. This replaces its entry
+/// for that network on either list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionListed {
+    /// The partition.
+    pub partition: String,
+    /// Which of its lists.
+    pub list: AddressList,
+    /// The network; a single address is a full-length prefix.
+    pub network: IpNet,
+    /// When the entry ends; `None`: when a user removes it.
+    pub until: Option<Timestamp>,
+    /// A user's note; may be empty.
+    pub note: Text,
+}
+
+impl PartitionListed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.word("list", self.list.name());
+        out.word("network", self.network);
+        out.word("until", self.until.map_or("removed".to_owned(), |until| until.to_string()));
+        out.text("note", &self.note);
+    }
+}
+
+/// A user removed a network from a list of a partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionDelisted {
+    /// The partition.
+    pub partition: String,
+    /// Which of its lists.
+    pub list: AddressList,
+    /// The network.
+    pub network: IpNet,
+}
+
+impl PartitionDelisted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.word("list", self.list.name());
+        out.word("network", self.network);
+    }
+}
+
+/// The blocks of an address do not apply at the systems of one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionUnblocked {
+    /// The partition.
+    pub partition: String,
+    /// The blocked address.
+    pub source: IpAddr,
+    /// When this ends at the latest.
+    pub until: Timestamp,
+}
+
+impl PartitionUnblocked {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.word("source", self.source);
+        out.word("until", self.until);
+    }
+}
+
+/// The blocks of an address apply at a partition's systems again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnblockEnded {
+    /// The address.
+    pub source: IpAddr,
+    /// The partition; `None`: every partition that has unblocked it.
+    pub partition: Option<String>,
+}
+
+impl UnblockEnded {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("source", self.source);
+        out.strings("partition", self.partition.as_slice());
+    }
+}
+
+/// A partition chose the countries that may reach its systems.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionCountriesSet {
+    /// The partition.
+    pub partition: String,
+    /// Its countries.
+    pub geo: GeoProtection,
+}
+
+impl PartitionCountriesSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        self.geo.list_fields(out);
+    }
+}
+
+/// A network of the provider is offered to customers for their servers, or no longer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkOffered {
+    /// The network's name.
+    pub name: String,
+    /// The partition; `None`: the offer to all, also to later ones.
+    pub partition: Option<String>,
+    /// Whether the offer is made, or withdrawn.
+    pub is_offered: bool,
+}
+
+impl NetworkOffered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("network", &self.name);
+        out.strings("partition", self.partition.as_slice());
+        out.word("offered", self.is_offered);
+    }
+}
+
+/// The users and tokens of a partition open nothing, and its servers do not run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionSuspended {
+    /// The partition.
+    pub partition: String,
+    /// The provider's reason; may be empty.
+    pub reason: String,
+    /// The servers that start when it is resumed.
+    pub running: Vec<VpsId>,
+    /// Whether the cluster goes on to remove the partition with all that it has.
+    pub is_removed: bool,
+}
+
+impl PartitionSuspended {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.string("reason", &self.reason);
+        out.word("servers", self.running.len());
+        out.word("removing", self.is_removed);
+    }
+}
+
+/// The suspension of a partition is over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionResumed {
+    /// The partition.
+    pub partition: String,
+}
+
+impl PartitionResumed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+    }
+}

@@ -1,0 +1,93 @@
+//! What virtual servers have used, for billing.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, Subject};
+use crate::ids::HostId;
+use crate::time::Timestamp;
+
+/// What a server has used within some time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// How long it ran.
+    pub running_millis: u64,
+    /// Its processor time.
+    pub cpu_micros: u64,
+    /// The memory that it used, in KiB times seconds.
+    pub memory_kib_seconds: u64,
+    /// The memory that it was given while it ran, in KiB times seconds.
+    pub memory_limit_kib_seconds: u64,
+    /// The data in its volume, in KiB times seconds.
+    pub disk_kib_seconds: u64,
+    /// The data in its backups, in KiB times seconds.
+    pub backup_kib_seconds: u64,
+    /// What its cards received.
+    pub received_bytes: u64,
+    /// What its cards sent.
+    pub sent_bytes: u64,
+    /// The most phones that were registered at once; `None`: they were never counted.
+    pub most_phones: Option<u32>,
+    /// The most calls at once; `None`: they were never counted.
+    pub most_calls: Option<u32>,
+}
+
+impl Usage {
+    /// The usage of one server in two times together.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        Self {
+            running_millis: self.running_millis.saturating_add(other.running_millis),
+            cpu_micros: self.cpu_micros.saturating_add(other.cpu_micros),
+            memory_kib_seconds: self.memory_kib_seconds.saturating_add(other.memory_kib_seconds),
+            memory_limit_kib_seconds: self
+                .memory_limit_kib_seconds
+                .saturating_add(other.memory_limit_kib_seconds),
+            disk_kib_seconds: self.disk_kib_seconds.saturating_add(other.disk_kib_seconds),
+            backup_kib_seconds: self.backup_kib_seconds.saturating_add(other.backup_kib_seconds),
+            received_bytes: self.received_bytes.saturating_add(other.received_bytes),
+            sent_bytes: self.sent_bytes.saturating_add(other.sent_bytes),
+            most_phones: self.most_phones.max(other.most_phones),
+            most_calls: self.most_calls.max(other.most_calls),
+        }
+    }
+}
+
+/// The usage of one server in one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerUsage {
+    /// The server, under its last name.
+    pub subject: Subject,
+    /// When it was last measured.
+    pub until: Timestamp,
+    /// What it has used.
+    pub usage: Usage,
+}
+
+/// What the servers and backups of one host have used on one day of UTC.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsageRecorded {
+    /// The host that measured it.
+    pub host: HostId,
+    /// The day, counted from 1970-01-01.
+    pub day: u32,
+    /// The month for which it counts, counted from January of the year 0. That is the day's own,
+    /// unless it was closed already.
+    pub month: u32,
+    /// Whether no further event follows for this host and day.
+    pub is_last: bool,
+    /// Up to [`Self::MAX_SERVERS`] servers.
+    pub servers: Vec<ServerUsage>,
+}
+
+impl UsageRecorded {
+    /// The most servers that fit into one event.
+    pub const MAX_SERVERS: usize = 300;
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("host", self.host);
+        out.word("day", self.day);
+        out.word("month", format!("{:04}-{:02}", self.month / 12, self.month % 12 + 1));
+        out.word("last", self.is_last);
+        out.word("servers", self.servers.len());
+    }
+}

@@ -1,0 +1,60 @@
+//! The commands about a partition as a customer. Variants are only ever added at the end.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+/// A command about the partition that stands beside it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PartitionCommand {
+    /// Let these blocked addresses reach its systems, and remove them from its denylist.
+    Unblock(Vec<IpAddr>),
+    /// Put networks on one of its lists.
+    List {
+        /// The list.
+        list: AddressList,
+        /// The networks; a single address is a full-length prefix.
+        networks: Vec<IpNet>,
+        /// For how long; `None`: until a user removes them.
+        seconds: Option<u64>,
+        /// A user's note; may be empty.
+        note: Text,
+    },
+    /// Remove networks from one of its lists.
+    Delist(AddressList, Vec<IpNet>),
+    /// Choose the countries that may reach its systems.
+    SetCountries(GeoProtection),
+    /// Shut out its users and tokens, and stop its servers, for this reason.
+    Suspend(String),
+    /// End its suspension, and start the servers that ran.
+    Resume,
+    /// Suspend it, and then remove it with all that it has.
+    Remove,
+    /// Give it a server of another partition, with that server's copies.
+    TakeServer(VpsId),
+    /// Offer it the network with this name, besides the partitions that have the offer.
+    OfferNetwork(String),
+}
+
+/// The partitions to which the network with this name is offered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkOffer(pub String, pub ImageOffer);
+
+/// What the servers of a host have used on a day that is over. Another host reports it for one that
+/// is gone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsageReport {
+    /// The host that measured it.
+    pub host: HostId,
+    /// The day, counted from 1970-01-01.
+    pub day: u32,
+    /// How many servers earlier reports about this day have had.
+    pub skipped: u32,
+    /// Whether no further report about this day follows.
+    pub is_last: bool,
+    /// The servers.
+    pub servers: Vec<ServerUsage>,
+}

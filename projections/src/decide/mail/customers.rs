@@ -1,0 +1,153 @@
+//! The mails to customers about attacks on their own systems. Each partition has its own rate limit,
+//! so that attacks on one customer cost no other a mail.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{Addressees, AttackEvent, Event, MailChoice, MessagesQueued, Privilege, Topic};
+use log_format::ids::UserId;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::calendar::{Calendar, Day};
+use super::causes::blocked_attacker;
+use super::outbox::{Channel, MAX_WAITING};
+use super::state::Mail;
+use crate::decide::{Accounts, Model, User, customer_partitions};
+
+/// The most users of one partition who get these mails.
+pub(super) const MAX_SUBSCRIBERS: usize = 20;
+/// The most mails about attacks to one partition, and the time in which they count.
+const RATE_LIMITS: [(usize, Duration); 2] = [(5, Duration::from_secs(600)), (MAX_A_DAY, DAY)];
+const MAX_A_DAY: usize = 20;
+/// The same for an address with which its user has not signed in: it may be a stranger's.
+const MAX_TO_UNUSED_ADDRESS: usize = 5;
+const DAY: Duration = Duration::from_secs(86_400);
+/// How long after a mail about an address no second one about it is sent.
+const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
+/// These mails wait while so many others do. The rest of the queue is for those about accounts, and
+/// for the provider's.
+const MAX_WAITING_BEFORE: usize = MAX_WAITING / 4;
+
+/// Who in a partition gets mails, and what it has had.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct Subscription {
+    users: BTreeSet<UserId>,
+    attacks: VecDeque<(Timestamp, IpAddr)>,
+    last_summary: u32,
+}
+
+/// The partitions whose users have chosen mails.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Subscriptions(BTreeMap<String, Subscription>);
+
+impl Subscriptions {
+    /// The number of users of a partition, other than this one, who get mails.
+    pub(super) fn others(&self, partition: &str, user: UserId) -> usize {
+        self.0.get(partition).map_or(0, |own| own.users.iter().filter(|id| **id != user).count())
+    }
+
+    pub(super) fn record(&mut self, topic: &Topic, at: Timestamp) {
+        if let Topic::PartitionAttack { partition, group } = topic
+            && let Some(own) = self.0.get_mut(partition)
+        {
+            own.attacks.push_back((at, *group));
+            own.attacks.drain(..own.attacks.len().saturating_sub(MAX_A_DAY));
+        } else if let Topic::PartitionSummary { partition, day } = topic
+            && let Some(own) = self.0.get_mut(partition)
+        {
+            own.last_summary = *day;
+        }
+    }
+
+    pub(super) fn forget(&mut self, partition: &str) {
+        self.0.remove(partition);
+    }
+}
+
+impl Mail {
+    /// Follows a user's choice and partitions. The first summary of a partition is the next one.
+    pub(super) fn subscribe(&mut self, user: UserId, partitions: &[String], at: Timestamp) {
+        self.subscriptions.0.values_mut().for_each(|own| _ = own.users.remove(&user));
+        let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
+        let Day(last_summary) = self.last_summary_due(at);
+        for partition in customer_partitions(partitions).iter().filter(|_| wants_any) {
+            let new = || Subscription { last_summary, ..Subscription::default() };
+            self.subscriptions.0.entry(partition.clone()).or_insert_with(new).users.insert(user);
+        }
+    }
+
+    /// The summaries that are due for partitions.
+    pub fn partition_summaries_due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
+        let Day(day) = self.last_summary_due(now);
+        let topics =
+            self.subscriptions.0.keys().map(|name| Topic::PartitionSummary { partition: name.clone(), day });
+        topics.filter(|topic| self.addressees_of_summary(accounts, topic, now).is_some()).collect()
+    }
+
+    /// Who gets the summary of a partition; `None` if it is not due.
+    pub(super) fn addressees_of_summary(
+        &self,
+        accounts: &Accounts,
+        topic: &Topic,
+        now: Timestamp,
+    ) -> Option<Addressees> {
+        let Topic::PartitionSummary { partition, day } = topic else { return None };
+        let is_new = self.subscriptions.0.get(partition)?.last_summary < *day;
+        (is_new && self.notifications.daily_summary && Day(*day) == self.last_summary_due(now))
+            .then(|| self.subscribers(accounts, partition, |choice| choice.daily_summary, now))?
+    }
+
+    fn last_summary_due(&self, now: Timestamp) -> Day {
+        Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, now)
+    }
+
+    /// The users of a partition who want a kind of mail and may have it now.
+    fn subscribers(
+        &self,
+        accounts: &Accounts,
+        partition: &str,
+        wants: fn(MailChoice) -> bool,
+        now: Timestamp,
+    ) -> Option<Addressees> {
+        let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
+        let own = self.subscriptions.0.get(partition).filter(|_| has_room && self.is_notifying())?;
+        let may_know = |user: &&User| {
+            user.is_active() && accounts.rights_of(user, None).need_in(partition, Privilege::SipRead).is_ok()
+        };
+        let chosen = own.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
+        let today = own.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();
+        let users = chosen
+            .filter_map(|id| accounts.user(*id))
+            .filter(|user| user.has_used_address || today < MAX_TO_UNUSED_ADDRESS)
+            .filter(may_know);
+        let addresses = Vec::from_iter(users.take(MAX_SUBSCRIBERS).map(|user| user.profile.email.clone()));
+        (!addresses.is_empty()).then_some(Addressees::Mail(addresses))
+    }
+}
+
+/// The mail to the customer whose system an attack has hit.
+pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
+    let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else { return None };
+    let mail =
+        Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty() && model.compute.has_level_13())?;
+    let partition = model.owners().of(attack.victim)?;
+    let mailed = &mail.subscriptions.0.get(partition)?.attacks;
+    let is_reblocked = events.iter().any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
+    // The source of an attack without a block is erasable, and must not be in the queued event.
+    let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
+    let group = if is_blocked { attack.source } else { attack.victim };
+    let within = |time: Duration| mailed.iter().filter(move |(mailed_at, _)| at.since(*mailed_at) < time);
+    let is_news = is_reblocked
+        || (!model.verdict(attack.source, at).drops()
+            && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
+    if !is_news || RATE_LIMITS.iter().any(|(most, time)| *most <= within(*time).count()) {
+        return None;
+    }
+    let to = mail.subscribers(&model.accounts, partition, |choice| choice.each_attack, at)?;
+    Some(MessagesQueued {
+        topics: vec![Topic::PartitionAttack { partition: partition.to_owned(), group }],
+        to,
+    })
+}

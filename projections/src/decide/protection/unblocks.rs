@@ -1,0 +1,51 @@
+//! When a partition's unblock of an address ends before its time.
+
+use std::net::IpAddr;
+
+use log_format::event::{BlockReason, DenylistEvent, Event, UnblockEnded};
+use log_format::time::Timestamp;
+
+use crate::decide::Model;
+
+/// The most unblocks that one log entry ends for blocks that came or went. Others end on time.
+const MAX_ENDED: usize = 256;
+
+/// Whether the partition that has the victim allows the source, so that its attack there is only
+/// recorded.
+pub(super) fn is_allowed_at(model: &Model, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+    model.compute.has_partition_lists()
+        && model.owners().of(victim).is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
+}
+
+/// Ends the unblock that let a source attack again. An attack without a victim is the sum of several
+/// hosts, and ends the source's unblocks in all partitions.
+pub(super) fn end_for_attack(
+    model: &Model,
+    source: IpAddr,
+    victim: Option<IpAddr>,
+    observed_at: Timestamp,
+) -> Option<Event> {
+    let mut earlier = model.compute.unblocks_of(source).filter(|(_, unblock)| unblock.since < observed_at);
+    let partition = match victim {
+        Some(victim) => Some(earlier.find(|(own, _)| model.owners().of(victim) == Some(*own))?.0.to_owned()),
+        None => earlier.next().map(|_| None)?,
+    };
+    Some(UnblockEnded { source, partition }.into())
+}
+
+/// An unblock is about the blocks of its time: it ends with them, and when the provider blocks the
+/// address by hand.
+pub(in crate::decide) fn end_with_blocks(model: &Model, events: &mut Vec<Event>) {
+    let sources = events.iter().filter_map(|event| {
+        if let Event::Denylist(DenylistEvent::AddressReleased(released)) = event {
+            Some(released.source)
+        } else if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event {
+            matches!(blocked.reason, BlockReason::Manual { .. }).then_some(blocked.source)
+        } else {
+            None
+        }
+    });
+    let unblocked = sources.filter(|source| model.compute.unblocks_of(*source).next().is_some());
+    let ended = Vec::from_iter(unblocked.take(MAX_ENDED));
+    events.extend(ended.into_iter().map(|source| UnblockEnded { source, partition: None }.into()));
+}

@@ -1,0 +1,208 @@
+//! Adds up what the servers of one host use on each day, from readings of the kernel's counters.
+//!
+//! The counters only grow within a run of a server. So a time without readings loses nothing of a
+//! server that goes on running: the next reading covers it, and is shared among its days.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine_protocol::Counters;
+use log_format::event::{ServerUsage, Subject, Usage, UsageRecorded};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::{Day, UsageBook, UsageReport};
+
+/// The usual time between two readings. That much is lost of a server whose host dies.
+pub const READ_EVERY: Duration = Duration::from_secs(5);
+/// The most days that wait for the log. Older ones are added to the oldest of these.
+const MAX_DAYS: u32 = 40;
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// What a host knows of one server at one moment.
+#[derive(Debug, Clone)]
+pub struct Reading {
+    /// The server.
+    pub subject: Subject,
+    /// The kernel's counters; all unknown for a server of which the host has only backups.
+    pub counters: Counters,
+    /// The memory that the server is given.
+    pub memory_limit_bytes: u64,
+    /// The data in its backups on this host.
+    pub backup_bytes: u64,
+    /// Its registered phones.
+    pub phones: Option<u32>,
+    /// Its calls in progress.
+    pub calls: Option<u32>,
+}
+
+/// The usage of one host on the days that are not in the log.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenDays {
+    /// The time of the last reading; zero before the first.
+    pub until: Timestamp,
+    /// By day, each in order of the servers' ids and partitions.
+    days: BTreeMap<u32, Vec<ServerUsage>>,
+}
+
+impl OpenDays {
+    /// Drops the days that the log has.
+    pub fn forget_recorded(&mut self, host: HostId, book: &UsageBook) {
+        self.days = self.days.split_off(&book.next_day(host).0);
+    }
+
+    /// Whether no day waits for the log.
+    pub fn is_empty(&self) -> bool {
+        self.days.is_empty()
+    }
+
+    /// The days, each with those of its servers that the log lacks.
+    pub fn unrecorded<'a>(
+        &'a self,
+        host: HostId,
+        book: &'a UsageBook,
+    ) -> impl Iterator<Item = (Day, &'a [ServerUsage])> {
+        self.days.range(book.next_day(host).0..).map(move |(day, rows)| {
+            (Day(*day), rows.get(book.servers_recorded(host, Day(*day)) as usize..).unwrap_or_default())
+        })
+    }
+
+    /// The next report about a day before this one.
+    pub fn report(&self, host: HostId, book: &UsageBook, before: Day) -> Option<UsageReport> {
+        let (day, rows) = self.unrecorded(host, book).next().filter(|(day, _)| *day < before)?;
+        Some(UsageReport {
+            host,
+            day: day.0,
+            skipped: book.servers_recorded(host, day),
+            is_last: rows.len() <= UsageRecorded::MAX_SERVERS,
+            servers: rows.iter().take(UsageRecorded::MAX_SERVERS).cloned().collect(),
+        })
+    }
+
+    fn add(&mut self, day: u32, row: ServerUsage) {
+        let rows = self.days.entry(day).or_default();
+        let key = |row: &ServerUsage| (row.subject.id, row.subject.partition.clone());
+        match rows.binary_search_by_key(&key(&row), key) {
+            Ok(place) => {
+                let held = rows.get_mut(place).into_iter();
+                held.for_each(|held| *held = ServerUsage { usage: held.usage.and(row.usage), ..row.clone() });
+            }
+            Err(place) => rows.insert(place, row),
+        }
+    }
+}
+
+/// The open days of this host, and the counters from which it goes on.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Meter {
+    /// What it has added up.
+    pub open: OpenDays,
+    last: Vec<(VpsId, Counters)>,
+}
+
+impl Meter {
+    /// Adds what was used since the last call. The first call only notes the counters, whose past is
+    /// unknown. What was used before `first_open` counts for that day: the log has the earlier ones.
+    pub fn advance(&mut self, readings: &[Reading], now: Timestamp, first_open: Day) {
+        let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
+        let is_first = self.open.until == Timestamp::ZERO;
+        // A clock that went back makes no time pass.
+        let from = if is_first { now } else { self.open.until.min(now) };
+        let shares = shares(from, now, first_open);
+        for (day, _) in &shares {
+            self.open.days.entry(*day).or_default();
+        }
+        for reading in readings {
+            let before = if is_first { Some(&reading.counters) } else { last.get(&reading.subject.id) };
+            let (usage, counters) = used_since(before.copied().unwrap_or_default(), reading, now.since(from));
+            self.last.push((reading.subject.id, counters));
+            for (day, share) in shares.iter().filter(|_| usage != Usage::default()) {
+                let row =
+                    ServerUsage { subject: reading.subject.clone(), until: now, usage: share.of(usage) };
+                self.open.add(*day, row);
+            }
+        }
+        self.open.until = now;
+    }
+}
+
+/// What a server has used between two readings, and the counters for the next one.
+fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage, Counters) {
+    let now = reading.counters;
+    let is_same_run = before.cpu_micros.zip(now.cpu_micros).is_some_and(|(before, now)| before <= now);
+    let start = if is_same_run { before } else { Counters::default() };
+    // A sum over cards shrinks when one is removed, which is no traffic.
+    let growth =
+        |of: fn(&Counters) -> Option<u64>| of(&now).unwrap_or(0).saturating_sub(of(&start).unwrap_or(0));
+    let running = match now.cpu_micros {
+        Some(_) if is_same_run => elapsed,
+        Some(_) => elapsed.min(READ_EVERY) / 2,
+        None => Duration::ZERO,
+    };
+    let counters = Counters {
+        disk_bytes: now.disk_bytes.or(before.disk_bytes),
+        received_bytes: now.received_bytes.or(start.received_bytes),
+        sent_bytes: now.sent_bytes.or(start.sent_bytes),
+        ..now
+    };
+    let kib_seconds = |bytes: u64, time: Duration| narrow(u128::from(bytes) * time.as_millis() / 1_024_000);
+    let usage = Usage {
+        running_millis: narrow(running.as_millis()),
+        cpu_micros: growth(|counters| counters.cpu_micros),
+        memory_kib_seconds: kib_seconds(now.memory_bytes.unwrap_or(0), running),
+        memory_limit_kib_seconds: kib_seconds(reading.memory_limit_bytes, running),
+        disk_kib_seconds: kib_seconds(counters.disk_bytes.unwrap_or(0), elapsed),
+        backup_kib_seconds: kib_seconds(reading.backup_bytes, elapsed),
+        received_bytes: growth(|counters| counters.received_bytes),
+        sent_bytes: growth(|counters| counters.sent_bytes),
+        most_phones: reading.phones,
+        most_calls: reading.calls,
+    };
+    (usage, counters)
+}
+
+/// The part of a time that lies in one day: from and until so many nanoseconds of the whole.
+#[derive(Debug, Clone, Copy)]
+struct Share {
+    from: u128,
+    until: u128,
+    whole: u128,
+}
+
+impl Share {
+    /// The shares of one time add up to the whole amount.
+    fn of(self, usage: Usage) -> Usage {
+        let upto = |amount: u64, nanos: u128| narrow(u128::from(amount) * nanos / self.whole);
+        let part = |amount: u64| upto(amount, self.until) - upto(amount, self.from);
+        Usage {
+            running_millis: part(usage.running_millis),
+            cpu_micros: part(usage.cpu_micros),
+            memory_kib_seconds: part(usage.memory_kib_seconds),
+            memory_limit_kib_seconds: part(usage.memory_limit_kib_seconds),
+            disk_kib_seconds: part(usage.disk_kib_seconds),
+            backup_kib_seconds: part(usage.backup_kib_seconds),
+            received_bytes: part(usage.received_bytes),
+            sent_bytes: part(usage.sent_bytes),
+            ..usage
+        }
+    }
+}
+
+/// The days between two moments, each with its share of that time.
+fn shares(from: Timestamp, now: Timestamp, first_open: Day) -> Vec<(u32, Share)> {
+    let day_of = |at: Timestamp| u32::try_from(u128::from(at.nanos()) / DAY.as_nanos()).unwrap_or(u32::MAX);
+    let (today, whole) = (day_of(now).max(first_open.0), now.since(from).as_nanos().max(1));
+    let first = day_of(from).max(first_open.0).max(today.saturating_sub(MAX_DAYS));
+    let passed = |day: u32| Timestamp::ZERO.after(DAY * day).since(from).as_nanos().min(whole);
+    let share = |day: u32| Share {
+        from: if day == first { 0 } else { passed(day) },
+        until: if day == today { whole } else { passed(day + 1) },
+        whole,
+    };
+    (first..=today).map(|day| (day, share(day))).collect()
+}
+
+fn narrow(amount: u128) -> u64 {
+    u64::try_from(amount).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,116 @@
+//! What the partitions have decided for their own systems, as the kernel and the sensors need it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{AccountEvent, AddressList, ComputeEvent, Event, GeoProtection, SettingsEvent};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::{Compute, Owners, PartitionLists};
+use crate::spans::{AddressRange, flatten};
+
+/// The rules for the packets to one partition's systems. No two ranges of sources overlap.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionRules {
+    /// The partition's name.
+    pub partition: String,
+    /// The addresses of its systems.
+    pub systems: Vec<AddressRange>,
+    /// Sources that pass whatever they do, unless the provider denies them.
+    pub allowed: Vec<AddressRange>,
+    /// Sources that pass in the same way until they attack again.
+    pub unblocked: Vec<IpAddr>,
+    /// Sources that are dropped.
+    pub denied: Vec<AddressRange>,
+    /// The countries that may connect.
+    pub geo: GeoProtection,
+}
+
+impl PartitionRules {
+    fn new(partition: &str, systems: Vec<AddressRange>, lists: &PartitionLists, now: Timestamp) -> Self {
+        let entries: BTreeMap<IpNet, AddressList> =
+            lists.entries(now).map(|(network, entry)| (network, entry.list)).collect();
+        let ranges = flatten(&entries);
+        let of =
+            |wanted| ranges.iter().filter(|(_, list)| *list == wanted).map(|(range, _)| *range).collect();
+        let is_unlisted = |address: &IpAddr| ranges.iter().all(|(range, _)| !range.contains(*address));
+        Self {
+            partition: partition.to_owned(),
+            systems,
+            allowed: of(AddressList::Allow),
+            unblocked: lists.unblocks(now).map(|(address, _)| address).filter(is_unlisted).collect(),
+            denied: of(AddressList::Deny),
+            geo: lists.geo.clone(),
+        }
+    }
+
+    /// The sources that pass, for either reason.
+    pub fn passing(&self) -> impl Iterator<Item = AddressRange> {
+        let unblocked = self.unblocked.iter().map(|address| AddressRange { first: *address, last: *address });
+        self.allowed.iter().copied().chain(unblocked)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.passing().next().is_none() && self.denied.is_empty() && !self.geo.is_on
+    }
+}
+
+/// The rules of all partitions that have any, and systems for which they hold.
+pub fn rules(owners: Owners<'_>, now: Timestamp) -> Vec<PartitionRules> {
+    if !owners.compute.has_partition_lists() {
+        return Vec::new();
+    }
+    let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
+    owners.all().for_each(|(range, (partition, _))| systems.entry(partition).or_default().push(range));
+    let rules = owners.compute.partition_lists().filter_map(|(partition, lists)| {
+        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, now))
+    });
+    rules.filter(|rules| !rules.is_empty()).collect()
+}
+
+/// What an entry of the log changes of these rules.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PartitionsChange {
+    /// Whether the rules have to be planned again. That walks all systems, so it is left to the
+    /// next whole plan.
+    pub is_outdated: bool,
+    /// Sources whose unblock has begun or ended. The sensors judge them as new ones, since they
+    /// report each source only once.
+    pub forgotten: BTreeSet<IpAddr>,
+}
+
+impl PartitionsChange {
+    /// Adds what an event has changed. `compute` has folded it.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about lists or addresses")]
+    pub(super) fn note(&mut self, event: &Event, compute: &Compute) {
+        let has_lists = compute.has_partition_lists();
+        self.is_outdated |= match event {
+            Event::Compute(event) => match &**event {
+                ComputeEvent::PartitionUnblocked(event) => self.forget(event.source),
+                ComputeEvent::UnblockEnded(event) => self.forget(event.source),
+                ComputeEvent::PartitionListed(_)
+                | ComputeEvent::PartitionDelisted(_)
+                | ComputeEvent::PartitionCountriesSet(_) => true,
+                ComputeEvent::VpsAdded(_) | ComputeEvent::VpsChanged(_) | ComputeEvent::VpsRemoved(_) => {
+                    has_lists
+                }
+                _ => false,
+            },
+            Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => has_lists,
+            Event::Account(event) => matches!(**event, AccountEvent::PartitionRemoved(_)),
+            _ => false,
+        };
+    }
+
+    fn forget(&mut self, source: IpAddr) -> bool {
+        self.forgotten.insert(source);
+        true
+    }
+
+    pub(super) fn merge(&mut self, later: Self) {
+        self.is_outdated |= later.is_outdated;
+        self.forgotten.extend(later.forgotten);
+    }
+}

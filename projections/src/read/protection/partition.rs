@@ -1,0 +1,312 @@
+//! The protection as one partition sees it. Nothing here names or counts what happened at the
+//! systems of others.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{AddressList, Country, Rule, Sanction, Scope};
+use log_format::time::Timestamp;
+
+use super::denylist::{DenylistRow, Reason};
+use super::explain::LocalFacts;
+use super::sentence::{describe_attack, moment};
+use crate::address::{canonical, shown};
+use crate::decide::precedence::verdict;
+use crate::decide::{PartitionLists, Systems, Verdict};
+use crate::read::ReadModels;
+
+/// What becomes of an address's packets to the systems of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    /// They arrive, and no rule is about them.
+    Open,
+    /// They arrive, since this network is on the partition's allowlist.
+    Allowed(IpNet),
+    /// They arrive, since the partition has unblocked the address, until then at the latest.
+    Unblocked(Timestamp),
+    /// This network is on the partition's denylist.
+    Denied(IpNet),
+    /// The partition blocks their country.
+    CountryDenied(Country),
+    /// The provider's denylist has the address.
+    DeniedByProvider,
+    /// The address is blocked until then.
+    Blocked(Timestamp),
+    /// Some of its ports are blocked, the last one until then.
+    PortsBlocked(Timestamp),
+    /// A blocklist that the provider follows names it.
+    OnBlocklist,
+    /// The provider blocks their country.
+    CountryDeniedByProvider(Country),
+}
+
+impl Outcome {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Open => "open",
+            Self::Allowed(_) => "allowed",
+            Self::Unblocked(_) => "unblocked",
+            Self::Denied(_) => "denied",
+            Self::CountryDenied(_) => "country",
+            Self::DeniedByProvider => "provider-denied",
+            Self::Blocked(_) => "blocked",
+            Self::PortsBlocked(_) => "port-blocked",
+            Self::OnBlocklist => "blocklist",
+            Self::CountryDeniedByProvider(_) => "provider-country",
+        }
+    }
+
+    /// Whether some of the packets are dropped.
+    pub const fn drops(self) -> bool {
+        !matches!(self, Self::Open | Self::Allowed(_) | Self::Unblocked(_))
+    }
+
+    /// Whether the partition's unblock would let them through.
+    pub const fn yields_to_unblock(self) -> bool {
+        matches!(self, Self::Blocked(_) | Self::PortsBlocked(_))
+    }
+
+    /// When it ends by itself.
+    pub const fn until(self) -> Option<Timestamp> {
+        if let Self::Unblocked(until) | Self::Blocked(until) | Self::PortsBlocked(until) = self {
+            Some(until)
+        } else {
+            None
+        }
+    }
+}
+
+/// Why the cluster blocks an address, as far as a partition may know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// It attacked this system of the partition.
+    Attack {
+        /// The rule.
+        rule: Rule,
+        /// How often within the rule's window.
+        count: u32,
+        /// The system.
+        victim: IpAddr,
+    },
+    /// It attacked another system, or several.
+    AttackElsewhere(Rule),
+    /// The provider blocked or denied it by hand.
+    Provider,
+}
+
+impl Cause {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Attack { .. } => "attack",
+            Self::AttackElsewhere(rule) if is_about_passwords(rule) => "passwords-elsewhere",
+            Self::AttackElsewhere(_) => "attack-elsewhere",
+            Self::Provider => "provider",
+        }
+    }
+
+    /// What the address did, or what was done to it, as a sentence without its full stop.
+    pub fn in_words(self) -> String {
+        match self {
+            Self::Attack { rule, count, victim } => {
+                format!("It {} at {victim}", describe_attack(rule, count))
+            }
+            Self::AttackElsewhere(rule) if is_about_passwords(rule) => {
+                "It tried wrong passwords in the provider's network".to_owned()
+            }
+            Self::AttackElsewhere(_) => "It attacked the provider's network".to_owned(),
+            Self::Provider => "The provider has blocked it".to_owned(),
+        }
+    }
+}
+
+const fn is_about_passwords(rule: Rule) -> bool {
+    matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
+}
+
+/// What applies to an address at the systems of a partition, and why.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ruling {
+    /// The address, in its canonical form.
+    pub address: IpAddr,
+    /// What becomes of its packets.
+    pub outcome: Outcome,
+    /// Why the cluster blocks it; also if the partition lets it through.
+    pub cause: Option<Cause>,
+}
+
+impl Ruling {
+    /// The outcome and its cause in plain words.
+    pub fn sentence(&self, partition: &str) -> String {
+        let (address, place) = (self.address, format!("the systems of {partition}"));
+        let outcome = match self.outcome {
+            Outcome::Open => format!("{address} is not blocked at {place}."),
+            Outcome::Allowed(network) => {
+                format!("{address} reaches {place}: {} is on its allowlist.", shown(&network))
+            }
+            Outcome::Unblocked(_) => {
+                format!("{address} is unblocked at {place}, unless it attacks them again.")
+            }
+            Outcome::Denied(network) => {
+                format!("{address} is dropped at {place}: {} is on its denylist.", shown(&network))
+            }
+            Outcome::CountryDenied(country) => {
+                format!("{address} is dropped at {place}, which blocks the country {country}.")
+            }
+            Outcome::DeniedByProvider => {
+                format!("{address} is on the provider's denylist, which holds for all.")
+            }
+            Outcome::Blocked(until) => format!("{address} is blocked at {place} until {}.", moment(until)),
+            Outcome::PortsBlocked(until) => {
+                format!("A phone at {address} is blocked at {place} until {}.", moment(until))
+            }
+            Outcome::OnBlocklist => {
+                format!("{address} is dropped at {place}, since a public blocklist names it.")
+            }
+            Outcome::CountryDeniedByProvider(country) => {
+                format!("{address} is dropped at {place}, since the provider blocks the country {country}.")
+            }
+        };
+        let cause = self
+            .cause
+            .filter(|_| self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider);
+        cause.map_or(outcome.clone(), |cause| format!("{outcome} {}.", cause.in_words()))
+    }
+}
+
+/// A block that concerns a partition.
+#[derive(Debug, Clone, Copy)]
+pub struct PartitionBlock<'a> {
+    /// The block as the provider sees it.
+    pub row: DenylistRow<'a>,
+    /// Why, as far as the partition may know.
+    pub cause: Cause,
+    /// Whether phones or a trunk of the partition have worked from the address.
+    pub has_phones: bool,
+    /// What becomes of its packets at the partition's systems.
+    pub outcome: Outcome,
+}
+
+/// The protection of one partition at one time.
+#[derive(Debug)]
+pub struct PartitionView<'a> {
+    views: &'a ReadModels,
+    partition: &'a str,
+    lists: &'a PartitionLists,
+    systems: Systems,
+    now: Timestamp,
+}
+
+impl<'a> PartitionView<'a> {
+    /// Finds the partition's systems, which walks all of them.
+    pub fn new(views: &'a ReadModels, partition: &'a str, now: Timestamp) -> Self {
+        let systems = views.owners().systems(|owner| owner == partition);
+        Self { views, partition, lists: views.compute.lists_of(partition), systems, now }
+    }
+
+    /// What applies to an address, with what only the answering host knows of it.
+    pub fn ruling(&self, address: IpAddr, here: &LocalFacts) -> Ruling {
+        let address = canonical(address);
+        let rows =
+            Vec::from_iter(self.views.denylist.rows_of(address, self.now).filter(|row| self.applies(row)));
+        let strongest =
+            rows.iter().max_by_key(|row| (!matches!(row.scope, Scope::AddressPort(_)), row.sanction));
+        let cause = strongest.map(|row| self.cause(row));
+        Ruling { address, outcome: self.outcome(address, &rows, here), cause }
+    }
+
+    /// The blocks that came from attacks on the partition's systems, those of addresses from which
+    /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
+    pub fn blocks(&self) -> Vec<PartitionBlock<'a>> {
+        let (denylist, now) = (&self.views.denylist, self.now);
+        let pairs = self.views.standing.pairs(now).filter(|pair| self.systems.had(pair.system, pair.seen_at));
+        let offices: BTreeSet<IpAddr> = pairs.map(|pair| pair.source).collect();
+        let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
+        let mut seen = BTreeSet::new();
+        let known = offices.iter().copied().chain(self.lists.unblocks(now).map(|(address, _)| address));
+        let of_known =
+            known.flat_map(|address| denylist.rows_of(address, now).map(move |row| (address, row)));
+        let of_attackers = denylist.rows(now).filter(is_own).map(|row| (row.address, row));
+        let rows = of_known.chain(of_attackers).filter(|(_, row)| self.applies(row));
+        let mut blocks =
+            Vec::from_iter(rows.filter(|(address, row)| seen.insert((*address, row.block))).map(
+                |(address, row)| PartitionBlock {
+                    // An office inside a blocked network is shown with its own address.
+                    row: if address == row.address {
+                        row
+                    } else {
+                        DenylistRow { address, scope: Scope::Address, ..row }
+                    },
+                    cause: self.cause(&row),
+                    has_phones: offices.contains(&address),
+                    outcome: self.ruling(address, &LocalFacts::default()).outcome,
+                },
+            ));
+        blocks
+            .sort_by_key(|block| (!block.has_phones, std::cmp::Reverse(block.row.since), block.row.address));
+        blocks
+    }
+
+    /// Whether the partition may know of a block. That of another's server, for an attack on a third
+    /// one, would tell of both.
+    fn applies(&self, row: &DenylistRow<'_>) -> bool {
+        let holder = self.views.compute.holder_of_address(row.address);
+        holder.is_none_or(|(holder, _)| holder == self.partition)
+            || matches!(self.cause(row), Cause::Attack { .. })
+    }
+
+    fn cause(&self, row: &DenylistRow<'_>) -> Cause {
+        let Reason::Attack(attack) = row.reason else { return Cause::Provider };
+        match attack.victim.filter(|victim| self.systems.had(*victim, row.since)) {
+            Some(victim) => Cause::Attack { rule: attack.rule, count: attack.count, victim },
+            None => Cause::AttackElsewhere(attack.rule),
+        }
+    }
+
+    /// The order is that of the kernel's rules.
+    fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], here: &LocalFacts) -> Outcome {
+        match verdict(&self.views.held(address, None, self.now)) {
+            Verdict::NeverBlocked(_) | Verdict::Allowed { .. } => return Outcome::Open,
+            Verdict::Denied { .. } => return Outcome::DeniedByProvider,
+            Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } | Verdict::Free => {}
+        }
+        if let Some((network, entry)) = self.lists.entry_for(address, self.now) {
+            return if entry.list == AddressList::Allow {
+                Outcome::Allowed(network)
+            } else {
+                Outcome::Denied(network)
+            };
+        }
+        let end = |of_port: bool| {
+            let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
+            timed
+                .filter(|row| matches!(row.scope, Scope::AddressPort(_)) == of_port)
+                .filter_map(|row| row.until)
+                .max()
+        };
+        let country = here.country.filter(|_| !here.is_partner);
+        let of_provider = &self.views.settings.current().geo;
+        let outcomes = [
+            self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
+            end(false).map(Outcome::Blocked),
+            country.filter(|country| self.lists.geo.drops(*country)).map(Outcome::CountryDenied),
+            here.feeds.map(|_| Outcome::OnBlocklist),
+            country.filter(|country| of_provider.drops(*country)).map(Outcome::CountryDeniedByProvider),
+            end(true).map(Outcome::PortsBlocked),
+        ];
+        outcomes.into_iter().flatten().next().unwrap_or(Outcome::Open)
+    }
+}
+
+impl ReadModels {
+    /// The partitions with a list entry or an unblock for an address.
+    pub fn partitions_deciding(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &str> {
+        let address = canonical(address);
+        let deciding = self.compute.partition_lists().filter(move |(_, lists)| {
+            lists.unblock(address, now).is_some() || lists.entry_for(address, now).is_some()
+        });
+        deciding.map(|(partition, _)| partition)
+    }
+}

@@ -1,0 +1,56 @@
+//! The sources that a partition lets through to its own systems, whatever blocks them elsewhere.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// The first and the last address of a range.
+type Range = (IpAddr, IpAddr);
+
+/// What all partitions let through.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionPasses {
+    /// In order, each with its partition's place in `sources`.
+    systems: Vec<(Range, usize)>,
+    /// In order, each with whether it is allowed and not only unblocked.
+    sources: Vec<Vec<(Range, bool)>>,
+}
+
+impl PartitionPasses {
+    /// Takes the systems, the allowed sources and the unblocked sources of each partition. Neither
+    /// systems nor the sources of one partition overlap.
+    pub fn new(partitions: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
+        let mut passes = Self::default();
+        for (systems, allowed, unblocked) in partitions {
+            let unblocked = unblocked.into_iter().map(|address| ((address, address), false));
+            let mut sources = Vec::from_iter(allowed.into_iter().map(|range| (range, true)).chain(unblocked));
+            if !sources.is_empty() {
+                sources.sort_unstable();
+                passes.systems.extend(systems.into_iter().map(|range| (range, passes.sources.len())));
+                passes.sources.push(sources);
+            }
+        }
+        passes.systems.sort_unstable();
+        passes
+    }
+
+    /// Whether the kernel lets the source through to this system although it is blocked.
+    pub(crate) fn lets_through(&self, source: IpAddr, system: IpAddr) -> bool {
+        self.find(source, system).is_some()
+    }
+
+    /// Whether the source is on the allowlist of the system's partition.
+    pub(crate) fn allows(&self, source: IpAddr, system: IpAddr) -> bool {
+        self.find(source, system) == Some(true)
+    }
+
+    fn find(&self, source: IpAddr, system: IpAddr) -> Option<bool> {
+        value_of(self.sources.get(value_of(&self.systems, system)?)?, source)
+    }
+}
+
+fn value_of<T: Copy>(ranges: &[(Range, T)], address: IpAddr) -> Option<T> {
+    let behind = ranges.partition_point(|((first, _), _)| *first <= address);
+    let ((_, last), value) = ranges.get(behind.checked_sub(1)?)?;
+    (address <= *last).then_some(*value)
+}

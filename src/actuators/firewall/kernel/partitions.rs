@@ -1,0 +1,228 @@
+//! Keeps the chains of partitions, and the sets of their countries, as they are wanted.
+//!
+//! Chains are compared with the kernel by the hashes in their comments, and only those that differ
+//! are written. The sets of countries are large, so they are loaded in steps and never read back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::Country;
+use projections::plan::partitions::PartitionRules;
+
+use super::super::contents::CountryNetworks;
+use super::super::partition_script::{self, Chains, PARTITIONS, is_of_partitions};
+use super::super::ranges::{Range, Ranges};
+use super::super::script::Script;
+use super::super::sets::{Family, List, SetId};
+use super::super::transaction::{self, Edit, MAX_RANGES, TransactionError, Want};
+use super::super::wire::{Verb, attribute};
+use super::super::{FirewallError, NetlinkError, inspect, nft, parse};
+use super::{Kernel, Passing};
+
+/// The wanted rules of partitions.
+#[derive(Debug, Default)]
+pub(super) struct Partitions {
+    rules: Vec<PartitionRules>,
+    /// The sources that some partition lets through.
+    pub(super) passing: Passing,
+    countries: CountryNetworks,
+    /// How many ranges of each country the kernel holds. The sets of a country without an entry
+    /// may hold anything.
+    loaded: BTreeMap<Option<Country>, usize>,
+    /// Whether the kernel is known to have nothing of all this.
+    is_clean: bool,
+    /// Whether the rules have been set; until then those of a former run stay.
+    is_known: bool,
+}
+
+/// The chains and sets of partitions in the kernel.
+struct Standing {
+    /// Each with the comments of its rules.
+    chains: BTreeMap<String, Vec<String>>,
+    sets: BTreeSet<String>,
+}
+
+impl Partitions {
+    pub(super) fn set_rules(&mut self, rules: &[PartitionRules]) {
+        let (mut v4, mut v6) = (Ranges::default(), Ranges::default());
+        for range in rules.iter().flat_map(PartitionRules::passing) {
+            let ranges = if range.first.is_ipv4() { &mut v4 } else { &mut v6 };
+            ranges.insert_range(Range::spanning(range.first, range.last));
+        }
+        (self.rules, self.passing, self.is_known) = (rules.to_vec(), Passing { v4, v6 }, true);
+    }
+
+    fn left(&self, country: Option<Country>) -> Option<usize> {
+        Some(self.countries.get(&country)?.len().saturating_sub(*self.loaded.get(&country)?))
+    }
+}
+
+impl Kernel {
+    /// Whether a former run has left chains of partitions.
+    pub(super) fn has_partition_chains(&mut self) -> Result<bool, NetlinkError> {
+        let place = inspect::place(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
+        Ok(chains.iter().any(|chain| chain.name == PARTITIONS))
+    }
+
+    pub(in super::super) fn set_partition_countries(
+        &mut self,
+        networks: CountryNetworks,
+    ) -> Result<(), FirewallError> {
+        let Partitions { countries, loaded, .. } = &mut self.partitions;
+        loaded.retain(|country, _| networks.get(country) == countries.get(country));
+        *countries = networks;
+        self.converge_partitions()
+    }
+
+    /// The blocked sources that some partition lets through, and for how long they are blocked.
+    pub(super) fn wanted_partly_blocked(
+        &self,
+        family: Family,
+        desired: &super::Desired,
+        now: log_format::time::Timestamp,
+    ) -> BTreeMap<super::Single, Option<std::time::Duration>> {
+        let mut wanted = BTreeMap::new();
+        let blocked = [&desired.blocked, &desired.provisional, &self.provisional].into_iter().flatten();
+        for (address, until) in blocked.map(|(address, until)| (address.to_canonical(), until)) {
+            let is_wanted = Family::of(address) == family
+                && self.partitions.passing.hold(address)
+                && !self.passing.hold(address);
+            if let Some(left) = super::timeout(until.since(now)).filter(|_| is_wanted) {
+                let longest: &mut Option<_> = wanted.entry(super::Single::new(address, 0)).or_default();
+                *longest = (*longest).max(Some(left));
+            }
+        }
+        wanted
+    }
+
+    /// Writes the chains that differ, makes the sets that are missing, and removes the rest.
+    pub(super) fn converge_partitions(&mut self) -> Result<(), FirewallError> {
+        let wants_none = self.partitions.rules.is_empty() && self.partitions.countries.is_empty();
+        if !self.partitions.is_known || (wants_none && self.partitions.is_clean) {
+            return Ok(());
+        }
+        let standing =
+            self.standing_partitions().map_err(FirewallError::netlink("read the rules of partitions"))?;
+        let is_there = |country| sets_of(country).iter().all(|set| standing.sets.contains(set.name()));
+        self.partitions.loaded.retain(|country, _| is_there(*country));
+        let is_loaded = |country| self.partitions.left(country) == Some(0);
+        let chains =
+            partition_script::chains(&self.partitions.rules, &self.layout.traffic().block_ports, is_loaded);
+        let script = self.changes_of_partitions(&chains, &standing);
+        if !script.text().is_empty() {
+            nft::run(script.text())?;
+            self.netlink.adopt_change();
+        }
+        for country in self.partitions.countries.keys() {
+            self.partitions.loaded.entry(*country).or_default();
+        }
+        // Some kernels release a chain only a moment after its last rule; the next time it goes.
+        let script = self.removals_of_partitions(&chains, &standing);
+        let is_removed = script.text().is_empty() || nft::run(script.text()).is_ok();
+        if is_removed && !script.text().is_empty() {
+            self.netlink.adopt_change();
+        }
+        self.partitions.is_clean = wants_none && is_removed;
+        Ok(())
+    }
+
+    /// Loads a few more ranges of the partitions' countries; returns how many are left.
+    pub(super) fn step_partition_countries(&mut self) -> Result<usize, FirewallError> {
+        let Partitions { countries, loaded, .. } = &mut self.partitions;
+        let mut unloaded = loaded.iter_mut().filter_map(|(country, count)| {
+            Some((*country, countries.get(country)?.get(*count..).filter(|rest| !rest.is_empty())?, count))
+        });
+        let Some((country, rest, count)) = unloaded.next() else { return Ok(0) };
+        let edits = Vec::from_iter(rest.iter().take(MAX_RANGES).map(|(first, last)| Edit {
+            set: SetId::new(List::OfCountry(country), Family::of(*first)),
+            range: Range::spanning(*first, *last),
+            want: Want::Added { timeout: None },
+        }));
+        let left = unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
+        match transaction::settle(&mut self.netlink, inspect::place(&self.layout), &edits) {
+            Ok(_) => *count += edits.len(),
+            // Another program removed the table: the next convergence makes the sets again.
+            Err(TransactionError::NoSet(_)) => {
+                loaded.clear();
+                return Ok(0);
+            }
+            Err(error) => return Err(FirewallError::Transaction(error)),
+        }
+        if left == 0 {
+            self.converge_partitions()?;
+        }
+        Ok(left)
+    }
+
+    fn standing_partitions(&mut self) -> Result<Standing, NetlinkError> {
+        let place = inspect::place(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
+        let own = chains.into_iter().filter(|chain| is_of_partitions(&chain.name));
+        let mut chains = BTreeMap::from_iter(own.map(|chain| (chain.name, Vec::new())));
+        self.netlink
+            .list(Verb::GetRule, place, |rule| {
+                let comment = rule.comment(attribute::RULE_USERDATA).unwrap_or_default().to_owned();
+                Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
+            })?
+            .into_iter()
+            .for_each(|(chain, comment)| {
+                _ = chains.entry(chain).and_modify(|comments| comments.push(comment))
+            });
+        let sets = self.netlink.list(Verb::GetSet, place, parse::set)?.into_iter().map(|set| set.name);
+        Ok(Standing { chains, sets: sets.filter(|name| is_of_partitions(name)).collect() })
+    }
+
+    /// One transaction that adds and rewrites, and empties the chains that are not wanted.
+    fn changes_of_partitions(&self, chains: &Chains, standing: &Standing) -> Script {
+        let (mut script, at) = (Script::new(), self.table_in_words());
+        let Partitions { countries, loaded, .. } = &self.partitions;
+        for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
+        {
+            match standing.sets.contains(set.name()) {
+                true => script.line(format_args!("flush set {at} {}", set.name())),
+                false => script.set(&self.layout, set),
+            }
+        }
+        let hashed = chains.iter().map(|(name, rules)| (name, rules, partition_script::hash(rules)));
+        let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
+            let held = standing.chains.get(*name);
+            !held.is_some_and(|held| {
+                held.len() == rules.len() && held.first().is_none_or(|first| first == hash)
+            })
+        }));
+        let surplus =
+            standing.chains.iter().filter(|(name, rules)| !chains.contains_key(*name) && !rules.is_empty());
+        for name in changed.iter().map(|(name, ..)| *name).chain(surplus.map(|(name, _)| name)) {
+            let verb = if standing.chains.contains_key(name) { "flush" } else { "add" };
+            script.line(format_args!("{verb} chain {at} {name}"));
+        }
+        for (name, rules, hash) in &changed {
+            for (place, rule) in rules.iter().enumerate() {
+                let comment = if place == 0 { format!(" comment \"{hash}\"") } else { String::new() };
+                script.line(format_args!("add rule {at} {name} {rule}{comment}"));
+            }
+        }
+        script
+    }
+
+    fn removals_of_partitions(&self, chains: &Chains, standing: &Standing) -> Script {
+        let (mut script, at) = (Script::new(), self.table_in_words());
+        for name in standing.chains.keys().filter(|name| !chains.contains_key(*name)) {
+            script.line(format_args!("delete chain {at} {name}"));
+        }
+        let wanted = self.partitions.countries.keys().copied().flat_map(sets_of).map(SetId::name);
+        let wanted = BTreeSet::from_iter(wanted);
+        for name in standing.sets.iter().filter(|name| !wanted.contains(name.as_str())) {
+            script.line(format_args!("delete set {at} {name}"));
+        }
+        script
+    }
+
+    fn table_in_words(&self) -> String {
+        format!("{} {}", self.layout.family().name(), self.layout.table().get())
+    }
+}
+
+fn sets_of(country: Option<Country>) -> [SetId; 2] {
+    Family::ALL.map(|family| SetId::new(List::OfCountry(country), family))
+}

@@ -1,0 +1,120 @@
+//! The chains with the rules of partitions. A packet costs one lookup of its destination, however
+//! many partitions there are.
+//!
+//! ```text
+//! chain partitions                     destination -> the chain of its partition
+//! chain partition_NAME                 accept allowed and unblocked; drop denied; jump to its countries
+//! chain partitions_countries_HASH      shared by all partitions with the same countries
+//! ```
+//!
+//! The first rule of each chain has a hash of all its rules as its comment.
+
+use std::collections::BTreeMap;
+
+use log_format::event::{Country, GeoPolicy, GeoProtection, PortRange};
+use projections::plan::partitions::PartitionRules;
+use projections::spans::AddressRange;
+use sha2::{Digest, Sha256};
+
+use super::script::{ports, protocol};
+use super::sets::{Family, List, SetId};
+
+/// The chain to which the main one jumps.
+pub(super) const PARTITIONS: &str = "partitions";
+/// The counters of these chains' drop rules.
+pub(super) const COUNTERS: [&str; 4] =
+    ["partition_denied4", "partition_denied6", "partition_countries4", "partition_countries6"];
+
+/// Whether a chain or a set is one of these.
+pub(super) fn is_of_partitions(name: &str) -> bool {
+    // A name from the kernel goes into the script that deletes it.
+    name.starts_with("partition") && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+/// The rules of each chain, by its name.
+pub(super) type Chains = BTreeMap<String, Vec<String>>;
+
+/// The sets that a choice of countries needs; `None` is that of all countries.
+pub fn sets_of(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
+    geo.countries.iter().copied().map(Some).chain((geo.policy == GeoPolicy::Allow).then_some(None))
+}
+
+/// The chains for these partitions. Countries whose sets are not loaded have no rule: a country
+/// that is half there would be dropped by an allowlist.
+pub(super) fn chains(
+    partitions: &[PartitionRules],
+    block_ports: &[PortRange],
+    is_loaded: impl Fn(Option<Country>) -> bool,
+) -> Chains {
+    let (mut chains, mut jumps) = (Chains::new(), Vec::new());
+    for partition in partitions {
+        let mut rules = list_rules(partition);
+        if partition.geo.is_on && sets_of(&partition.geo).all(&is_loaded) {
+            let of_countries = country_rules(&partition.geo, block_ports);
+            let name = format!("partitions_countries_{}", hash(&of_countries));
+            rules.push(format!("jump {name}"));
+            chains.insert(name, of_countries);
+        }
+        let safe = partition.partition.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+        let name = format!("partition_{safe}");
+        jumps.extend(partition.systems.iter().map(|range| (*range, format!(" : jump {name}"))));
+        chains.insert(name, rules);
+    }
+    if !partitions.is_empty() {
+        let rules = Family::ALL.into_iter().filter_map(|family| {
+            let elements = elements(jumps.iter().map(|(range, jump)| (*range, jump.as_str())), family)?;
+            Some(format!("{} daddr vmap {elements}", protocol(family)))
+        });
+        chains.insert(PARTITIONS.to_owned(), rules.collect());
+    }
+    chains
+}
+
+/// Tells the rules of one chain from all others.
+pub(super) fn hash(rules: &[String]) -> String {
+    Sha256::digest(rules.join("\n")).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn list_rules(partition: &PartitionRules) -> Vec<String> {
+    let [denied4, denied6, ..] = COUNTERS;
+    let of_family = |(family, counter): (Family, &str)| {
+        let source = protocol(family);
+        let passing = elements(partition.passing().map(|range| (range, "")), family);
+        let denied = elements(partition.denied.iter().map(|range| (*range, "")), family);
+        [
+            passing.map(|passing| format!("{source} saddr {passing} accept")),
+            denied.map(|denied| format!("{source} saddr {denied} counter name \"{counter}\" drop")),
+        ]
+    };
+    [(Family::V4, denied4), (Family::V6, denied6)].into_iter().flat_map(of_family).flatten().collect()
+}
+
+/// Like the provider's countries, these close the ports of signalling, spare the phones and carriers
+/// that the host knows, and let addresses of unknown countries pass.
+fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> {
+    let mut rules = Vec::new();
+    if !block_ports.is_empty() {
+        rules.push("meta l4proto != { tcp, udp } return".to_owned());
+        rules.push(format!("th dport != {{ {} }} return", ports(block_ports)));
+    }
+    let [.., countries4, countries6] = COUNTERS;
+    for (family, counter) in [(Family::V4, countries4), (Family::V6, countries6)] {
+        let is_in = |list| format!("{} saddr @{}", protocol(family), SetId::new(list, family).name());
+        rules.push(format!("{} return", is_in(List::Home)));
+        rules.extend(sets_of(geo).map(|country| match (geo.policy, country) {
+            (GeoPolicy::Allow, Some(_)) => format!("{} return", is_in(List::OfCountry(country))),
+            _ => format!("{} counter name \"{counter}\" drop", is_in(List::OfCountry(country))),
+        }));
+    }
+    rules
+}
+
+/// The ranges of one family in braces, each with a text behind it; `None` if there are none.
+fn elements<'a>(ranges: impl Iterator<Item = (AddressRange, &'a str)>, family: Family) -> Option<String> {
+    let own = ranges.filter(|(range, _)| Family::of(range.first) == family);
+    let texts = Vec::from_iter(own.map(|(AddressRange { first, last }, behind)| match first == last {
+        true => format!("{first}{behind}"),
+        false => format!("{first}-{last}{behind}"),
+    }));
+    (!texts.is_empty()).then(|| format!("{{ {} }}", texts.join(", ")))
+}

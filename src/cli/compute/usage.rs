@@ -1,0 +1,107 @@
+//! `palisade usage`: what the servers of customers have used in a month.
+
+use api::compute::{MonthUsage, UsageRow};
+use clap::{Args, ValueEnum};
+use engine_protocol::bytes_in_words;
+
+use super::rows::TableLayout;
+use super::{parse_response, query_string};
+use crate::cli::client::named;
+use crate::cli::table::items;
+use crate::cli::{Failure, Host, ask};
+
+const TABLE: TableLayout<UsageRow, 11> = TableLayout {
+    headings: [
+        "PARTITION",
+        "SERVER",
+        "HOURS",
+        "CPU HOURS",
+        "MEMORY",
+        "DISK",
+        "BACKUPS",
+        "RECEIVED",
+        "SENT",
+        "PHONES",
+        "CALLS",
+    ],
+    row: |row| {
+        let most = |most: Option<u32>| most.map(|most| most.to_string()).unwrap_or_default();
+        [
+            row.partition.clone(),
+            row.server.clone().unwrap_or("(all)".to_owned()),
+            format!("{:.2}", row.running_hours),
+            format!("{:.2}", row.cpu_seconds / 3_600.0),
+            format!("{:.2}", row.memory_gib_hours),
+            format!("{:.2}", row.disk_gib_hours),
+            format!("{:.2}", row.backup_gib_hours),
+            bytes_in_words(row.received_bytes),
+            bytes_in_words(row.sent_bytes),
+            most(row.most_phones),
+            most(row.most_calls),
+        ]
+    },
+    empty: "no server has used anything",
+};
+
+#[derive(Args)]
+pub(in crate::cli) struct Arguments {
+    /// Only this partition, which may have been removed
+    #[arg(long, value_name = "NAME", value_parser = named)]
+    partition: Option<String>,
+    /// A month of UTC, such as 2027-01 [default: the present one]
+    #[arg(long, value_name = "YYYY-MM")]
+    month: Option<String>,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    #[command(flatten)]
+    host: Host,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Format {
+    /// A table for people, with the sums of each partition
+    Text,
+    /// A heading, and a line for each server
+    Csv,
+    /// One JSON object for each server
+    Jsonl,
+    /// One JSON document, with the sums of each partition
+    Json,
+}
+
+pub(in crate::cli) fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(), Failure> {
+    let query = query_string(&[("partition", partition.as_deref()), ("month", month.as_deref())]);
+    let answer = ask(host, "GET", &format!("/usage?{query}"), None)?;
+    let usage: MonthUsage = parse_response(&answer)?;
+    match format {
+        Format::Text => print_table(&usage),
+        Format::Csv => println!("{}", usage.to_csv().trim_end()),
+        Format::Json => println!("{answer:#}"),
+        Format::Jsonl => {
+            for mut row in items(&answer["servers"]).iter().cloned() {
+                (row["month"], row["closed"]) = (usage.month.as_str().into(), usage.closed.into());
+                println!("{row}");
+            }
+        }
+    }
+    if !usage.complete {
+        eprintln!("a host does not answer, and the usage of its last day is missing");
+    }
+    Ok(())
+}
+
+fn print_table(usage: &MonthUsage) {
+    let of_partition = |sums: &UsageRow| {
+        let mut rows =
+            Vec::from_iter(usage.servers.iter().filter(|row| row.partition == sums.partition).cloned());
+        rows.extend((1 < rows.len()).then(|| sums.clone()));
+        rows
+    };
+    TABLE.print_text(&Vec::from_iter(usage.partitions.iter().flat_map(of_partition)));
+    let state = if usage.closed { "is closed" } else { "is open, and can still grow" };
+    println!(
+        "{} {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",
+        usage.month
+    );
+}
