@@ -8,6 +8,7 @@ import Book from '@lucide/svelte/icons/book';
 import Box from '@lucide/svelte/icons/box';
 import Copy from '@lucide/svelte/icons/copy';
 import Database from '@lucide/svelte/icons/database';
+import Gauge from '@lucide/svelte/icons/gauge';
 import Grid from '@lucide/svelte/icons/grid-2x2';
 import Handshake from '@lucide/svelte/icons/handshake';
 import History from '@lucide/svelte/icons/history';
@@ -26,7 +27,7 @@ import Terminal from '@lucide/svelte/icons/terminal';
 import Timer from '@lucide/svelte/icons/timer';
 import UserRound from '@lucide/svelte/icons/user-round';
 import type { Privilege } from './lib/dto';
-import { may, sessions } from './state/session.svelte';
+import { isProvider, may, mayInOwn, ownPartitions, sessions } from './state/session.svelte';
 import { loadWords, words, type Part } from './words';
 
 export type Load = () => Promise<{ default: Component }>;
@@ -112,11 +113,25 @@ const GROUPS: readonly { name: string; places: readonly Place[] }[] = [
 
 const PLACES = GROUPS.flatMap(({ places }) => places);
 
+const PROTECTION: Place = { path: '/protection', name: words.titles.protection, Icon: ShieldBan, load: withWords(['compute', 'own-protection'], () => import('./pages/protection/Protection.svelte')), key: 'b' };
+
+/** A customer's navigation has only what a customer can use, the servers first. */
+function groupsOfCustomer(): typeof GROUPS {
+  const at = (...paths: string[]) => paths.flatMap((path) => PLACES.filter((place) => place.path === path));
+  const [only, ...further] = ownPartitions();
+  const usage = at('/partitions').map((place): Place => ({ ...place, path: further.length === 0 ? `/partitions/${only}` : place.path, name: words.titles.usage, Icon: Gauge, needs: 'vps.read' }));
+  return [
+    { name: words.titles.endpoints, places: [...at('/vps'), ...(mayInOwn('sip.read') ? [PROTECTION] : []), ...at('/backups')] },
+    { name: words.nav.account, places: [...at('/users'), ...(may('role.edit') ? at('/roles') : []), ...usage, ...at('/account/tokens', '/settings/sessions', '/audit')] },
+  ];
+}
+
 /** Pages that other pages lead to. */
 const OTHERS: readonly (Page & { path: RegExp })[] = [
   { path: /^\/ip\/[^/]+$/, load: withWords(['ip', 'attack-log', 'partners'], () => import('./pages/ip/Ip.svelte')), needs: 'sip.read' },
   { path: /^\/vps\/[^/]+$/, load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')), needs: 'vps.read' },
   { path: /^\/sites\/[^/]+$/, load: withWords(['compute', 'jobs', 'sites'], () => import('./pages/sites/Site.svelte')), needs: 'host.read' },
+  { path: /^\/partitions\/[^/]+$/, load: withWords(['access', 'compute', 'partitions'], () => import('./pages/partitions/Customer.svelte')), needs: 'vps.read' },
   { path: /^\/setup$/, load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')), needs: 'settings.edit' },
   { path: /^\/users\/[^/]+$/, load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')), needs: 'user.read' },
   { path: /^\/account$/, load: withWords(['access', 'profile'], () => import('./pages/profile/Profile.svelte')) },
@@ -129,13 +144,15 @@ export const setPasswordPage = withWords(['access', 'sign-in'], () => import('./
 /** The navigation, without the pages that the user may not open. */
 export function groups(): typeof GROUPS {
   if (sessions.me?.must_set_up_second_factor) return [];
-  const open = GROUPS.map(({ name, places }) => ({ name, places: places.filter(({ needs }) => needs === undefined || may(needs)) }));
+  const open = (isProvider() ? GROUPS : groupsOfCustomer()).map(({ name, places }) => ({ name, places: places.filter(({ needs }) => needs === undefined || may(needs)) }));
   return open.filter(({ places }) => places.length > 0);
 }
 
 /** The path to show in place of `path`: not every user has a dashboard. */
 export function destination(path: string): string {
   if (sessions.me?.must_set_up_second_factor) return '/account';
+  // The daily summary links to the attack log.
+  if (!isProvider() && mayInOwn('sip.read') && (path === '/attacks' || (path === '/' && !may('vps.read')))) return PROTECTION.path;
   if (path !== '/') return path;
   // Sites and Replication need only what Hosts needs, which is the better start.
   return PLACES.find(({ path, needs }) => needs !== undefined && may(needs) && path !== '/sites' && path !== '/replication')?.path ?? '/account';
@@ -143,5 +160,5 @@ export function destination(path: string): string {
 
 /** The page of `path`; null if there is none. */
 export function pageAt(path: string): Page | null {
-  return PLACES.find((place) => place.path === path) ?? OTHERS.find((other) => other.path.test(path)) ?? null;
+  return [...PLACES, PROTECTION].find((place) => place.path === path) ?? OTHERS.find((other) => other.path.test(path)) ?? null;
 }

@@ -47,7 +47,7 @@ test('a one-time password leads to the first administrator, who signs in with th
 
 test('a colleague is invited to one partition, and sees nothing outside it', async ({ watch }) => {
   const page = await watch.open('/partitions', asAna);
-  await press(page, 'Add a partition');
+  await press(page, 'New customer');
   await fill(page, { Name: 'acme' });
   await press(page, 'Add');
   await expect(rowOf(page, 'acme')).toBeVisible();

@@ -7,13 +7,17 @@
   import { hosts } from '../state/cluster.svelte';
   import { live } from '../state/live.svelte';
   import { route } from '../state/route.svelte';
-  import { may, sessions } from '../state/session.svelte';
+  import { isProvider, may, mayInOwn, sessions } from '../state/session.svelte';
+  import { laterWithTexts } from '../pages/guest/later';
   import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
 
   /** The dashboard has them in its list of what needs attention. */
   const notices = $derived(route.path === '/' ? [] : hostNotices(hosts.cluster?.hosts ?? []));
   const list = new Intl.ListFormat(words.locale);
+  const ownAddress = laterWithTexts(() => import('../pages/protection/OwnAddress.svelte'), 'own-protection');
+  const isCustomer = $derived(!isProvider() && mayInOwn('sip.read'));
+  $effect(() => (isCustomer ? void ownAddress.load() : undefined));
 
   function names(notice: HostNotice): string {
     return list.format(notice.hosts.map((host) => host.name));
@@ -38,6 +42,7 @@
   {#if sessions.me?.user === null && !sessions.me.has_administrator && may('user.edit') && ['/', '/users', '/account'].includes(route.path)}
     <Notice tone="plain"><span>{words.account.noAdministrator}</span> <a href="/users?add=administrator">{words.account.addAdministrator}</a></Notice>
   {/if}
+  {#if isCustomer && ownAddress.Component !== null}<ownAddress.Component />{/if}
   {#if live.outdated}
     <Notice tone="plain">
       <span>{words.live.newVersion}</span>

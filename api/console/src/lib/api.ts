@@ -38,7 +38,7 @@ interface Send {
 }
 
 /** What only the present has. */
-const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|images|networks|schedules|datasets|backups|sites|alerts|phones)\b/;
+const WITHOUT_PAST = /^\/(?:sessions?|cluster|projections|tasks|selftest|setup|me|users|tokens|roles|partitions|access|audit|mail|notifications|outbox|vps|storage|templates|images|networks|schedules|datasets|backups|sites|alerts|phones|usage)\b/;
 /** A host that is still reading its log up to the wanted moment is asked again so many times. */
 const MAX_ASKED_AGAIN = 60;
 /** What it answers meanwhile: `busy` until it has found the moment in its log. */

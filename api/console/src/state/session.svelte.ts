@@ -78,6 +78,15 @@ export function may(privilege: Privilege): boolean {
   return me !== null && !me.must_set_up_second_factor && me.privileges.includes(privilege);
 }
 
+/** Whether the user has a privilege of the protection for the systems of the user's own partitions. */
+export function mayInOwn(privilege: Privilege): boolean {
+  const { me } = sessions;
+  return me !== null && !me.must_set_up_second_factor && me.partition_privileges.includes(privilege);
+}
+
+/** The customers that the user reaches. */
+export const ownPartitions = (): string[] => sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
+
 /** Whether the user reaches the partition `system`. Any other user is a customer. */
 export function isProvider(): boolean {
   return sessions.me?.partitions.includes('system') ?? false;

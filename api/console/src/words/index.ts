@@ -8,7 +8,7 @@ const COMMON = import.meta.glob<{ common: Partial<Words> }>('./*/common.ts');
 /** A file of texts that comes with its page. */
 export type Part =
   | 'attack-log' | 'endpoints' | 'events' | 'feeds' | 'firewall' | 'health' | 'hosts' | 'ip' | 'lists' | 'notifications' | 'partners' | 'sessions' | 'setup'
-  | 'access' | 'audit' | 'partitions' | 'profile' | 'roles' | 'sign-in' | 'tokens' | 'users'
+  | 'access' | 'audit' | 'partitions' | 'own-protection' | 'profile' | 'roles' | 'sign-in' | 'tokens' | 'users'
   | 'adoption' | 'archives' | 'repositories' | 'sites'
   | 'alerts' | 'backups' | 'compute' | 'failover' | 'guest' | 'jobs' | 'limits' | 'service' | 'storage' | 'vps';
 

@@ -11,7 +11,7 @@ test('every language has the same files', () => {
 /** Members of the texts that a page reads, and the file that must come with it. */
 const PARTS = {
   attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', notifications: 'notifications', partners: 'partners', setup: 'setup',
-  access: 'access', audit: 'audit', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
+  access: 'access', audit: 'audit', ownProtection: 'own-protection', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
   alerts: 'alerts', backups: 'backups', compute: 'compute', failover: 'failover', guest: 'guest', jobs: 'jobs', limits: 'limits', service: 'service', sites: 'sites', storage: 'storage', vps: 'vps',
 };
 

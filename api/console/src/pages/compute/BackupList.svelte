@@ -1,4 +1,4 @@
-<!-- The backups of all servers or of one, in the dataset that the address bar names. -->
+<!-- The backups of all servers, of a partition's or of one, in the dataset that the address bar names. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -13,12 +13,12 @@
   import Points from './Points.svelte';
   import Turn, { pageIn } from './Turn.svelte';
 
-  const { vps = null, datasets }: { vps?: string | null; datasets: readonly Dataset[] } = $props();
+  const { vps = null, partition = null, datasets }: { vps?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
   const say = words.compute;
   const dataset = $derived(route.params.get('dataset'));
-  const backups = new Polled<Page<Point>>(() => `/backups${api.query({ dataset, vps, per: PER, page: pageIn('page') })}`);
+  const backups = new Polled<Page<Point>>(() => `/backups${api.query({ dataset, vps, partition, per: PER, page: pageIn('page') })}`);
   $effect(() => backups.follow());
 
   // A user who may not list the datasets knows those of the backups.
@@ -26,7 +26,7 @@
   const choices = $derived([...names].filter((name) => name !== null).map((name) => ({ value: name, text: name })));
 </script>
 
-<Section title={vps === null ? say.kept : words.titles.backups} about={backups.value?.total ? say.backups(backups.value.total) : ''}>
+<Section title={vps === null && partition === null ? say.kept : words.titles.backups} about={backups.value?.total ? say.backups(backups.value.total) : ''}>
   {#snippet actions()}
     {#if choices.length > 0}<Choice name="dataset" label={say.dataset} shown choices={[{ value: '', text: say.allDatasets }, ...choices]} />{/if}
   {/snippet}

@@ -38,8 +38,8 @@
   const unlisted = $derived(all.value === null ? [] : usual.filter((name) => !known.some((one) => one.name === name)).map((name) => ({ name, range: null, next_free_address: null })));
   const offered = $derived([...known, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
-  /** A customer can list only the networks that the partition owns. */
-  const mayChoose = $derived(isProvider() || known.some(({ name }) => name === network));
+  /** In a network of the provider a customer gets the next free address. */
+  const mayChoose = $derived(isProvider() || known.some((one) => one.name === network && one.partition !== 'system'));
   let proposed = '';
 
   $effect(() => {
@@ -66,5 +66,5 @@
   </Select>
   {#if mayChoose}<Field name="address" {label} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />{:else}<p>{say.sharedNetwork}</p>{/if}
 {:else if all.value !== null}
-  <Remark>{say.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>
+  <Remark>{#if isProvider()}{say.noNetwork} <a href="/storage">{words.titles.storage}</a>{:else}{say.noneOffered}{/if}</Remark>
 {/if}

@@ -5,12 +5,13 @@ import { Polled } from '../../state/polled.svelte';
 import { isProvider } from '../../state/session.svelte';
 import type { Network } from './dto';
 
-/** The provider may choose in all. A customer can list only those that the customer's partitions own. */
+/** The provider may choose in all. A customer may only in those that the customer's partitions own. */
 export function ownNetworks() {
   const listed = new Polled<Network[]>(() => (isProvider() ? null : '/networks'), { fetch: getAll });
+  const own = () => (listed.value ?? []).filter(({ partition }) => partition !== 'system');
   return {
     follow: () => listed.follow(),
-    owns: (network: string | null) => isProvider() || (listed.value ?? []).some(({ name }) => name === network),
-    ownsAny: () => isProvider() || (listed.value ?? []).length > 0,
+    owns: (network: string | null) => isProvider() || own().some(({ name }) => name === network),
+    ownsAny: () => isProvider() || own().length > 0,
   };
 }

@@ -11,9 +11,9 @@ export type EntryEvent = Entry['events'][number];
 /** The kinds of events that a reader looks for together. */
 export const KINDS = {
   attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'StandingSeen', 'AttackRolledUp'],
-  blocks: ['AddressBlocked', 'AddressReleased'],
-  lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'StandingRemoved', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed'],
-  settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched', 'HostModeSet', 'EndpointNamed', 'EndpointUnnamed'],
+  blocks: ['AddressBlocked', 'AddressReleased', 'PartitionUnblocked', 'UnblockEnded'],
+  lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'StandingRemoved', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed', 'PartitionListed', 'PartitionDelisted'],
+  settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched', 'HostModeSet', 'EndpointNamed', 'EndpointUnnamed', 'PartitionCountriesSet'],
   hosts: [
     'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'SpoolDropped', 'ProtectionTested',
     'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
@@ -29,6 +29,7 @@ export const KINDS = {
     'SipAnswered', 'FailoverSet', 'LeaseTermsSet', 'LeasesWaived', 'JobDeadlineSet', 'DrainSet',
     'RepositoryDefined', 'StateBackedUp', 'StateRestored', 'VpsAdopted',
     'SiteDefined', 'SiteRemoved', 'SiteJudged', 'SitePointExpected', 'SitePointReceived', 'SiteAllowlistSet', 'WhereaboutsSet',
+    'NetworkOffered', 'UsageRecorded',
   ],
   alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],

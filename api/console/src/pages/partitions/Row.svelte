@@ -8,13 +8,14 @@
   import Loading from '../../components/Loading.svelte';
   import type { Quotas } from '../compute/dto';
   import QuotaForm from './QuotaForm.svelte';
+  import { remove } from './removal';
   import Usage from './Usage.svelte';
 
-  const { partition, onremove }: { partition: Partition; onremove: () => Promise<void> } = $props();
+  const { partition }: { partition: Partition } = $props();
 
   const say = words.partitions;
   const shared = words.access;
-  const { name, users } = $derived(partition);
+  const { name, users, state: standing } = $derived(partition);
   // Each row makes a request of its own, so they ask seldom.
   const quotas = new Polled<Quotas>(() => (may('vps.read') ? `/partitions/${name}` : null), { idleMs: 60_000 });
   $effect(() => quotas.follow());
@@ -23,13 +24,16 @@
 
 <tbody>
   <tr>
-    <th scope="row" class="first"><strong>{name}</strong>{#if name === 'system'}<div class="dim small">{say.system}</div>{/if}</th>
+    <th scope="row" class="first">
+      {#if may('vps.read') && name !== 'system'}<a href="/partitions/{name}"><strong>{name}</strong></a>{:else}<strong>{name}</strong>{/if}
+      {#if name === 'system'}<div class="dim small">{say.system}</div>{:else if standing !== 'active'}<div class="small warn">{say.states[standing]}</div>{/if}
+    </th>
     <td>{#if may('user.read')}<a href="/users?partition={name}">{shared.users(users)}</a>{:else}{shared.users(users)}{/if}</td>
     <td class="act wide">
       <div class="buttons">
         {#if may('partition.edit') && name !== 'system'}
           {#if quotas.value !== null}<Act kind="small" label={say.quotasOf(name)} onclick={() => (editing = true)}>{say.quotas}</Act>{/if}
-          <Act kind="small" label={shared.removeNamed(name)} refused={users > 0 ? say.inUse : null} onclick={onremove}>{shared.remove}</Act>
+          <Act kind="small" label={shared.removeNamed(name)} refused={standing === 'removing' ? (say.states[standing] ?? null) : null} onclick={() => remove(name)}>{shared.remove}</Act>
         {/if}
         {#if may('user.read') && may('user.edit')}<a class="button small" href="/users?partition={name}&add=*" aria-label={say.inviteNamed(name)}>{say.invite}</a>{/if}
       </div>

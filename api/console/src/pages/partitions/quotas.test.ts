@@ -3,7 +3,7 @@ import type { Quotas } from '../compute/dto';
 import { changedQuotas, typedQuotas, type TypedQuotas } from './quotas';
 
 const quota = { servers: 100, memory_bytes: 2 ** 34, cpus: 1500.5, disk_bytes: 2 ** 42, addresses: 128, users: 0, roles: 50 };
-const had: Quotas = { name: 'acme', quota, used: quota, set: ['memory', 'cpus', 'users'] };
+const had: Quotas = { name: 'acme', quota, used: quota, set: ['memory', 'cpus', 'users'], state: 'active', suspended_since: null, reason: null, contents: null };
 
 function refuse(field: string, text: string): never {
   throw new Error(`${field}: ${text}`);

@@ -26,15 +26,19 @@ export function typedQuotas(quotas: Quotas): TypedQuotas {
   return Object.fromEntries(AMOUNTS.map((amount) => [amount, write(amount, quotas.quota?.[amount])])) as TypedQuotas;
 }
 
+type Refuse = (field: Amount, text: string) => never;
+
+/** A typed quota; null for the default. */
+export function readQuota(amount: Amount, text: string, refuse: Refuse): number | null {
+  if (text === '') return null;
+  if (isSize(amount)) return readSize(text) ?? refuse(amount, words.compute.notSize(text));
+  if (amount !== 'cpus') return readWhole(text, 0, MAX_COUNT) ?? refuse(amount, words.compute.notWhole(text, 0, MAX_COUNT));
+  // A third decimal is refused even if it is 0: `1,000` may mean a thousand.
+  return /^\d{1,6}(?:[.,]\d\d?)?$/.test(text) ? Number(text.replace(',', '.')) : refuse(amount, words.partitions.notCpus(text));
+}
+
 /** The members of a request for the changed fields, with null for the default. `refuse` gets the first wrong one. */
-export function changedQuotas(typed: TypedQuotas, had: Quotas, refuse: (field: Amount, text: string) => never): Partial<Record<Amount, number | null>> {
+export function changedQuotas(typed: TypedQuotas, had: Quotas, refuse: Refuse): Partial<Record<Amount, number | null>> {
   const before = typedQuotas(had);
-  const read = (amount: Amount, text: string) => {
-    if (text === '') return null;
-    if (isSize(amount)) return readSize(text) ?? refuse(amount, words.compute.notSize(text));
-    if (amount !== 'cpus') return readWhole(text, 0, MAX_COUNT) ?? refuse(amount, words.compute.notWhole(text, 0, MAX_COUNT));
-    // A third decimal is refused even if it is 0: `1,000` may mean a thousand.
-    return /^\d{1,6}(?:[.,]\d\d?)?$/.test(text) ? Number(text.replace(',', '.')) : refuse(amount, words.partitions.notCpus(text));
-  };
-  return Object.fromEntries(AMOUNTS.filter((amount) => typed[amount].trim() !== before[amount]).map((amount) => [amount, read(amount, typed[amount].trim())]));
+  return Object.fromEntries(AMOUNTS.filter((amount) => typed[amount].trim() !== before[amount]).map((amount) => [amount, readQuota(amount, typed[amount].trim(), refuse)]));
 }

@@ -39,7 +39,7 @@
   {#if !me.must_set_up_second_factor}
     <Section title={say.rights}>
       <ul>
-        {#each me.privileges as privilege (privilege)}<li>{shared.privileges[privilege]}</li>{:else}<li>{say.noRights}</li>{/each}
+        {#each new Set([...me.privileges, ...me.partition_privileges]) as privilege (privilege)}<li>{shared.privileges[privilege]}</li>{:else}<li>{say.noRights}</li>{/each}
       </ul>
       {#if !me.all_partitions && !me.partitions.includes('system')}<p class="dim">{say.outside}</p>{/if}
       <p><a class="button" href="/account/tokens">{words.titles.tokens}</a> <a class="button" href="/settings/sessions">{words.titles.sessions}</a></p>

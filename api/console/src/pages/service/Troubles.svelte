@@ -1,6 +1,6 @@
 <!-- What is wrong with a server, each with the button that mends it, and its other alerts. -->
 <script lang="ts">
-  import { words } from '../../words';
+  import { loadWords, words } from '../../words';
   import { isHeard } from '../../lib/cluster';
   import type { Alert, Phone } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
@@ -9,12 +9,13 @@
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import { refresh } from '../../state/polled.svelte';
-  import { may } from '../../state/session.svelte';
+  import { may, mayInOwn } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
   import Item from '../alerts/Item.svelte';
   import Rows from '../alerts/Rows.svelte';
   import Silence from '../alerts/Silence.svelte';
   import type { Vps } from '../compute/dto';
+  import { unblock as unblockOwn } from '../protection/unblock';
   import { forms } from '../vps/asked.svelte';
   import { isHeld } from '../vps/servers';
   import { blockedAddresses, causeOf } from './verdict';
@@ -41,7 +42,8 @@
   });
 
   async function unblock(address: string): Promise<void> {
-    if (await addresses.unblock(address)) await refresh();
+    if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(vps.partition, address));
+    else if (await addresses.unblock(address)) await refresh();
   }
 </script>
 
@@ -98,10 +100,10 @@
       </Item>
     {/if}
     {#each blocked as [address, n] (address)}
-      <Item severity="critical" what={say.blockedAt(address, n)} advice="{say.blockedMore} {may('sip.read') ? '' : say.askProvider}">
+      <Item severity="critical" what={say.blockedAt(address, n)} advice="{say.blockedMore} {may('sip.read') || mayInOwn('sip.block') ? '' : say.askProvider}">
         {#snippet actions()}
-          {#if may('sip.read')}<a class="button" href="/ip/{address}">{say.why}</a>{/if}
-          {#if may('sip.block')}<Act kind="main" label={words.blocks.unblockNamed(address)} onclick={() => unblock(address)}>{words.blocks.unblock}</Act>{/if}
+          {#if mayInOwn('sip.read')}<a class="button" href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${vps.partition}`}>{say.why}</a>{/if}
+          {#if mayInOwn('sip.block')}<Act kind="main" label={words.blocks.unblockNamed(address)} onclick={() => unblock(address)}>{words.blocks.unblock}</Act>{/if}
           {@render silence('phones-blocked', say.blockedAt(address, n))}
         {/snippet}
       </Item>

@@ -31,5 +31,5 @@
 
 <DialogForm title={shared.named(shared.edit, name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
   <Services canHaveNat={own !== false} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
-  <PolicyFields {strangers} {sending} bind:policy />
+  <PolicyFields {strangers} isShared={partition === 'system'} {sending} bind:policy />
 </DialogForm>

@@ -38,7 +38,7 @@
       gateway: given(wish.gateway),
       dns: addressesIn(wish.dns),
       nat: hasNoBridge && wish.nat,
-      ...changedPolicy(policyOf(null), { ...policy, open_to: policy.open_to.filter((name) => strangers.includes(name)) }),
+      ...changedPolicy(policyOf(null), { ...policy, offered_to: wish.partition === 'system' ? policy.offered_to : [], open_to: policy.open_to.filter((name) => strangers.includes(name)) }),
     };
   }
 
@@ -60,7 +60,7 @@
   {#if partitions.length > 1}
     <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
   {/if}
-  <PolicyFields {strangers} {sending} bind:policy />
+  <PolicyFields {strangers} isShared={wish.partition === 'system'} {sending} bind:policy />
   <Check label={say.decoysOn} bind:checked={wish.decoys} />
   {#if wish.decoys}<Remark>{say.decoysMore}</Remark>{/if}
 </DialogForm>

@@ -52,6 +52,7 @@
               <strong>{name}</strong>
               <div class="dim small">{network.partition}</div>
               {#if network.open_to.length > 0}<div class="dim small">{say.isOpenTo(network.open_to.join(', '))}</div>{/if}
+              {#if network.offered_to.length > 0}<div class="dim small">{network.offered_to.includes('all') ? say.isOfferedToAll : say.isOfferedTo(network.offered_to.join(', '))}</div>{/if}
               {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
             </th>
             <td>

@@ -6,12 +6,14 @@ export interface Policy {
   /** Empty for all of the range. */
   give: string;
   open_to: string[];
+  /** Partitions, or only `all`. */
+  offered_to: string[];
   reaches_console: boolean;
 }
 
 /** The defaults for a new network. */
 export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
-  return { give: network?.give ?? '', open_to: [...(network?.open_to ?? [])], reaches_console: network?.reaches_console ?? false };
+  return { give: network?.give ?? '', open_to: [...(network?.open_to ?? [])], offered_to: [...(network?.offered_to ?? [])], reaches_console: network?.reaches_console ?? false };
 }
 
 /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses these members. */
@@ -20,6 +22,7 @@ export function changedPolicy(had: Policy, wish: Policy): Partial<Policy> {
   return {
     ...(give !== had.give && { give }),
     ...(wish.open_to.toSorted().join() !== had.open_to.toSorted().join() && { open_to: wish.open_to }),
+    ...(wish.offered_to.toSorted().join() !== had.offered_to.toSorted().join() && { offered_to: wish.offered_to }),
     ...(wish.reaches_console !== had.reaches_console && { reaches_console: wish.reaches_console }),
   };
 }

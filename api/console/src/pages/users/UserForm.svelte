@@ -6,6 +6,7 @@
   import type { Page, UserRole, UserWritten } from '../../lib/dto';
   import { passwordProblem } from '../../lib/password';
   import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
@@ -30,6 +31,7 @@
   const { id, start, mail, ondone, onclose }: Props = $props();
 
   const say = words.users;
+  const TABS = ['general', 'notifications'] as const;
   const shared = words.access;
   const sending = new Sending();
   const roles = new Resource<Page<UserRole>>(() => '/roles');
@@ -40,6 +42,8 @@
   let password = $state('');
   let repeated = $state('');
   let byMail = $state(true);
+  const mails = $state({ each_attack: false, daily_summary: false });
+  let tab = $state<(typeof TABS)[number]>('general');
 
   $effect(() => roles.follow());
 
@@ -47,6 +51,7 @@
   const isAdministrator = $derived(wish.role === 'administrator');
   const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
   const mayMail = $derived(id === null && mail.isPossible && wish.status === 'active');
+  const mayChoose = $derived(role?.privileges.includes('sip.read') ?? false);
   const offered = $derived((roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions));
 
   function mistake(): [string, string] | null {
@@ -57,53 +62,91 @@
   }
 
   async function submit(): Promise<void> {
+    // Only the first tab has fields that can be wrong.
+    tab = 'general';
     const wrong = mistake();
     if (wrong !== null) return sending.refuse(...wrong);
     const after = { ...wish, email: wish.email.trim(), partitions: isAdministrator ? [] : wish.partitions };
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
     const done = await sending.run(() => (id === null ? api.write<UserWritten>('POST', '/users', body) : api.write<UserWritten>('PUT', `/users/${id}`, body)));
-    if (done !== null) ondone(done, mayMail && byMail);
+    if (done === null) return;
+    if (mayChoose && Object.values(mails).includes(true)) await attempt('notifications', () => api.write('PUT', `/users/${done.user.id}/notifications`, mails));
+    ondone(done, mayMail && byMail);
   }
 </script>
 
 <DialogForm title={id === null ? say.add : shared.editNamed(visible(before.email))} submit={id === null ? shared.add : shared.save} busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)} problem={roles.problem?.message ?? sending.message} onsubmit={submit} {onclose}>
-  <Field name="email" inputmode="email" autocapitalize="off" label={shared.email} {sending} bind:value={wish.email} />
-  <div class="pairs">
-    <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
-    <Field name="last_name" label={say.lastName} {sending} bind:value={wish.last_name} />
-    <Field name="phone" type="tel" label={say.phone} {sending} bind:value={wish.phone} />
-    <Field name="fax" type="tel" label={say.fax} {sending} bind:value={wish.fax} />
-    <Select label={shared.role} bind:value={wish.role}>
-      <option value="" disabled>{say.choose}</option>
-      {#each offered as { name } (name)}<option value={name}>{name}</option>{/each}
-    </Select>
-    <Select label={say.status} bind:value={wish.status}>
-      <option value="active">{say.states.active}</option>
-      <option value="suspended">{say.states.suspended}</option>
-    </Select>
-  </div>
-  {#if isAdministrator}
-    <p class="dim small">{say.administratorHint}</p>
-  {:else}
-    <Checks legend={words.titles.partitions} hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}" names={sessions.me?.partitions ?? []} bind:chosen={wish.partitions} />
-  {/if}
   {#if id === null}
-    <Select label={say.firstSignIn} bind:value={byLink}>
-      <option value={true}>{say.byLink}</option>
-      <option value={false}>{say.byPassword}</option>
-    </Select>
-    {#if !byLink}<NewPassword {sending} bind:password bind:repeated />{/if}
-  {/if}
-  {#if mayMail}
-    <div>
-      <Check label={say.mail.wanted} bind:checked={byMail} />
-      {#if byMail && !byLink}<p class="dim small">{say.mail.noPassword}</p>{/if}
+    <div class="tabs">
+      {#each TABS as name (name)}<button type="button" aria-pressed={tab === name} onclick={() => (tab = name)}>{say.tabs[name]}</button>{/each}
     </div>
+  {/if}
+  {#if tab === 'notifications'}
+    {#if mayChoose}
+      <Check label={shared.mails.kinds.each_attack} bind:checked={mails.each_attack} />
+      <Check label={shared.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
+    {/if}
+    <p class="dim">{role === undefined ? say.roleEmpty : mayChoose ? shared.mails.ofOwn : shared.mails.mayNot} {shared.mails.always}</p>
+    {#if !mail.isPossible}<p class="dim">{shared.mails.noServer}</p>{/if}
+  {:else}
+    <Field name="email" inputmode="email" autocapitalize="off" label={shared.email} {sending} bind:value={wish.email} />
+    <div class="pairs">
+      <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
+      <Field name="last_name" label={say.lastName} {sending} bind:value={wish.last_name} />
+      <Field name="phone" type="tel" label={say.phone} {sending} bind:value={wish.phone} />
+      <Field name="fax" type="tel" label={say.fax} {sending} bind:value={wish.fax} />
+      <Select label={shared.role} bind:value={wish.role}>
+        <option value="" disabled>{say.choose}</option>
+        {#each offered as { name } (name)}<option value={name}>{name}</option>{/each}
+      </Select>
+      <Select label={say.status} bind:value={wish.status}>
+        <option value="active">{say.states.active}</option>
+        <option value="suspended">{say.states.suspended}</option>
+      </Select>
+    </div>
+    {#if isAdministrator}
+      <p class="dim small">{say.administratorHint}</p>
+    {:else}
+      <Checks legend={words.titles.partitions} hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}" names={sessions.me?.partitions ?? []} bind:chosen={wish.partitions} />
+    {/if}
+    {#if id === null}
+      <Select label={say.firstSignIn} bind:value={byLink}>
+        <option value={true}>{say.byLink}</option>
+        <option value={false}>{say.byPassword}</option>
+      </Select>
+      {#if !byLink}<NewPassword {sending} bind:password bind:repeated />{/if}
+    {/if}
+    {#if mayMail}
+      <div>
+        <Check label={say.mail.wanted} bind:checked={byMail} />
+        {#if byMail && !byLink}<p class="dim small">{say.mail.noPassword}</p>{/if}
+      </div>
+    {/if}
   {/if}
 </DialogForm>
 
 <style>
+  .tabs {
+    display: flex;
+    gap: 24px;
+  }
+
+  .tabs button {
+    padding: 4px 0 8px;
+    border: 0;
+    border-bottom: 2px solid transparent;
+    background: none;
+    color: var(--dim);
+    cursor: pointer;
+  }
+
+  .tabs [aria-pressed='true'] {
+    border-color: var(--accent);
+    color: var(--ink);
+    font-weight: 600;
+  }
+
   .pairs {
     display: grid;
     grid-template-columns: repeat(2, minmax(0, 1fr));

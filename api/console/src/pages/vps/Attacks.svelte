@@ -39,7 +39,7 @@
   <Loading of={attacks} />
   {#if attacks.value !== null}
     <div><LatestAttacks attacks={attacks.value.items} /></div>
-    <p><a href="/attacks?q={encodeURIComponent(`to:${address}`)}">{say.allAttacks(attacks.value.total)}</a></p>
+    <p><a href={may('sip.read') ? `/attacks?q=${encodeURIComponent(`to:${address}`)}` : `/protection?partition=${vps.partition}`}>{say.allAttacks(attacks.value.total)}</a></p>
   {/if}
 {/if}
 

@@ -5,11 +5,12 @@
   import * as api from '../../lib/api';
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import { isProvider } from '../../state/session.svelte';
+  import { isProvider, sessions } from '../../state/session.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
+  import Select from '../../components/Select.svelte';
   import type { Vps, VpsWithUsage } from '../compute/dto';
   import { writeSize } from '../compute/units';
   import { bytes, refuse, whole } from '../compute/fields';
@@ -27,13 +28,14 @@
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
   $effect(() => (onlyName ? undefined : usage.follow()));
 
-  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), priority: String(vps.priority), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup })));
+  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), priority: String(vps.priority), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup, partition: vps.partition })));
+  const partitions = isProvider() ? (sessions.me?.partitions ?? []) : [];
 
   /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
   function changes() {
     const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', say.notCpus[vps.engine](wish.cpus));
     const before = { ...vps, cpus: vps.cpus ?? 0, time_zone: vps.time_zone ?? '' };
-    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), priority: whole('priority', wish.priority, 0, 1000), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion };
+    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), priority: whole('priority', wish.priority, 0, 1000), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion, partition: wish.partition };
     return Object.fromEntries(Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value));
   }
 
@@ -52,6 +54,9 @@
     <Field name="grace" inputmode="numeric" label={say.grace} hint={say.graceHint} {sending} bind:value={wish.grace} />
     <Field name="priority" inputmode="numeric" label={say.priority} hint="{say.priorityHint} {isProvider() ? '' : say.priorityOfProvider}" {sending} bind:value={wish.priority} />
     {#if vps.engine === 'lxc'}<ZoneField hint="{say.timeZoneHint} {say.atOnce}" {sending} bind:value={wish.zone} />{/if}
+    {#if partitions.length > 1}
+      <Select label={shared.partition} hint={wish.partition === vps.partition ? '' : say.newOwner} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
+    {/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>
       <h3>{say.parts.storage}</h3>

@@ -3,7 +3,7 @@
   import { loadWords, words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import { may, reachesAll } from '../../state/session.svelte';
+  import { may, mayInOwn, reachesAll } from '../../state/session.svelte';
   import Facts from '../../components/Facts.svelte';
   import Head from '../../components/Head.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -29,7 +29,7 @@
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(shown?.engine === 'lxc' && may('vps.enter'));
-  const parts = $derived(partsOf({ mayEnter, seesAttacks: may('sip.read') }));
+  const parts = $derived(partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read') }));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
   const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
   const overview = new Later(async () => (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0]);

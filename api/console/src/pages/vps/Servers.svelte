@@ -23,6 +23,9 @@
   import { isAtWork, isChosen, matches, steadyOrder } from './servers';
   import Table from './Table.svelte';
 
+  /** With a partition, the list is a part of that customer's page. */
+  const { partition }: { partition?: string } = $props();
+
   const say = words.vps;
   const shared = words.compute;
   const order = steadyOrder();
@@ -31,7 +34,8 @@
   $effect(() => servers.follow());
   $effect(() => open.follow());
 
-  const all = $derived(order(servers.value ?? []));
+  const all = $derived(order((servers.value ?? []).filter((vps) => vps.partition === (partition ?? vps.partition))));
+  const isEmpty = $derived(servers.value !== null && all.length === 0);
   const alerts = $derived(open.value ?? []);
   const search = $derived(route.params.get('q') ?? '');
   const stateOf = (vps: Vps) => [shared.states[lampOf(vps, alerts).state], failoverMark(vps), filterMark(vps), ...marksOf(vps, alerts).map((mark) => say.marks[mark])].join(' ');
@@ -41,7 +45,7 @@
   const isFiltered = $derived(['q', 'customer', 'host', 'alert'].some((name) => route.params.has(name)));
   /** The provider has all alerts on the dashboard, and here those of one customer. A dead host has its own remark. */
   const told = $derived(
-    may('sip.read') && !route.params.has('customer')
+    may('sip.read') && !partition && !route.params.has('customer')
       ? []
       : alerts.filter((alert) => alert.subject.type !== 'host' && found.some((vps) => concerns(alert, vps))),
   );
@@ -51,30 +55,34 @@
   const stranded = new Later(() => import('./Stranded.svelte'));
   const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
   $effect(() => {
-    if (servers.value !== null) void tasks.load();
-    if (servers.value?.length === 0) void none.load();
+    if (servers.value !== null && !partition) void tasks.load();
+    if (isEmpty) void none.load();
     if (all.some(({ state }) => state === 'unknown')) void stranded.load();
     if (told.length > 0) void rows.load();
   });
 </script>
 
-<Head title={words.titles.servers} about={route.at !== null ? shared.onlyNow : servers.value === null ? '' : shared.servers(found.length)}>
-  {#if may('vps.edit')}
-    <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
-    <Act kind="main" onclick={() => (forms.open = { form: 'create' })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
-  {/if}
-</Head>
+{#if !partition}
+  <Head title={words.titles.servers} about={route.at !== null ? shared.onlyNow : servers.value === null ? '' : shared.servers(found.length)}>
+    {#if may('vps.edit')}
+      <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+      <Act kind="main" onclick={() => (forms.open = { form: 'create' })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
+    {/if}
+  </Head>
+{/if}
 
 <Loading of={servers} />
-{#if servers.value?.length === 0}
+{#if isEmpty}
   {#if none.Component !== null}<none.Component />{/if}
 {:else if servers.value !== null}
-  <div class="filters">
-    <Search hint={say.searchHint} />
-    {#if customers.length > 1}<Choice name="customer" label={say.customer} choices={[{ value: '', text: say.allCustomers }, ...customers]} />{/if}
-    {#if hosts.length > 1}<Choice name="host" label={shared.host} choices={[{ value: '', text: say.allHosts }, ...hosts]} />{/if}
-    {#if isFiltered}<a href="/vps">{words.blocks.clear}</a>{/if}
-  </div>
+  {#if !partition}
+    <div class="filters">
+      <Search hint={say.searchHint} />
+      {#if customers.length > 1}<Choice name="customer" label={say.customer} choices={[{ value: '', text: say.allCustomers }, ...customers]} />{/if}
+      {#if hosts.length > 1}<Choice name="host" label={shared.host} choices={[{ value: '', text: say.allHosts }, ...hosts]} />{/if}
+      {#if isFiltered}<a href="/vps">{words.blocks.clear}</a>{/if}
+    </div>
+  {/if}
   {#if stranded.Component !== null}<stranded.Component among={found} />{/if}
   {#if open.problem !== null}<Loading of={open} />{/if}
   {#if rows.Component !== null}<rows.Component alerts={told} />{/if}

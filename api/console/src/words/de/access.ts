@@ -39,7 +39,9 @@ export const access: Words['access'] = {
   mails: {
     kinds: { each_attack: 'Eine E-Mail zu jedem Angriff', daily_summary: 'Der Tagesbericht' },
     notSent: 'Der Cluster sendet das zurzeit nicht.',
-    mayNot: 'E-Mails zu Angriffen setzen das Recht sip.read in der Partition system voraus.',
+    mayNot: 'Mails über Angriffe brauchen das Recht sip.read.',
+    ofOwn: 'Der Benutzer eines Kunden erfährt nur von Angriffen auf die Anlagen dieses Kunden.',
+    noServer: 'Der Cluster hat noch keinen Mailserver.',
     always: 'E-Mails zum Konto selbst, etwa zu einem neuen API-Token, lassen sich nicht abschalten.',
     saved: 'Die Auswahl der Mitteilungen ist gespeichert.',
   },

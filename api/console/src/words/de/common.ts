@@ -20,6 +20,7 @@ export const common: typeof english = {
     cluster: 'Cluster',
     settings: 'Einstellungen',
     access: 'Zugang',
+    account: 'Konto',
     menu: 'Menü',
     close: 'Schließen',
   },

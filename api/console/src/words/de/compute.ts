@@ -38,6 +38,7 @@ export const compute: Words['compute'] = {
   nextFree: (address) => `Die nächste freie ist ${address}.`,
   anyFree: 'Leer: die nächste freie, falls es eine gibt.',
   sharedNetwork: 'Der Server erhält die nächste freie Adresse: In diesem Netz wählt nur der Anbieter eine aus.',
+  noneOffered: 'Ihr Anbieter hat Ihnen noch kein Netz angeboten; der Server erhält keine Adresse.',
   noNetwork: 'Es gibt noch kein Netz, Telefone erreichen diesen Server also nicht. Legen Sie zuerst eines an:',
 
   states: {

@@ -171,6 +171,13 @@ export const events: Words['events'] = {
     SitePointReceived: ({ of }) => `Das Replikat ${of('point').slice(0, 8)} ist angekommen.`,
     SiteAllowlistSet: ({ of }) => `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
     WhereaboutsSet: ({ of }) => `${of('vps')} ${WHEREABOUTS[of('is')] ?? of('is')}, in der Kopplung mit „${of('site')}“.`,
+    PartitionListed: ({ of }) => `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+    PartitionDelisted: ({ of }) => `${of('network')} steht nicht mehr auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+    PartitionUnblocked: ({ of }) => `${of('source')} ist für die Anlagen der Partition ${of('partition')} entsperrt.`,
+    UnblockEnded: ({ of }) => `${of('source')} ist für ${of('partition') === '' ? 'keine Partition' : `die Partition ${of('partition')} nicht`} mehr entsperrt.`,
+    PartitionCountriesSet: ({ of }) => `Die Partition ${of('partition')} hat ihre Länder gewählt.`,
+    NetworkOffered: ({ of }) => `Das Netz „${of('network')}“ ist ${of('partition') === '' ? 'allen Partitionen' : `der Partition ${of('partition')}`} ${of('offered') === 'true' ? '' : 'nicht mehr '}angeboten.`,
+    UsageRecorded: ({ of, host }) => `Ein Tag der Nutzung auf ${host(of('host'))} ist für ${of('month')} gebucht.`,
     MessagesRetried: ({ of }) => `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
   },
 

@@ -20,6 +20,8 @@ export const titles = {
   users: 'Benutzer',
   roles: 'Rollen',
   partitions: 'Partitionen',
+  protection: 'Schutz',
+  usage: 'Kontingent und Nutzung',
   tokens: 'API-Tokens',
   audit: 'Audit-Protokoll',
   profile: 'Ihr Konto',

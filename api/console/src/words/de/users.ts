@@ -15,6 +15,7 @@ export const users: Words['users'] = {
   },
   signedIn: 'Letzte Anmeldung',
   created: 'Angelegt',
+  tabs: { general: 'Allgemein', notifications: 'Mitteilungen' },
   firstName: 'Vorname',
   lastName: 'Nachname',
   phone: 'Telefon',

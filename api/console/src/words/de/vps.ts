@@ -84,6 +84,7 @@ export const vps: Words['vps'] = {
   graceHint: 'Läuft der Server danach noch, wird er hart beendet. 0 bis 600.',
   forcedIn: (time) => `hartes Ende in ${time}`,
   priority: 'Priorität',
+  newOwner: 'Die Benutzer dieser Partition erreichen dann den Server, seine Daten und seine Kopien.',
   priorityHint: 'Bei einem Failover oder einer Räumung kommen Server mit höherer Zahl zuerst. 0 bis 1000.',
   priorityOfProvider: 'Erhöhen kann sie nur der Anbieter.',
   rename: 'Umbenennen',

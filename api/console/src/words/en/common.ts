@@ -20,6 +20,7 @@ export const common = {
     cluster: 'Cluster',
     settings: 'Settings',
     access: 'Access',
+    account: 'Account',
     menu: 'Menu',
     close: 'Close',
   },

@@ -39,6 +39,7 @@ export const compute = {
   nextFree: (address: string) => `The next free one is ${address}.`,
   anyFree: 'Empty: the next free one, if there is any.',
   sharedNetwork: 'The server gets the next free address: in this network, only the provider chooses one.',
+  noneOffered: 'Your provider has offered you no network yet, so the server gets no address.',
   noNetwork: 'There is no network yet, so phones cannot reach this server. Add one first:',
 
   states: {

@@ -23,6 +23,7 @@ import type { jobs } from './jobs';
 import type { limits } from './limits';
 import type { lists } from './lists';
 import type { notifications } from './notifications';
+import type { ownProtection } from './own-protection';
 import type { partitions } from './partitions';
 import type { partners } from './partners';
 import type { profile } from './profile';
@@ -57,6 +58,7 @@ export type Words = typeof common & {
   audit: typeof audit;
   partitions: typeof partitions;
   profile: typeof profile;
+  ownProtection: typeof ownProtection;
   roles: typeof roles;
   signIn: typeof signIn;
   tokens: typeof tokens;

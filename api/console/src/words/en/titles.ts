@@ -20,6 +20,8 @@ export const titles = {
   users: 'Users',
   roles: 'Roles',
   partitions: 'Partitions',
+  protection: 'Protection',
+  usage: 'Quota and usage',
   tokens: 'API tokens',
   audit: 'Audit log',
   profile: 'Your account',

@@ -14,6 +14,7 @@ export const users = {
   },
   signedIn: 'Last sign-in',
   created: 'Added',
+  tabs: { general: 'General', notifications: 'Notifications' },
   firstName: 'First name',
   lastName: 'Last name',
   phone: 'Phone',

@@ -83,6 +83,7 @@ export const vps = {
   graceHint: 'A server that still runs after this time is forced off. 0 to 600.',
   forcedIn: (time: string) => `forced off in ${time}`,
   priority: 'Priority',
+  newOwner: 'The users of this partition then reach the server, its data and its copies.',
   priorityHint: 'In a failover or a drain, servers with a higher number go first. 0 to 1000.',
   priorityOfProvider: 'Only the provider can raise it.',
   rename: 'Rename',

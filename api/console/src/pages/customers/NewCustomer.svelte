@@ -1,0 +1,109 @@
+<!-- A new customer in one form: partition, first user, telephone system and quotas. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAll } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { may, sessions } from '../../state/session.svelte';
+  import Check from '../../components/Check.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { Network, PartitionAdded, Templates } from '../compute/dto';
+  import { given, refuse } from '../compute/fields';
+  import Missing from '../compute/Missing.svelte';
+  import Remark from '../compute/Remark.svelte';
+  import { began, done } from '../compute/writes';
+  import Handover from './Handover.svelte';
+  import { AMOUNTS, isSize, readQuota, type TypedQuotas } from '../partitions/quotas';
+
+  const { onclose }: { onclose: () => void } = $props();
+
+  const say = words.partitions;
+  const shared = words.compute;
+  const sending = new Sending();
+  const hasServers = may('vps.read') && may('vps.edit');
+  const templates = new Polled<Templates>(() => (hasServers ? '/templates' : null), { idleMs: 60_000 });
+  const networks = new Polled<Network[]>(() => (hasServers ? '/networks' : null), { fetch: getAll, idleMs: 60_000 });
+  $effect(() => templates.follow());
+  $effect(() => networks.follow());
+
+  const wish = $state({ name: '', email: '', template: '', network: '', jobs: true });
+  const typed = $state(Object.fromEntries(AMOUNTS.map((amount) => [amount, ''])) as TypedQuotas);
+  let added = $state.raw<PartitionAdded | null>(null);
+  let isUnfolded = $state(false);
+
+  const offered = $derived((templates.value?.items ?? []).filter(({ engine }) => engine === 'lxc'));
+  const template = $derived(offered.find(({ name }) => name === wish.template));
+  const lack = $derived(templates.value?.missing ?? template?.missing);
+  const shareable = $derived((networks.value ?? []).filter(({ partition }) => partition === 'system'));
+  $effect(() => {
+    if (!shareable.some(({ name }) => name === wish.network)) wish.network = shareable[0]?.name ?? '';
+  });
+  $effect(() => {
+    if (AMOUNTS.some((amount) => sending.isWrong(amount))) isUnfolded = true;
+  });
+
+  function request() {
+    const quotas = AMOUNTS.filter((amount) => given(typed[amount])).map((amount) => [amount, readQuota(amount, typed[amount].trim(), refuse)]);
+    return {
+      name: wish.name.trim(),
+      ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
+      ...(given(wish.email) && { admin: { email: wish.email.trim() } }),
+      ...(template && { server: { template: template.name, network: given(wish.network), jobs: wish.jobs } }),
+    };
+  }
+
+  async function send(): Promise<void> {
+    const answer = await sending.run(() => api.write<PartitionAdded>('POST', '/partitions', request()));
+    if (answer === null) return;
+    // Forms take their partitions from the session.
+    await sessions.refresh();
+    done(answer.name, shared.added(answer.name));
+    if (answer.server !== null) began(say.systemOf(answer.name), 'create', answer.server);
+    if (answer.admin === null && answer.server === null) onclose();
+    else added = answer;
+  }
+</script>
+
+{#if added !== null}
+  <Handover {added} {onclose} />
+{:else}
+  <DialogForm title={say.add} submit={shared.add} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+    <Field name="name" autocapitalize="off" label={shared.name} hint={words.access.nameHint('acme')} {sending} bind:value={wish.name} />
+    {#if may('user.edit')}<Field name="admin.email" inputmode="email" autocapitalize="off" label={say.firstUser} hint={say.firstUserHint} {sending} bind:value={wish.email} />{/if}
+    {#if offered.length > 0}
+      <Select label={say.firstServer} hint={template?.about ?? ''} bind:value={wish.template}>
+        <option value="">{say.noServer}</option>
+        {#each offered as { name } (name)}<option>{name}</option>{/each}
+      </Select>
+    {/if}
+    {#if template}
+      {#if shareable.length > 0}
+        <Select label={shared.network} hint={say.networkHint} bind:value={wish.network}>
+          {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
+        </Select>
+      {:else if networks.value !== null}<Remark>{shared.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>{/if}
+      <Check label={say.withJobs} bind:checked={wish.jobs} />
+      {#if lack}<Missing {lack} about={words.vps.notReady} />{/if}
+    {/if}
+    <details bind:open={isUnfolded}>
+      <summary>{say.quotas}</summary>
+      <div class="fields">
+        {#each AMOUNTS as amount (amount)}
+          <Field name={amount} inputmode={isSize(amount) ? 'text' : 'decimal'} label={say.amounts[amount]} placeholder={say.default} {sending} bind:value={typed[amount]} />
+        {/each}
+      </div>
+    </details>
+  </DialogForm>
+{/if}
+
+<style>
+  .fields {
+    display: grid;
+    grid-template-columns: repeat(2, minmax(0, 1fr));
+    gap: 12px;
+    margin-top: 12px;
+  }
+</style>

@@ -1,0 +1,36 @@
+<!-- What a provider wants to know of a customer at a glance. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { words } from '../../words';
+  import { may, mayInOwn } from '../../state/session.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import { Later } from '../dashboard/later.svelte';
+  import { polledPhones } from '../service/phones';
+
+  /** `children`: the quotas. */
+  const { partition, children }: { partition: string; children: Snippet } = $props();
+
+  const say = words.partitions;
+  const phones = $derived(polledPhones(() => '/phones', { partition }));
+  $effect(() => phones.follow());
+
+  const servers = new Later(() => import('../vps/Servers.svelte'));
+  const list = new Later(() => import('../service/Phones.svelte'));
+  const attacks = new Later(() => import('../protection/Attacks.svelte'));
+  const backups = new Later(() => import('../compute/BackupList.svelte'));
+  const users = new Later(() => import('./Users.svelte'));
+  $effect(() => [servers, list, attacks, backups, users].forEach((part) => void part.load()));
+</script>
+
+<Section title={words.titles.servers}>{#if servers.Component !== null}<servers.Component {partition} />{/if}</Section>
+{@render children()}
+<Section title={words.vps.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
+  <Loading of={phones} />
+  {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? say.noPhones : say.phonesUnknown} />
+  {:else if phones.value !== null && list.Component !== null}<list.Component phones={phones.value.items} label={words.vps.phones} />{/if}
+</Section>
+{#if mayInOwn('sip.read') && attacks.Component !== null}<attacks.Component {partition} per={5} />{/if}
+{#if backups.Component !== null}<backups.Component {partition} datasets={[]} />{/if}
+{#if may('user.read') && users.Component !== null}<users.Component {partition} />{/if}

@@ -1,0 +1,42 @@
+<!-- The users of one customer. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Page, User } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import { may } from '../../state/session.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+
+  const { partition }: { partition: string } = $props();
+
+  const SHOWN = 10;
+  const say = words.partitions;
+  const shared = words.access;
+  const users = new Polled<Page<User>>(() => `/users?partition=${partition}&per=${SHOWN}`, { idleMs: 30_000 });
+  $effect(() => users.follow());
+</script>
+
+<Section title={words.titles.users}>
+  {#snippet actions()}{#if may('user.edit')}<a class="button small" href="/users?partition={partition}&add=*">{say.invite}</a>{/if}{/snippet}
+  <Loading of={users} />
+  {#if users.value?.total === 0}
+    <Nothing text={say.noUsers} />
+  {:else if users.value !== null}
+    <table class="rows" aria-label={words.titles.users}>
+      <thead><tr><th>{shared.email}</th><th>{shared.role}</th><th>{say.signedIn}</th></tr></thead>
+      <tbody>
+        {#each users.value.items as { id, email, role, signed_in_at: at } (id)}
+          <tr>
+            <th scope="row" class="first"><a href="/users/{id}">{visible(email)}</a></th>
+            <td>{role}</td>
+            <td data-label={say.signedIn}>{#if at === null}{shared.never}{:else}<When {at} />{/if}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    {#if users.value.total > SHOWN}<p><a href="/users?partition={partition}">{shared.users(users.value.total)}</a></p>{/if}
+  {/if}
+</Section>

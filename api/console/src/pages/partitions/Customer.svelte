@@ -1,0 +1,68 @@
+<!-- One customer: all of it for the provider, quota and usage for the customer. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { route } from '../../state/route.svelte';
+  import { isProvider, may, mayInOwn } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import Tabs from '../../components/Tabs.svelte';
+  import type { Quotas } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { laterWithTexts } from '../guest/later';
+  import Actions from './Actions.svelte';
+  import Month from './Month.svelte';
+  import QuotaForm from './QuotaForm.svelte';
+  import Usage from './Usage.svelte';
+
+  const say = words.partitions;
+  const typed = $derived(/^\/partitions\/([^/]+)$/.exec(route.path)?.[1]);
+  const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), { isBusy: ({ state }) => state === 'removing' });
+  $effect(() => customer.follow());
+
+  const isCustomer = $derived(typed !== 'system');
+  const parts = $derived((['overview', 'protection', 'usage'] as const).filter((name) => (name === 'protection' ? isCustomer && mayInOwn('sip.read') : true) && (isProvider() || name === 'usage')));
+  const part = $derived(parts.find((name) => name === route.params.get('part')) ?? parts[0]);
+  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const mayEdit = $derived(may('partition.edit') && isCustomer);
+  const overview = laterWithTexts(() => import('../customers/Overview.svelte'), ['alerts', 'own-protection', 'service', 'vps']);
+  const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
+  $effect(() => void (part === 'overview' ? overview.load() : part === 'protection' && protection.load()));
+  let editing = $state(false);
+</script>
+
+<Head title={isProvider() ? (customer.value?.name ?? words.access.partition) : words.titles.usage} about={route.at === null ? '' : words.access.onlyNow}>
+  {#if mayEdit && customer.value !== null}<Actions customer={customer.value} />{/if}
+</Head>
+
+<Loading of={customer} />
+{#if customer.value !== null}
+  {@const { name, state, suspended_since: since, reason } = customer.value}
+  {#if tabs.length > 1}<Tabs label={name} {tabs} />{/if}
+  {#if state === 'removing'}<Remark>{say.beingRemoved(name)}</Remark>
+  {:else if since !== null}<Remark><strong>{say.suspendedSince(shortTime(since, clock.now))}</strong> {say.suspendedMore} <bdi>{reason ? `${say.reason}: ${visible(reason)}` : ''}</bdi></Remark>{/if}
+  {#snippet quotas(shown: Quotas)}
+    <Section title={say.quotas}>
+      {#snippet actions()}{#if mayEdit}<Act kind="small" label={say.quotasOf(name)} onclick={() => (editing = true)}>{words.access.edit}</Act>{/if}{/snippet}
+      <Usage quotas={shown} />
+    </Section>
+  {/snippet}
+  {#key name}
+    {#if part === 'overview'}
+      {#if overview.Component !== null}<overview.Component partition={name}>{@render quotas(customer.value)}</overview.Component>{/if}
+    {:else if part === 'protection'}
+      {#if protection.Component !== null}<protection.Component partition={name} />{/if}
+    {:else}
+      {#if !isProvider()}{@render quotas(customer.value)}{/if}
+      <Month partition={name} />
+    {/if}
+  {/key}
+  {#if editing}<QuotaForm quotas={customer.value} onclose={() => (editing = false)} />{/if}
+{:else if customer.problem !== null}
+  <p><a href="/partitions">{words.titles.partitions}</a></p>
+{/if}

@@ -1,0 +1,46 @@
+<!-- The attacks on a partition's systems, the newest first. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Attack, Page } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { Polled } from '../../state/polled.svelte';
+  import Address from '../../components/Address.svelte';
+  import Country from '../../components/Country.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import When from '../../components/When.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+
+  const { partition, per }: { partition: string; per: number } = $props();
+
+  const say = words.ownProtection;
+  const attacks = new Polled<Page<Attack>>(() => `/attacks${api.query({ partition, per, page: pageIn('attacks') })}`, { idleMs: 10_000 });
+  $effect(() => attacks.follow());
+</script>
+
+<Section title={say.attacks} about={attacks.value?.total ? String(attacks.value.total) : ''}>
+  {#snippet actions()}
+    {#if attacks.value?.total}<a class="button small" download href={api.download('/attacks/export', { partition, format: 'csv' })}>{say.csv}</a>{/if}
+  {/snippet}
+  <Loading of={attacks} />
+  {#if attacks.value?.total === 0}
+    <Nothing text={say.noAttacks} />
+  {:else if attacks.value !== null}
+    <table class="rows" aria-label={say.attacks}>
+      <thead><tr><th>{say.from}</th><th>{say.kind}</th><th>{say.system}</th><th>{say.time}</th></tr></thead>
+      <tbody>
+        {#each attacks.value.items as attack (attack.id)}
+          <tr>
+            <th scope="row" class="first"><Address address={attack.source} />{#if attack.country !== null} <Country code={attack.country} />{/if}</th>
+            <td>{words.rules[attack.rule]}</td>
+            <td data-label={say.system}><bdi>{visible(attack.victim_name ?? '')}</bdi> <span class="mono dim small">{attack.victim}</span></td>
+            <td><When at={attack.at} /></td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="attacks" total={attacks.value.total} {per} />
+  {/if}
+</Section>

@@ -1,0 +1,36 @@
+<!-- The countries that may reach a partition's systems. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { Polled } from '../../state/polled.svelte';
+  import { mayInOwn } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { PartitionCountries } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { Later } from '../dashboard/later.svelte';
+
+  const { partition }: { partition: string } = $props();
+
+  const say = words.ownProtection;
+  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const chosen = new Polled<PartitionCountries>(() => `/partitions/${partition}/countries`, { idleMs: 30_000 });
+  $effect(() => chosen.follow());
+
+  const form = new Later(() => import('./CountriesForm.svelte'));
+  let editing = $state(false);
+  $effect(() => (editing ? void form.load() : undefined));
+</script>
+
+<Section title={say.countries}>
+  {#snippet actions()}
+    {#if mayInOwn('sip.lists') && chosen.value !== null}<Act kind="small" onclick={() => (editing = true)}>{say.chooseCountries}</Act>{/if}
+  {/snippet}
+  <Loading of={chosen} />
+  {#if chosen.value !== null}
+    {@const { policy, countries, has_database } = chosen.value}
+    <p>{say.policies[policy]}{policy === 'off' ? '' : `: ${countries.map((code) => names.of(code)).join(', ')}`}.</p>
+    {#if !has_database && policy !== 'off'}<Remark>{say.noDatabase}</Remark>{/if}
+    {#if editing && form.Component !== null}<form.Component {partition} had={chosen.value} onclose={() => (editing = false)} />{/if}
+  {/if}
+</Section>

@@ -1,0 +1,44 @@
+<!-- Chooses the countries that may reach a partition's systems. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import Checks from '../../components/Checks.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { PartitionCountries } from '../compute/dto';
+  import Remark from '../compute/Remark.svelte';
+  import { done } from '../compute/writes';
+  import { COUNTRIES, findCountries } from '../firewall/countries';
+
+  const { partition, had, onclose }: { partition: string; had: PartitionCountries; onclose: () => void } = $props();
+
+  const FOUND = 6;
+  const say = words.ownProtection;
+  const sending = new Sending();
+  const texts = Object.fromEntries(COUNTRIES.map(({ code, name }) => [code, name]));
+  const wish = $state(untrack(() => ({ policy: had.policy, countries: [...had.countries] })));
+  let search = $state('');
+
+  const found = $derived(search.trim() === '' ? [] : findCountries(search).slice(0, FOUND));
+  const names = $derived([...new Set([...found.map(({ code }) => code), ...wish.countries])]);
+
+  async function send(): Promise<void> {
+    if ((await sending.run(() => api.write('PUT', `/partitions/${partition}/countries`, wish))) === null) return;
+    done(partition, say.countriesSaved);
+    onclose();
+  }
+</script>
+
+<DialogForm title={say.chooseCountries} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <Select label={say.policy} hint={say.countriesMore} bind:value={wish.policy}>
+    {#each Object.entries(say.policies) as [value, text] (value)}<option {value}>{text}</option>{/each}
+  </Select>
+  {#if wish.policy !== 'off'}
+    <Field name="countries" type="search" label={say.findCountry} {sending} bind:value={search} />
+    {#if names.length > 0}<Checks legend={say.countries} {names} {texts} bind:chosen={wish.countries} />{/if}
+    {#if !had.has_database}<Remark>{say.noDatabase}</Remark>{/if}
+  {/if}
+</DialogForm>

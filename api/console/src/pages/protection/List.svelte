@@ -1,0 +1,90 @@
+<!-- A partition's own allowlist or denylist. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { getAllBy } from '../../lib/all';
+  import * as api from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { visible } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import { mayInOwn } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Address from '../../components/Address.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Lines, { linesOf } from '../../components/Lines.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { PartitionListEntry } from '../compute/dto';
+  import Nothing from '../compute/Nothing.svelte';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { act, done } from '../compute/writes';
+
+  const { partition, list }: { partition: string; list: 'allow' | 'deny' } = $props();
+
+  const PER = 10;
+  const DAYS = [1, 7, 30];
+  const shared = words.compute;
+  const say = words.ownProtection;
+  const own = $derived(say.lists[list]);
+  const path = $derived(`/partitions/${partition}/lists/${list}`);
+  const entries = new Polled<PartitionListEntry[]>(() => path, { fetch: (path, signal) => getAllBy(({ network }) => network, path, signal), idleMs: 30_000 });
+  $effect(() => entries.follow());
+
+  const sending = new Sending();
+  let wish = $state<{ networks: string; note: string; days: number } | null>(null);
+
+  function close(): void {
+    wish = null;
+    sending.problem = null;
+  }
+
+  async function add(): Promise<void> {
+    if (wish === null) return;
+    const body = { networks: linesOf(wish.networks) ?? [], note: wish.note.trim(), seconds: wish.days * 86_400 || undefined };
+    if ((await sending.run(() => api.write('POST', path, body))) === null) return;
+    done(path, shared.saved(words.titles[list]));
+    close();
+  }
+
+  const remove = (network: string) => act(network, shared.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
+</script>
+
+<Section title={words.titles[list]}>
+  {#snippet actions()}
+    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (wish = { networks: '', note: '', days: 0 })}>{own.add}</Act>{/if}
+  {/snippet}
+  <Loading of={entries} />
+  {#if entries.value?.length === 0}
+    <Nothing text={say.empty} more={own.about} />
+  {:else if entries.value !== null}
+    <table class="rows" aria-label={words.titles[list]}>
+      <thead><tr><th>{say.address}</th><th>{say.note}</th><th>{say.until}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <tbody>
+        {#each entries.value.slice((pageIn(list) - 1) * PER, pageIn(list) * PER) as { network, note, until } (network)}
+          <tr>
+            <th scope="row" class="first"><Address address={network} /></th>
+            <td><bdi>{visible(note)}</bdi></td>
+            <td data-label={say.until}>{until === null ? say.never : shortTime(until, clock.now)}</td>
+            <td class="act">{#if mayInOwn('sip.lists')}<Act kind="small" label={shared.named(shared.remove, network)} onclick={() => remove(network)}>{shared.remove}</Act>{/if}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name={list} total={entries.value.length} per={PER} />
+  {/if}
+</Section>
+
+{#if wish !== null}
+  <DialogForm title={own.add} submit={shared.add} busy={sending.busy} problem={sending.message} onsubmit={add} onclose={close}>
+    <p>{own.about}</p>
+    <Lines name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={wish.networks} />
+    <Field name="note" label={say.note} {sending} bind:value={wish.note} />
+    <Select label={say.howLong} bind:value={wish.days}>
+      <option value={0}>{say.untilRemoved}</option>
+      {#each DAYS as days (days)}<option value={days}>{say.days(days)}</option>{/each}
+    </Select>
+  </DialogForm>
+{/if}

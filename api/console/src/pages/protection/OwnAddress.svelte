@@ -1,0 +1,33 @@
+<!-- Tells a customer that the address from which the browser comes is blocked. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { mayInOwn, ownPartitions } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+  import Notice from '../../components/Notice.svelte';
+  import type { PartitionAddress } from '../compute/dto';
+  import { reasonOf } from './reason';
+  import { unblock } from './unblock';
+
+  /** Each partition takes a request. The page Protection has the blocks of the others. */
+  const MAX_PARTITIONS = 5;
+  const say = words.ownProtection;
+  const names = $derived(ownPartitions().slice(0, MAX_PARTITIONS));
+  const rulings = new Polled<PartitionAddress[]>(() => names.join(), {
+    fetch: (_, signal) => Promise.all(names.map((name) => api.get<PartitionAddress>(`/partitions/${name}/ip/me`, {}, signal))),
+    idleMs: 15_000,
+  });
+  $effect(() => rulings.follow());
+</script>
+
+{#each (rulings.value ?? []).filter(({ dropped }) => dropped) as ruling (ruling.partition)}
+  <Notice tone="bad">
+    <strong>{say.youAreBlocked(ruling.address)}{names.length > 1 ? ` (${ruling.partition})` : ''}</strong>
+    <span>{reasonOf(ruling)} {say.phonesHere}</span>
+    {#if ruling.can_unblock && mayInOwn('sip.block')}
+      <Act kind="main" label={words.blocks.unblockNamed(ruling.address)} onclick={() => unblock(ruling.partition, ruling.address)}>{words.blocks.unblock}</Act>
+    {:else if ruling.outcome.startsWith('provider')}<span>{say.askProvider}</span>
+    {:else}<a href="/protection?partition={ruling.partition}">{words.titles.protection}</a>{/if}
+  </Notice>
+{/each}

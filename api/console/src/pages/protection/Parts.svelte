@@ -1,0 +1,15 @@
+<!-- The protection of one partition's systems. -->
+<script lang="ts">
+  import Attacks from './Attacks.svelte';
+  import Blocks from './Blocks.svelte';
+  import Countries from './Countries.svelte';
+  import List from './List.svelte';
+
+  const { partition }: { partition: string } = $props();
+</script>
+
+<Blocks {partition} />
+<Attacks {partition} per={10} />
+<List {partition} list="allow" />
+<List {partition} list="deny" />
+<Countries {partition} />

@@ -1,0 +1,24 @@
+<!-- A customer's page of the protection. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { route } from '../../state/route.svelte';
+  import { mayInOwn, ownPartitions } from '../../state/session.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Head from '../../components/Head.svelte';
+  import Nothing from '../compute/Nothing.svelte';
+  import Parts from './Parts.svelte';
+
+  const names = $derived(mayInOwn('sip.read') ? ownPartitions() : []);
+  const partition = $derived(names.find((name) => name === route.params.get('partition')) ?? names[0]);
+</script>
+
+<Head title={words.titles.protection} about={route.at === null ? '' : words.compute.onlyNow}>
+  {#if names.length > 1}<Choice name="partition" label={words.compute.partition} shown choices={names.map((value) => ({ value, text: value }))} />{/if}
+</Head>
+
+{#if partition === undefined}
+  <Nothing text={words.ownProtection.noPartition} />
+{:else}
+  <p class="dim">{words.ownProtection.about}</p>
+  {#key partition}<Parts {partition} />{/key}
+{/if}

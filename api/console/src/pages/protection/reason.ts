@@ -1,0 +1,16 @@
+/** Why an address is dropped at a partition's systems, in the reader's language. Pure. */
+
+import { words } from '../../words';
+import type { BlockCause } from '../compute/dto';
+
+export function causeOf({ kind, rule, count, victim, sentence }: BlockCause): string {
+  const say = words.ownProtection;
+  if (rule === null || victim === null) return say.causes[kind] ?? sentence;
+  const name = (words.rules as Record<string, string>)[rule] ?? rule;
+  return /^bad-registrations$|guessing$/.test(rule) ? say.wrongPasswords(count ?? 0, victim) : say.attack(name, victim);
+}
+
+/** What the outcome says, or else the cause of the block. */
+export function reasonOf({ outcome, cause }: { outcome: string; cause: BlockCause | null }): string {
+  return words.ownProtection.reasons[outcome] ?? (cause === null ? '' : causeOf(cause));
+}

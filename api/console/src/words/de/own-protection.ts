@@ -1,0 +1,67 @@
+/** The protection of a customer's own systems, in German. */
+import type { Words } from '../en';
+import { many } from './counts';
+
+export const ownProtection: Words['ownProtection'] = {
+  about: 'Was Sie hier ändern, gilt nur für Ihre eigenen Telefonanlagen.',
+  noPartition: 'Sie erreichen keinen Kunden, dessen Schutz Sie sehen dürfen.',
+
+  youAreBlocked: (address) => `Ihre Adresse ${address} ist gesperrt.`,
+  phonesHere: 'Telefone an dieser Adresse erreichen Ihre Telefonanlagen nicht.',
+  askProvider: 'Das kann nur Ihr Anbieter ändern.',
+  unblocked: (address) => `${address} ist entsperrt. Sendet dort ein Telefon weiter ein falsches Passwort, wird sie erneut gesperrt.`,
+  wrongPasswords: (n, system) => `Ihre Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
+  attack: (rule, system) => `Sie hat ${system} angegriffen: ${rule}.`,
+  causes: {
+    'passwords-elsewhere': 'Sie hat falsche Passwörter an eine fremde Anlage gesendet.',
+    'attack-elsewhere': 'Sie hat eine fremde Anlage angegriffen.',
+    provider: 'Ihr Anbieter hat sie gesperrt.',
+  },
+  reasons: {
+    denied: 'Sie steht auf Ihrer Sperrliste.',
+    country: 'Ihre Auswahl der Länder schließt sie aus.',
+    'provider-denied': 'Sie steht auf der Sperrliste Ihres Anbieters.',
+    'provider-country': 'Ihr Anbieter schließt ihr Land aus.',
+    blocklist: 'Sie steht auf einer öffentlichen Sperrliste. Ihre Erlaubnisliste ließe sie durch.',
+  },
+
+  blocks: 'Gesperrte Adressen',
+  noBlocks: 'Keine Ihrer Adressen ist gesperrt.',
+  noBlocksMore: 'Hier stehen Adressen, die Ihre Anlagen angegriffen haben, und gesperrte Adressen, von denen Ihre Telefone gearbeitet haben.',
+  address: 'Adresse',
+  reason: 'Grund',
+  hasPhones: 'Von hier haben Ihre Telefone gearbeitet',
+  blocked: (port, until) => `${port === null ? 'Gesperrt' : `Port ${port} ist gesperrt`}${until === null ? '' : ` bis ${until}`}`,
+  states: { unblocked: 'Für Ihre Anlagen entsperrt', allowed: 'Auf der Erlaubnisliste', denied: 'Auf Ihrer Sperrliste', 'provider-denied': 'Auf der Sperrliste des Anbieters' },
+
+  attacks: 'Angriffe',
+  noAttacks: 'Es wurde kein Angriff gesehen.',
+  csv: 'Als CSV herunterladen',
+  from: 'Von',
+  kind: 'Art',
+  system: 'Telefonanlage',
+  time: 'Zeit',
+
+  lists: {
+    allow: { add: 'Adressen erlauben', about: 'Eine erlaubte Adresse erreicht Ihre Anlagen auch mit falschen Passwörtern. Die Sperrliste Ihres Anbieters gilt weiter.' },
+    deny: { add: 'Adressen sperren', about: 'Eine gesperrte Adresse erreicht keinen Port Ihrer Anlagen.' },
+  },
+  empty: 'Die Liste ist leer.',
+  networks: 'Adressen',
+  networksHint: 'Eine je Zeile, etwa 203.0.113.7 oder 203.0.113.0/24.',
+  note: 'Notiz',
+  until: 'Endet',
+  never: 'nie',
+  howLong: 'Wie lange',
+  untilRemoved: 'Bis sie entfernt wird',
+  days: (n) => many(n, 'Tag', 'Tage'),
+
+  countries: 'Länder',
+  chooseCountries: 'Länder wählen',
+  policy: 'Wer Ihre Anlagen erreicht',
+  policies: { off: 'Alle Länder', allow: 'Nur diese Länder', deny: 'Alle Länder außer diesen' },
+  countriesMore: 'Das gilt für SIP. Setzen Sie einen Carrier aus einem anderen Land auf Ihre Erlaubnisliste.',
+  findCountry: 'Land suchen',
+  noDatabase: 'Ihr Anbieter hat keine Länderdatenbank; noch wird keine Adresse ausgeschlossen.',
+  countriesSaved: 'Die Länder sind gespeichert.',
+};
