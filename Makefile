@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-sites test-failover test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-failover bench-start bench-guests bench-sites bench-console bench-phones calls linearity fuzz latency clean
+.PHONY: help setup setup-test console build fast measured deb release demo quick test test-long test-console test-alerts test-billing test-sites test-failover test-hosting test-package test-upgrade test-systems check openapi advisories seeds bugs kills transfers syscalls chaos powercuts diskfull million erasure bench-idle bench-live bench-log bench-sensors bench-drops bench-filter bench-query bench-lists bench-replication bench-failover bench-start bench-guests bench-sites bench-console bench-phones calls linearity fuzz latency clean
 
 help:
 	@echo 'make demo     three hosts on this machine, real attack traffic, console (as root: real blocks; DEMO="--template asterisk": a real Asterisk)'
@@ -15,6 +15,7 @@ help:
 	@echo 'make fast     the binary for work on the code, optimised and soon built again: target/fast/palisade'
 	@echo 'make deb      the Debian package, in target/dist;  make release  that, a tarball and checksums'
 	@echo 'make test-alerts   raises every kind of alert by its real cause, and follows it to mail, webhook and metrics (as root)'
+	@echo 'make test-billing  usage beside the counters of the kernel, through a move, a failover and a new month; the page about billing with Asterisk (as root)'
 	@echo 'make test-sites    loses a whole cluster, and brings a telephone system back from a site, from S3 and from one pool (as root)'
 	@echo 'make test-failover  50 real faults of a host, with a watcher on the wire: no server is on the network twice (as root)'
 	@echo 'make test-hosting  searches for holes with real Asterisk and Kamailio; copies, moves and restores a telephone system on every store (as root)'
@@ -72,6 +73,12 @@ deb release: build
 test-alerts: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
 	PALISADE_MINUTES=$(or $(MINUTES),0) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
+
+# Needs root. MINUTES: how long each of the three runs of the measured server lasts at least.
+test-billing: setup-test
+	scripts/packages.sh mmdebstrap debian-archive-keyring
+	scripts/cargo.sh build --locked --workspace --all-targets
+	PALISADE_MINUTES=$(or $(MINUTES),3) PALISADE_TEMPLATE=asterisk scripts/cargo.sh test --locked --workspace --test hosts -- servers::usage:: servers::customers:: --include-ignored --nocapture
 
 # Needs root, and rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 test-sites: setup-test
@@ -207,7 +214,9 @@ bench-live: measured
 # Needs root, and ethtool beside what `make demo` needs. What else the machine does disturbs it less than one would think: it counts processor time.
 bench-drops:
 	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/drops/Cargo.toml
-	unshare --net target/bench/release/drops
+	mkdir -p target/bench/rule-sets
+	PALISADE_RULE_SETS=$(CURDIR)/target/bench/rule-sets scripts/cargo.sh test --locked --workspace --test hosts -- firewall::partitions::a_thousand
+	PALISADE_RULE_SETS=target/bench/rule-sets unshare --net target/bench/release/drops
 
 # Needs root. The packets of a call through the filters of two containers, beside a bare bridge.
 bench-filter: measured

@@ -161,8 +161,8 @@ test)
     need_packages chromium-headless-shell || need_packages chromium
     # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
     need_packages nmap sip-tester tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
-    # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; kill and ps; openssl; curl.
-    need_packages netbase procps openssl curl
+    # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; kill and ps; openssl; curl; jq.
+    need_packages netbase procps openssl curl jq
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
     # The engines and stores of virtual servers.

@@ -45,7 +45,17 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("simulation", &["node", "log-format", "consensus", "projections", "engine-protocol"]),
     (
         "cluster-tests",
-        &["palisade", "api", "sip", "log-format", "sensors", "projections", "traffic", "actuators"],
+        &[
+            "palisade",
+            "api",
+            "sip",
+            "log-format",
+            "sensors",
+            "projections",
+            "traffic",
+            "actuators",
+            "engines",
+        ],
     ),
 ];
 

@@ -87,6 +87,13 @@ fn the_console_clones_replicates_and_restores_a_server() {
     let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
     output_of(lab.cluster.network.run_in(Host1, "/bin/sh").args(["-c", no_ipv6]));
     lab.run("vps create pbx1");
+    // A customer's browser comes from this address, which is none of the host's own.
+    output_of(
+        lab.cluster
+            .network
+            .run_in(Host1, "/usr/sbin/ip")
+            .args("route add local 203.0.113.7 dev lo".split(' ')),
+    );
     let (stop, options) = (Stop::new(), office_of_three());
     let inside = stop.clone();
     let phones = thread_in(&lab.cluster.network, Office, move || office::run(&options, &inside, drop));
@@ -98,6 +105,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
             .network
             .run_in(Host1, "npx")
             .args(["playwright", "test", "--config", "playwright.vps.config.ts"])
+            .env("PALISADE_TEMPLATE", lab.template())
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", command),
     );

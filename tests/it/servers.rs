@@ -7,6 +7,7 @@
 mod alerts;
 mod archives;
 mod copies;
+mod customers;
 mod failover;
 mod figures;
 mod inside;
@@ -18,5 +19,6 @@ mod restic;
 mod safety;
 mod sites;
 mod telephone;
+mod usage;
 
 pub(crate) use self::lab::{ELSEWHERE, Lab};

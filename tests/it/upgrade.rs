@@ -183,6 +183,19 @@ fn a_data_directory_of_format_14_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_15_opens_completely() {
+    let lists = [
+        "PartitionListed",
+        "PartitionDelisted",
+        "PartitionUnblocked",
+        "UnblockEnded",
+        "PartitionCountriesSet",
+    ];
+    let others = ["PartitionSuspended", "PartitionResumed", "NetworkOffered", "UsageRecorded"];
+    opens_completely("format-15.tar.gz", &[&lists[..], &others].concat());
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");

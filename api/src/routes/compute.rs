@@ -267,7 +267,8 @@ fn accepted(started: &VpsTaskStarted, body: &impl serde::Serialize) -> Result<Re
     Ok(response)
 }
 
-/// Waits until a task has ended and its server is in its wanted state, and says how the task stands.
+/// Waits until a task has ended and its server is in its wanted state, and says how the task
+/// stands.
 async fn await_task(app: &App, started: VpsTaskStarted, within: std::time::Duration) -> VpsTaskStarted {
     let Some(id) = started.task.as_deref().and_then(JobId::parse) else { return started };
     super::waiting::until(app, within, |views| is_task_done(views, id)).await;

@@ -89,8 +89,8 @@ fn list_rules(partition: &PartitionRules) -> Vec<String> {
     [(Family::V4, denied4), (Family::V6, denied6)].into_iter().flat_map(of_family).flatten().collect()
 }
 
-/// Like the provider's countries, these close the ports of signalling, spare the phones and carriers
-/// that the host knows, and let addresses of unknown countries pass.
+/// Like the provider's countries, these close the ports of signalling, spare the phones and
+/// carriers that the host knows, and let addresses of unknown countries pass.
 fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> {
     let mut rules = Vec::new();
     if !block_ports.is_empty() {

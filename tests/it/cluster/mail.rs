@@ -78,6 +78,48 @@ fn attacks_and_their_days_are_mailed() {
 }
 
 #[test]
+fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
+    let server = SmtpServer::start();
+    let mut cluster = server.with_cluster(1);
+    for partition in ["bank", "shop"] {
+        cluster.run(0, &format!("partition add {partition} --admin it@{partition}.example"));
+        let (path, body) = (
+            format!("/users/it@{partition}.example/notifications"),
+            &json!({ "each_attack": true, "daily_summary": true }),
+        );
+        let chosen =
+            cluster.api(0).send(&super::Request { method: "PUT", path: &path, key: "", body }).unwrap();
+        assert_eq!(chosen.status, 200, "{}", chosen.body);
+    }
+    assert_has(&server.wait_for("it@bank.example", "Your Log-in Details"), &["/set-password#"]);
+    cluster.run(0, "settings endpoints set 198.51.100.10 Switchboard --customer Bank");
+    let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let day = now() / 86_400;
+    capture::record(&server.file("attacks.pcap"));
+    let playback = format!("playback = {:?}", server.file("attacks.pcap"));
+    cluster.term(0);
+    cluster.configure(0, |text| text.replace("devices = []", &playback));
+    cluster.restart(0);
+    let attack = server.wait_for("it@bank.example", "SIP Attack Notification: 203.0.113.66");
+    assert_has(&attack, &["on your telephone system 198.51.100.10", "is dynamically blocked", "/protection"]);
+
+    cluster.term(0);
+    cluster.configure(0, |text| text.replace(&playback, "devices = []"));
+    // A summary is about the day before, and is due at an hour that today may have passed.
+    let mut serve = cluster.serve(0);
+    let tomorrow_night = 2 * 86_400 - 600 - now() % 86_400;
+    let of_that_day = if day == now() / 86_400 { "203.0.113.66" } else { "" };
+    serve
+        .env("LD_PRELOAD", FAKETIME)
+        .env("FAKETIME", format!("+{tomorrow_night}"))
+        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    cluster.restart_as(0, serve);
+    assert_has(&server.wait_for("it@bank.example", "Daily Attack Summary"), &["Customer: bank", of_that_day]);
+    assert_has(&server.wait_for("it@shop.example", "Summary: no attacks"), &["Customer: shop"]);
+    assert!(server.mails_to("it@shop.example", "Attack Notification").is_empty());
+}
+
+#[test]
 fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
     let server = SmtpServer::start();
     let cluster = server.with_cluster(1);

@@ -8,7 +8,7 @@ mod hosts;
 mod phones;
 mod pools;
 mod quiet;
-mod set_up;
+pub(super) mod set_up;
 mod silence;
 
 use std::time::Instant;

@@ -18,7 +18,7 @@ impl Lab {
         self.rows_at(Host3, "vps list").into_iter().find(|vps| vps["name"] == name).unwrap()
     }
 
-    fn wait_until_it_runs(&self, name: &str, place: Place) {
+    pub(super) fn wait_until_it_runs(&self, name: &str, place: Place) {
         wait_for(3, &format!("{name} runs on {place}"), || {
             let vps = self.listed(name);
             vps["host"]["name"] == place.name() && vps["state"] == "running"

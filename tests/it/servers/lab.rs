@@ -68,6 +68,17 @@ impl Lab {
         self.run("network add LAN 10.77.0.0/24 --bridge br0");
     }
 
+    /// The template for a new customer: `registrar`, or the one that `PALISADE_TEMPLATE` names. That
+    /// one is built here, because the hosts reach no mirror of Debian.
+    pub(crate) fn template(&self) -> String {
+        let Ok(name) = std::env::var("PALISADE_TEMPLATE") else { return "registrar".to_owned() };
+        let cache = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/templates").as_ref();
+        for place in READY {
+            engines::fetch_template(&name, cache, &self.directory(place), &Default::default()).unwrap();
+        }
+        name
+    }
+
     /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.
     pub(crate) fn add_other_cluster(&mut self, with_zfs: bool) {
         self.cluster.network.add_bridge(ELSEWHERE).unwrap();

@@ -1,5 +1,5 @@
-//! The life of a customer: the rules that suspend, resume and remove a partition, and that give it a
-//! server of another one.
+//! The life of a customer: the rules that suspend, resume and remove a partition, and that give it
+//! a server of another one.
 
 use std::net::IpAddr;
 

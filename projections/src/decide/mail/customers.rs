@@ -1,5 +1,5 @@
-//! The mails to customers about attacks on their own systems. Each partition has its own rate limit,
-//! so that attacks on one customer cost no other a mail.
+//! The mails to customers about attacks on their own systems. Each partition has its own rate
+//! limit, so that attacks on one customer cost no other a mail.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;

@@ -118,7 +118,8 @@ fn choose_notifications(
     Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
 }
 
-/// Refuses one more user who gets notifications: of the provider, or of one of the user's partitions.
+/// Refuses one more user who gets notifications: of the provider, or of one of the user's
+/// partitions.
 fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_PARTITION;
     let own = crate::decide::customer_partitions(&user.profile.partitions);

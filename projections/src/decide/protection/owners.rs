@@ -1,7 +1,7 @@
 //! Which partition a telephone system belongs to.
 //!
-//! The address of a virtual server belongs to the server's partition. Any other named system belongs
-//! to the partition that its customer names. Each has the time since which that holds: what
+//! The address of a virtual server belongs to the server's partition. Any other named system
+//! belongs to the partition that its customer names. Each has the time since which that holds: what
 //! happened at the address before is another customer's.
 
 use std::collections::BTreeMap;
@@ -26,7 +26,8 @@ pub struct Owners<'a> {
 /// A customer's partition, and since when it has an address.
 type Owner<'a> = (&'a str, Timestamp);
 
-/// The addresses of some partitions' systems, in order, each with the time since which they have it.
+/// The addresses of some partitions' systems, in order, each with the time since which they have
+/// it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Systems(Vec<(AddressRange, Timestamp)>);
 

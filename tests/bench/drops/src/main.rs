@@ -15,6 +15,9 @@
 //! medians. `beside_bare` is the ratio to the minimal program or rule of the same round. `hot` is
 //! the program alone with a constant frame, so that all its data is in the nearest cache.
 //!
+//! With `PALISADE_RULE_SETS`, it also compares the rule sets in that folder, which a test of the
+//! firewall has written, with the one that has no partitions.
+//!
 //! Needs root, clang, nft and ethtool. Prints one JSON object per line.
 
 use std::collections::BTreeMap;
@@ -52,6 +55,9 @@ fn main() -> anyhow::Result<()> {
     }
     // By default, a veth device without an XDP program does not receive in batches.
     run("ethtool", &["-K", HERE, "gro", "on"])?;
+    if let Some(folder) = std::env::var_os("PALISADE_RULE_SETS") {
+        compare_partitions(folder.as_ref(), frames, rounds)?;
+    }
     for addresses in [10_000, 200_000] {
         let mut ebpf = load(addresses)?;
         let mut costs: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
@@ -81,6 +87,25 @@ fn main() -> anyhow::Result<()> {
                         "beside_bare": (100.0 * beside_bare).round() / 100.0, "hot_ns": hot })
             );
         }
+    }
+    Ok(())
+}
+
+/// What 1,000 partitions with their own lists cost a frame that nftables drops.
+fn compare_partitions(folder: &std::path::Path, frames: u32, rounds: u32) -> anyhow::Result<()> {
+    let mut ebpf = load(10_000)?;
+    let mut costs: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
+    for _ in 0..rounds {
+        for name in ["none", "lists", "allowed-elsewhere", "own-denylist"] {
+            nft(&std::fs::read_to_string(folder.join(name)).with_context(|| name.to_owned())?)?;
+            costs.entry(name).or_default().push(send(&mut ebpf, frames)?);
+            nft("flush ruleset")?;
+        }
+    }
+    for (name, own) in &costs {
+        let ratio = median(own.iter().zip(&costs["none"]).map(|(own, none)| own / none).collect());
+        let (cost, ratio) = (median(own.clone()).round(), (100.0 * ratio).round() / 100.0);
+        println!("{}", json!({ "bench": "partitions", "figure": name, "frame_ns": cost, "beside_none": ratio }));
     }
     Ok(())
 }

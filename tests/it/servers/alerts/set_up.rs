@@ -34,7 +34,7 @@ fn apply_license(site: &Site, days: u64) {
 }
 
 /// Writes a country database of today, in which this machine is in DE.
-pub(super) fn write_countries(folder: &Scratch) -> PathBuf {
+pub(in crate::servers) fn write_countries(folder: &Scratch) -> PathBuf {
     let codes = Vec::from_iter((0..26).map(|letter| format!("A{}", char::from(b'A' + letter))));
     let country = |first: usize| if first == 127 { "DE" } else { &codes[first % codes.len()] };
     let networks: Vec<(IpNet, &str)> =
