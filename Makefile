@@ -78,7 +78,7 @@ test-alerts: setup-test
 test-billing: setup-test
 	scripts/packages.sh mmdebstrap debian-archive-keyring
 	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_MINUTES=$(or $(MINUTES),3) PALISADE_TEMPLATE=asterisk scripts/cargo.sh test --locked --workspace --test hosts -- servers::usage:: servers::customers:: --include-ignored --nocapture
+	PALISADE_MINUTES=$(or $(MINUTES),5) PALISADE_TEMPLATE=asterisk scripts/cargo.sh test --locked --workspace --test hosts -- servers::usage:: servers::customers:: --include-ignored --nocapture
 
 # Needs root, and rclone 1.65 or newer for its S3 server. RCLONE=FILE names another one than that in PATH.
 test-sites: setup-test
@@ -213,6 +213,7 @@ bench-live: measured
 
 # Needs root, and ethtool beside what `make demo` needs. What else the machine does disturbs it less than one would think: it counts processor time.
 bench-drops:
+	scripts/packages.sh ethtool
 	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/drops/Cargo.toml
 	mkdir -p target/bench/rule-sets
 	PALISADE_RULE_SETS=$(CURDIR)/target/bench/rule-sets scripts/cargo.sh test --locked --workspace --test hosts -- firewall::partitions::a_thousand
