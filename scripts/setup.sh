@@ -167,7 +167,7 @@ test)
     need_packages prometheus
     # The engines and stores of virtual servers.
     need_packages lxcfs tzdata openssh-client
-    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils cpio xz-utils
+    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils ovmf cpio xz-utils
     need_packages skopeo umoci attr libcap2-bin acl restic zstd
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
@@ -189,6 +189,7 @@ hosting)
     need_btrfs_progs_6_14
     need_qemu_10
     tests/guest/machine.sh
+    tests/guest/cloud.sh
     ;;
 package)
     need_packages dpkg-dev xz-utils

@@ -3,12 +3,13 @@
 # The rows asterisk and kamailio search for holes in the protection, with the seed in SEED.
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
+# The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10)
+rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -61,6 +62,14 @@ row() {
         ;;
     openzfs)
         tests/systems/run.py telephone --palisade "$PALISADE_BINARY" --hosts "$PALISADE_TESTS"
+        ;;
+    cloud-7.2)
+        needs 7.2 qemu-system-x86_64 --version
+        scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images::
+        ;;
+    cloud-10)
+        needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
+        scripts/with-qemu-10.sh scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images::
         ;;
     qemu-7.2)
         needs 7.2 qemu-system-x86_64 --version

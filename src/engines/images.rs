@@ -12,7 +12,7 @@ mod folder;
 mod forms;
 mod layer;
 mod layout;
-mod password;
+pub(crate) mod password;
 pub(crate) mod prefetch;
 mod programs;
 mod registry;

@@ -3,15 +3,21 @@
 //! ```text
 //! volume/disk.qcow2           the disk
 //! volume/vmlinuz, initrd      optional: started directly, in place of the disk's boot loader
+//! volume/cloud-init.json      optional: keys, password hash and user data for cloud-init
+//! volume/uefi-variables       from the first start with UEFI
 //! ```
 //! QEMU opens its files as root, and gives up root before the guest runs.
 
 mod boot;
+pub(crate) mod cloud_init;
+mod convert;
 mod copy;
 pub(crate) mod events;
 pub(crate) mod image;
 mod qmp;
+pub(crate) mod serial;
 pub(crate) mod throttle;
+pub(crate) mod uefi;
 
 use std::path::Path;
 use std::process::Command;
@@ -63,7 +69,7 @@ impl VpsEngine for Qemu {
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
-        cpu_arguments(definition).map(drop)
+        cpu_arguments(definition).and_then(|_| uefi::admit(definition))
     }
 
     fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
@@ -81,7 +87,12 @@ impl VpsEngine for Qemu {
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let mut command = command(place, definition, volume)?;
+        image::grow(volume, &definition.options)?;
+        command
+            .args(uefi::arguments(volume, definition)?)
+            .args(cloud_init::arguments(place, volume, definition)?);
         self.clean_up(place);
+        crate::lxc::console::mark_start(&place.folder);
         let bridges = || {
             definition
                 .cards()
@@ -201,6 +212,13 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
 /// QEMU's options for a qcow2 disk. A backing file is never opened, whatever the header says.
 fn qcow2_options(node: &str, path: &str) -> Value {
     json!({"driver": "qcow2", "node-name": node, "backing": null, "file": {"driver": "file", "filename": path}})
+}
+
+/// The arguments for a file that QEMU takes as it is, as the block node with this name.
+fn raw_file_arguments(node: &str, path: &Path, is_read_only: bool) -> Result<[String; 2], Problem> {
+    let path = path.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
+    let options = json!({"driver": "file", "node-name": node, "filename": path, "read-only": is_read_only});
+    Ok(["-blockdev".to_owned(), options.to_string()])
 }
 
 /// The machine's UUID. It is the same on every host, since software licences are bound to it.
@@ -384,5 +402,6 @@ impl Guest for Machine {
 
     fn recover(&self) {
         let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
+        serial::recover(self);
     }
 }

@@ -34,6 +34,11 @@ pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> 
     replace(path, value, File::sync_all)
 }
 
+/// The same for any bytes.
+pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
+    replace_bytes(path, bytes, File::sync_all)
+}
+
 /// Replaces a JSON file that is meaningless after a reboot. It skips the sync, so it does not wait
 /// for a busy disk.
 pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Result<(), Problem> {

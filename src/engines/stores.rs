@@ -43,6 +43,7 @@ pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use pools::folder_flaw;
 pub(crate) use qcow2::convert as convert_disk;
+pub(crate) use qcow2::stream::copy as copy_with_holes;
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
 /// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain and

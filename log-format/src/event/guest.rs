@@ -38,6 +38,8 @@ pub enum GuestAccess {
     },
     /// Takes the whole server out as an archive: as it is now, or this snapshot of it.
     Export(Option<PointId>),
+    /// Types at the serial console of a virtual machine.
+    Console,
 }
 
 impl GuestAccess {
@@ -50,6 +52,7 @@ impl GuestAccess {
             Self::Download { .. } => "download",
             Self::Upload { .. } => "upload",
             Self::Export(_) => "export",
+            Self::Console => "console",
         }
     }
 }
@@ -73,7 +76,7 @@ impl VpsEntered {
                 out.string("guest_user", user);
             }
             GuestAccess::Shell { user } => out.string("guest_user", user),
-            GuestAccess::Output => {}
+            GuestAccess::Output | GuestAccess::Console => {}
             GuestAccess::Download { path, point } => {
                 out.string("path", path);
                 point.iter().for_each(|point| out.word("point", point));

@@ -60,7 +60,8 @@ vps_options! {
     Cpus(Cpus) = cpus, level 7;
     /// The guest's time zone, such as `Europe/Berlin`.
     TimeZone(String) = time_zone, level 8;
-    /// The most bytes that a container's files may take; 0: as many as its pool can spare.
+    /// The most bytes that a container's files may take; 0: as many as its pool can spare. For
+    /// a virtual machine, the size of its disk; 0: that of its image.
     Disk(u64) = disk_bytes, level 9;
     /// The most processes and threads of a container; 0: the default.
     Processes(u32) = processes, level 9;
@@ -80,6 +81,8 @@ vps_options! {
     RestartWhenSilent(bool) = restart_when_silent, level 10;
     /// The place of the server in a failover and at a boot of its host: a higher one comes first.
     Priority(u32) = priority, level 11;
+    /// Whether a virtual machine boots by UEFI, and not by a BIOS.
+    Uefi(bool) = uefi, level 13;
 }
 
 impl VpsSpec {

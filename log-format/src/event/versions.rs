@@ -72,7 +72,9 @@ impl Event {
                     matches!(defined.schedule.destination, Destination::Site(..)).then_some(Level::new(12))
                 }
                 ComputeEvent::VpsEntered(entered) => {
-                    matches!(entered.access, GuestAccess::Export(_)).then_some(Level::new(12))
+                    let of_export =
+                        matches!(entered.access, GuestAccess::Export(_)).then_some(Level::new(12));
+                    of_export.or((entered.access == GuestAccess::Console).then_some(Level::new(13)))
                 }
                 _ => None,
             },

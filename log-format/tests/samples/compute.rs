@@ -500,7 +500,11 @@ fn customers() -> Vec<Event> {
         most_calls: None,
     };
     let (servers, running) = (vec![ServerUsage { subject: subject(), until: AT, usage }], vec![subject().id]);
+    let before = profile(BackupExclusion::Never);
+    let after = VpsSpec { options: vec![VpsOption::Uefi(true)], ..before.clone() };
     vec![
+        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        VpsEntered { subject: subject(), access: GuestAccess::Console }.into(),
         PartitionSuspended {
             partition: partition(),
             reason: "unpaid".to_owned(),

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, Problem, ProblemCode, Sealed,
-    Source, Step, VpsSpec,
+    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, Problem, ProblemCode,
+    Sealed, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
@@ -261,7 +261,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }
         (Step::Wipe, _) => EngineRequest::Wipe(own()?),
-        (Step::MakeVolume, _) if job.repository.is_none() => return make_volume(job),
+        (Step::MakeVolume, _) if job.repository.is_none() => return make_volume(compute, job),
         (
             Step::MakeVolume | Step::Upload | Step::Tidy | Step::SendToSite | Step::Fetch | Step::LastFetch,
             _,
@@ -314,7 +314,7 @@ pub(super) const fn drill_copy_fence(job: &Job) -> Fence {
     Fence { vps: job.drill_copy_id(), epoch: Epoch::new(1) }
 }
 
-fn make_volume(job: &Job) -> Option<Action> {
+fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
     let (fence, of) = (Fence { vps: job.vps()?, epoch: job.epoch }, job.reads()?);
     let from = |point: PointId| Contents::Point { of, point };
     let (fence, contents, secret) = match &job.work {
@@ -344,7 +344,12 @@ fn make_volume(job: &Job) -> Option<Action> {
         | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
-    let setup = GuestSetup { is_clone: matches!(job.work, JobKind::Clone { .. }), ..GuestSetup::default() };
+    let is_about_disk = |option: &&VpsOption| matches!(option, VpsOption::Disk(_) | VpsOption::Uefi(_));
+    let machine = compute.vps(fence.vps).filter(|vps| vps.profile.engine == EngineKind::Qemu);
+    let options =
+        machine.iter().flat_map(|vps| &vps.profile.options).filter(is_about_disk).cloned().collect();
+    let is_clone = matches!(job.work, JobKind::Clone { .. });
+    let setup = GuestSetup { is_clone, options, ..GuestSetup::default() };
     Some(Action::Request(EngineRequest::MakeVolume { fence, pool, contents, password: None, setup }, secret))
 }
 

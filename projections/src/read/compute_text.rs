@@ -371,6 +371,7 @@ fn describe_access(VpsEntered { subject, access }: &VpsEntered) -> String {
             format!("The program {} was run in {name} as {}.", named(program), named(user))
         }
         GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", named(user)),
+        GuestAccess::Console => format!("The serial console of {name} was opened."),
         GuestAccess::Output => format!("The output of {name} was read."),
         GuestAccess::Download { path, point: None } => format!("{} was copied out of {name}.", named(path)),
         GuestAccess::Download { path, point: Some(point) } => {

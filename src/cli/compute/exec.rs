@@ -40,8 +40,12 @@ pub(in crate::cli) struct Arguments {
 
 /// Runs a command, or without one the user's shell. It gets a terminal if this program has one.
 pub(super) fn run(Arguments { vps, user, env }: &Arguments, command: &[String]) -> Result<(), Failure> {
+    open(vps, Exec { command: command.to_vec(), user: user.clone(), env: env.clone(), terminal: None })
+}
+
+pub(super) fn open(vps: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
-    let exec = Exec { command: command.to_vec(), user: user.clone(), env: env.clone(), terminal };
+    let exec = Exec { terminal, ..exec };
     let (client, path) = (vps.host.client()?, format!("{}/exec", resource_path("vps", &vps.name)));
     block_on(async {
         let mut socket = match client.open_websocket(&path).await? {

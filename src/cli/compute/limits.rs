@@ -17,7 +17,8 @@ pub(super) const OPTIONS: [&str; 7] =
 #[derive(Args, Default, PartialEq)]
 #[group(skip)]
 pub(super) struct Limits {
-    /// The most that a container's files may take, such as 10G; 0 for as much as its pool can spare
+    /// The most that a container's files may take, such as 10G; 0 for as much as its pool can
+    /// spare. For a virtual machine, the size to which its disk grows at its next start
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     disk: Option<u64>,
     /// The most processes and threads of a container; 0 for the default, 4096

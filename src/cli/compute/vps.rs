@@ -74,11 +74,14 @@ pub(in crate::cli) enum Command {
     },
     /// Open a shell in a container
     Shell(exec::Arguments),
-    /// Show what a container has printed, also before its last restarts
+    /// Open the serial console of a virtual machine, or a shell in a container. Ctrl-] leaves the
+    /// console
+    Console(NameArguments),
+    /// Show what a server has printed, also before its last restarts
     Logs {
         #[command(flatten)]
         vps: NameArguments,
-        /// Go on showing what the container prints
+        /// Go on showing what the server prints
         #[arg(long, short)]
         follow: bool,
     },
@@ -165,7 +168,7 @@ pub(in crate::cli) struct Create {
     #[arg(long, value_name = "NAME", conflicts_with = "image")]
     template: Option<String>,
     /// An image of `palisade image list`; or a path on the server's host, with :TAG if it holds
-    /// several images; or docker://…. For qemu, the path of a qcow2 disk
+    /// several images; or docker://…. For qemu, the path of a disk: qcow2, raw, VMDK, VHDX or OVA
     #[arg(long, value_name = "NAME|PATH")]
     image: Option<String>,
     /// Read the root password from standard input. An image needs this or --ssh-key
@@ -174,6 +177,12 @@ pub(in crate::cli) struct Create {
     /// Let root sign in with the public keys in this file. It can be repeated
     #[arg(long, value_name = "FILE")]
     ssh_key: Vec<PathBuf>,
+    /// Give this file to cloud-init in a virtual machine
+    #[arg(long, value_name = "FILE")]
+    user_data: Option<PathBuf>,
+    /// How a virtual machine boots [default: bios]
+    #[arg(long, value_parser = ["bios", "uefi"])]
+    firmware: Option<String>,
     /// Set a variable for the container's first process. It can be repeated
     #[arg(long, value_name = "NAME=VALUE")]
     env: Vec<String>,
@@ -254,7 +263,8 @@ pub(in crate::cli) struct Set {
 }
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 10] = [
+const CHANGES: [&str; 11] = [
+    "firmware",
     "partition",
     "memory",
     "cpus",
@@ -286,6 +296,9 @@ struct Changes {
     /// comes first
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
     priority: Option<u32>,
+    /// How a virtual machine boots from its next start on
+    #[arg(long, value_parser = ["bios", "uefi"])]
+    firmware: Option<String>,
     /// A container's time zone, such as Europe/Berlin; '' leaves it to the guest
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
@@ -365,6 +378,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Restart { idle, target } => power::restart(target, *idle),
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
+        Command::Console(vps) => exec::open(vps, Default::default()),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
         Command::Phones { vps, format } => service::list_phones(vps, *format),
         Command::History(arguments) => figures::history(arguments),
@@ -401,6 +415,8 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "image": arguments.image.as_deref().map(image::name_or_source).transpose()?,
         "ssh_keys": (!keys.is_empty()).then(|| keys.concat()),
         "env": (!arguments.env.is_empty()).then_some(&arguments.env),
+        "user_data": arguments.user_data.as_deref().map(read_user_data).transpose()?,
+        "firmware": arguments.firmware,
         "time_zone": arguments.time_zone,
         "root_password": arguments.root_password_stdin.then(secret::password).transpose()?,
         "network": card.network,
@@ -425,6 +441,14 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     // The server exists even if it does not start, and its passwords are never shown again.
     print_accounts(&parse_response(&answer)?);
     started
+}
+
+/// The text of a file for cloud-init. A script with the line ends of Windows would not run.
+fn read_user_data(file: &Path) -> Result<String, Failure> {
+    let unusable = |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
+    let bytes = crate::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let text = String::from_utf8(bytes).map_err(|_| unusable(crate::text_file::NOT_UTF8.to_owned()))?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
@@ -476,6 +500,7 @@ fn change_settings(
         "cpus": changes.cpus.map(Cpus::number),
         "grace_seconds": changes.grace,
         "priority": changes.priority,
+        "firmware": changes.firmware,
         "time_zone": changes.time_zone,
         "exclude_from_backup": changes.exclude_from_backup,
     });

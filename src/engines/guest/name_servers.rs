@@ -18,11 +18,16 @@ const RESOLVED_SETTINGS: &str = "etc/systemd/resolved.conf";
 const RESOLVED_DROP_IN: &str = "etc/systemd/resolved.conf.d/palisade.conf";
 const HEADING: &str = "# Palisade keeps this file up to date until it is changed by hand.\n";
 
-pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Result<(), Problem> {
-    let servers = match of_networks {
+/// The name servers of a guest: those of its networks, or else those of its host.
+pub(crate) fn of_guest(of_networks: &[IpAddr]) -> Vec<IpAddr> {
+    match of_networks {
         [] => first_usable(HOST_FILES.iter().filter_map(|path| fs::read_to_string(path).ok())),
         given => given.to_vec(),
-    };
+    }
+}
+
+pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Result<(), Problem> {
+    let servers = of_guest(of_networks);
     let lines: String = servers.iter().map(|server| format!("nameserver {server}\n")).collect();
     managed.provide(FILE, &Entry::text(format!("{HEADING}{lines}")))?;
     if needs_drop_in(managed) {

@@ -22,7 +22,7 @@ const CRYPT_SCRIPT: &str = r#"ulimit -v 2097152; exec perl -e 'alarm 60; chomp((
 /// The hash that no password matches. With the usual `!`, sshd would also refuse root's keys.
 const NO_PASSWORD: &str = "*";
 
-pub(super) fn check(Password(password): &Password) -> Result<(), Problem> {
+pub(crate) fn check(Password(password): &Password) -> Result<(), Problem> {
     if password.is_empty() || password.len() > MAX_BYTES || password.chars().any(char::is_control) {
         return Err(invalid(format!("a root password has 1 to {MAX_BYTES} bytes and no control characters")));
     }
@@ -57,6 +57,11 @@ fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result
 }
 
 pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
+    write_hash(root, &hash(password, context)?)
+}
+
+/// The hash of a password that has passed [`check`], as `/etc/shadow` has it.
+pub(crate) fn hash(password: &Password, context: &CallContext) -> Result<String, Problem> {
     let mut salt = [0; 8];
     getrandom::fill(&mut salt).map_err(|error| failed(format!("cannot draw a salt: {error}")))?;
     // SHA-512 is the strongest scheme that glibc, musl and busybox all know.
@@ -64,7 +69,7 @@ pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Re
     if !hash.starts_with("$6$") {
         return Err(failed("this host's crypt(3) does not know SHA-512"));
     }
-    write_hash(root, &hash)
+    Ok(hash)
 }
 
 fn write_hash(root: &Root, hash: &str) -> Result<(), Problem> {

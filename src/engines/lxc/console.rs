@@ -1,4 +1,4 @@
-//! The log of what a container prints. LXC appends to `console.log`, and renames a full file to
+//! The log of what a server prints. LXC appends to `console.log`, and renames a full file to
 //! `console.log.1`. The containers of earlier versions have no second file: LXC empties the first.
 
 use std::fs::{self, File};
@@ -30,7 +30,7 @@ pub(crate) struct ConsoleReader {
 }
 
 /// Adds the line that marks a start to the log in a server's folder. The container must not run.
-pub(super) fn mark_start(folder: &Path) {
+pub(crate) fn mark_start(folder: &Path) {
     let (path, seconds) = (folder.join(FILE), SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());
     let time = Timestamp::from_seconds(seconds).to_string().replace(".000000", "");
     let line = format!("{START_MARK}{time} ---\r\n");
@@ -49,6 +49,15 @@ pub(super) fn mark_start(folder: &Path) {
     if let Err(error) = append() {
         tracing::warn!("cannot mark a start in {}: {error}", path.display());
     }
+}
+
+/// Adds what a virtual machine has printed, and renames a full file as LXC does.
+pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
+    let path = folder.join(FILE);
+    if fs::metadata(&path).is_ok_and(|found| FILE_BYTES <= found.len() + bytes.len() as u64) {
+        fs::rename(&path, folder.join(OLDER_FILE))?;
+    }
+    File::options().append(true).create(true).open(path)?.write_all(bytes)
 }
 
 /// The end of what the container has printed since its last start.

@@ -24,7 +24,7 @@ impl SipAccount {
     pub const NUMBERS: [&str; 2] = ["100", "101"];
 }
 
-/// The settings of a new container, apart from its root password. Variables may hold secrets, so
+/// The settings of a new server, apart from its root password. Variables may hold secrets, so
 /// the `Debug` output shows nothing.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -37,6 +37,12 @@ pub struct GuestSetup {
     pub accounts: Vec<SipAccount>,
     /// Whether the volume is a copy of another server, whose identity the new one must not keep.
     pub is_clone: bool,
+    /// What the user gives to cloud-init in a virtual machine.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub user_data: String,
+    /// The options of a virtual machine that its disk must fit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<log_format::event::VpsOption>,
 }
 
 impl std::fmt::Debug for GuestSetup {

@@ -1,5 +1,5 @@
-//! Detects a disk that only UEFI can boot. The virtual machines have a BIOS, so such a disk would
-//! leave one running without ever booting.
+//! Detects a disk that only UEFI can boot. It would leave a machine with a BIOS running without
+//! ever booting.
 
 use std::fs;
 use std::path::Path;
@@ -36,10 +36,7 @@ pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> 
     let start = fs::read(draft.join(file)).doing(what)?;
     records::remove(&draft.join(file)).doing(what)?;
     if has_efi_partition(&start) && !may_boot_from_bios(&start) {
-        return Err(invalid(
-            "the disk boots only with UEFI, and virtual machines have a BIOS; use an image for BIOS, \
-             or give a folder with the disk's vmlinuz and initrd beside disk.qcow2",
-        ));
+        return Err(invalid("the disk boots only with UEFI; use --firmware uefi"));
     }
     Ok(())
 }

@@ -5,10 +5,10 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use engine_protocol::Contents;
-use log_format::event::Problem;
+use engine_protocol::{Contents, bytes_in_words};
+use log_format::event::{Problem, VpsOption};
 
-use super::boot;
+use super::{boot, cloud_init, convert};
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
@@ -19,23 +19,14 @@ pub(crate) const INITRD: &str = "initrd";
 /// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;
 /// Bytes between two reports of progress.
-const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
+pub(super) const BYTES_BETWEEN_REPORTS: u64 = 4 << 20;
 const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
 /// The bit for an external data file in the `incompatible_features` of a qcow2 version 3 header.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
 pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
-    if source.password.is_some() {
-        return Err(invalid(
-            "the root password of a virtual machine cannot be set from outside; leave it out",
-        ));
-    }
     let setup = source.setup;
-    for (count, what) in [
-        (setup.ssh_keys.len(), "SSH keys"),
-        (setup.environment.len(), "variables"),
-        (setup.accounts.len(), "accounts"),
-    ] {
+    for (count, what) in [(setup.environment.len(), "variables"), (setup.accounts.len(), "accounts")] {
         if count > 0 {
             return Err(invalid(format!(
                 "a virtual machine cannot be given {what} from outside; leave them out"
@@ -56,12 +47,35 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
-    // A snapshot must be restored whatever it holds, so it is not checked for needing UEFI.
-    if has_kernel || matches!(source.contents, Contents::Point { .. }) {
-        Ok(())
-    } else {
-        boot::check(draft, context)
+    // A snapshot must be restored whatever it holds, so it is checked no further.
+    if matches!(source.contents, Contents::Point { .. }) {
+        return Ok(());
     }
+    let size = disk_bytes(&draft.join(DISK))?;
+    if let Some(wanted) = VpsOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
+        let (wanted, size) = (bytes_in_words(*wanted), bytes_in_words(size));
+        return Err(invalid(format!(
+            "the image's disk has {size}, and cannot shrink to {wanted}; leave the size out"
+        )));
+    }
+    if !has_kernel && VpsOption::uefi(&setup.options).is_none() {
+        boot::check(draft, context)?;
+    }
+    cloud_init::record(draft, source, context)
+}
+
+/// Gives the disk of a stopped machine the size of its option, if that is more.
+pub(super) fn grow(volume: &Path, options: &[VpsOption]) -> Result<(), Problem> {
+    let (disk, wanted) =
+        (volume.join(DISK), VpsOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
+    if disk_bytes(&disk)? < wanted {
+        let mut resize = program::command("qemu-img");
+        program::run(
+            resize.args(["resize", "-q", "-f", "qcow2"]).arg(disk).arg(wanted.to_string()),
+            &CallContext::default(),
+        )?;
+    }
+    Ok(())
 }
 
 fn import(
@@ -72,15 +86,17 @@ fn import(
 ) -> Result<(), Problem> {
     let is_absent = |path: &Path, kind| source.reader.open(path).is_err_and(|error| error.kind() == kind);
     if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
-        return copy(source.reader.open_image(path)?, &draft.join(DISK), context);
+        return convert::disk(&source.reader.open_image(path)?, draft, context);
     }
     for name in [KERNEL, INITRD] {
         copy(source.reader.open_image(&path.join(name))?, &draft.join(name), context)?;
     }
     if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
-        return make_disk(&draft.join(DISK), EMPTY_DISK_BYTES, context);
+        let bytes =
+            VpsOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512);
+        return make_disk(&draft.join(DISK), bytes, context);
     }
-    copy(source.reader.open_image(&path.join(DISK))?, &draft.join(DISK), context)
+    convert::disk(&source.reader.open_image(&path.join(DISK))?, draft, context)
 }
 
 pub(super) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {

@@ -57,6 +57,11 @@ impl Qmp {
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
+    /// Passes QEMU a descriptor, which a later command takes by this name.
+    pub(super) fn name_file(&mut self, name: &str, file: &File) -> Result<(), Problem> {
+        self.exchange("getfd", json!({"fdname": name}), Some(file)).map(drop)
+    }
+
     /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
     /// exits, which keeps their disk space in use. A disk in use has its own descriptor.
     pub(super) fn close_passed_files(&mut self) -> Result<(), Problem> {

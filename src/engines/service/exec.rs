@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use engine_protocol::session::{Exec, Frame, TerminalSize};
-use log_format::event::Problem;
+use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Action, OptionalActions, tcflow, tcgetattr, tcsetattr};
@@ -32,6 +32,10 @@ impl Service {
     pub(super) fn exec(&self, vps: VpsId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
         let place = self.places.of(vps);
         let Some(container) = RunningContainer::find(&place)? else {
+            let engine = self.pools.find_volume(vps)?.map(|(store, _)| store.kind().engine());
+            if exec.command.is_empty() && engine == Some(EngineKind::Qemu) {
+                return super::serial::serve(&place, session).map(|()| 0);
+            }
             self.container_volume(vps)?;
             return Err(invalid("the server does not run; start it first"));
         };

@@ -38,7 +38,7 @@ const MAX_PATH_BYTES: usize = 4_095;
 /// The most levels of folders in a copy.
 const MAX_DEPTH: usize = 100;
 const MACHINES_NOT_SUPPORTED: &str =
-    "commands, output and files work only with containers so far; reach a virtual machine over SSH";
+    "commands and files work only with containers; reach a virtual machine over SSH or its serial console";
 
 impl Service {
     pub(super) fn download(

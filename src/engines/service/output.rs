@@ -1,4 +1,4 @@
-//! The session `Output`: sends what a container has printed.
+//! The session `Output`: sends what a server has printed.
 
 use std::io::{BufWriter, Write};
 
@@ -9,12 +9,12 @@ use log_format::ids::VpsId;
 use super::Service;
 use super::session::{CUT_CHECK_INTERVAL, Session};
 use crate::lxc::console::ConsoleReader;
-use crate::problem::IoContext;
+use crate::problem::{IoContext, missing};
 
 impl Service {
     pub(super) fn send_output(&self, vps: VpsId, follows: bool, session: &Session) -> Result<(), Problem> {
         let folder = self.places.of(vps).folder;
-        self.container_volume(vps)?;
+        self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume on this host")))?;
         session.accept()?;
         let (mut reader, mut out) =
             (ConsoleReader::new(&folder), BufWriter::with_capacity(MAX_BODY, session));

@@ -4,7 +4,7 @@
 //! other file, two of them are compared block by block, and no image from another host is ever
 //! parsed.
 
-mod stream;
+pub(super) mod stream;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -146,7 +146,8 @@ async fn add_secrets(
     if let Some(sealed) = sealed_setup {
         let unreadable =
             |_| Problem::new(ProblemCode::Invalid, "this host cannot read the set-up of the new server");
-        *setup = serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+        let opened = serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+        *setup = engine_protocol::GuestSetup { options: std::mem::take(&mut setup.options), ..opened };
     }
     Ok(())
 }

@@ -86,10 +86,19 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
         "head -c 3M /dev/urandom > old.raw; truncate -s 64M old.raw; qemu-img convert -O qcow2 old.raw old.qcow2",
     );
     let path = folder.path().display();
-    lab.run(&format!("vps create vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2"));
+    shell(r"printf '\357\273\277#cloud-config\r\nlocale: C\r\n' >user-data; echo 'locale: C' >bare");
+    let create = format!("vps create vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2");
+    lab.refused(&format!("{create} --user-data {path}/bare"), 2, "#cloud-config");
+    lab.run(&format!("{create} --firmware uefi --disk 64M --user-data {path}/user-data"));
+    assert!(lab.run("vps console vm").contains("This is the serial console"));
+    assert!(lab.run("vps logs vm").contains("the server starts at"));
+    assert!(lab.run("log dump").contains("access=console"));
+    lab.refused("vps set vm --disk 32M", 2, "would shrink the disk");
     lab.run(&format!("vps export vm --out {path}/vm.tar.zst"));
-    shell("tar -xf vm.tar.zst; cmp old.raw disk.raw");
+    shell(r"tar -xf vm.tar.zst; cmp old.raw disk.raw; test -s uefi-variables");
+    shell(r##"grep -F '"#cloud-config\nlocale: C\n"' cloud-init.json"##);
     lab.run(&format!("vps import {path}/vm.tar.zst --as twin"));
+    assert_eq!(lab.vps("twin")["firmware"], "uefi");
     let id = lab.vps("twin")["id"].as_str().unwrap().to_owned();
     let disk = lab.directory(Host1).join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
     shell(&format!("qemu-img compare -U old.raw {}", disk.display()));

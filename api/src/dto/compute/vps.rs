@@ -44,6 +44,8 @@ pub struct Vps {
     pub restart_when_silent: bool,
     /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
     pub priority: u32,
+    /// How a virtual machine boots: bios or uefi. Null for a container.
+    pub firmware: Option<String>,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
     pub failover: Option<VpsFailover>,
     /// The site that has taken the server over. It cannot start here until its failback.
@@ -247,6 +249,8 @@ impl ComputeView<'_> {
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             priority: profile.priority(),
+            firmware: (!is_container)
+                .then(|| if VpsOption::uefi(options).is_some() { "uefi" } else { "bios" }.to_owned()),
             failover: self.failover(vps),
             taken_over_by: self.compute.taken_over_by(vps.id).map(|away| away.site.clone()),
             from_site: self.compute.source_server(vps.id).map(|own| own.site.clone()),

@@ -22,6 +22,7 @@ pub(super) struct TypedOptions {
     pub(super) check: Option<String>,
     pub(super) restart_when_silent: Option<bool>,
     pub(super) priority: Option<u32>,
+    pub(super) firmware: Option<String>,
 }
 
 impl TypedOptions {
@@ -32,6 +33,9 @@ impl TypedOptions {
             Ok(AllowedAddresses(
                 typed.iter().map(|one| parse_allowed_address(one)).collect::<Result<_, _>>()?,
             ))
+        };
+        let firmware = |typed: String| {
+            parse_choice("firmware", &typed, &[false, true], |is_uefi| if is_uefi { "uefi" } else { "bios" })
         };
         let options = [
             self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
@@ -46,6 +50,7 @@ impl TypedOptions {
             self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
             self.restart_when_silent.map(VpsOption::RestartWhenSilent),
             self.priority.map(VpsOption::Priority),
+            self.firmware.map(firmware).transpose()?.map(VpsOption::Uefi),
         ];
         Ok(options.into_iter().flatten().collect())
     }

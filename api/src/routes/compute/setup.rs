@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use engine_protocol::{GuestSetup, Password, SipAccount, TELEPHONE_TEMPLATES};
-use log_format::event::{Sealed, Source};
+use log_format::event::{EngineKind, Sealed, Source};
 use projections::decide::{SealedSetup, quoted};
 
 use crate::auth;
@@ -16,6 +16,9 @@ use crate::routes::call::Call;
 const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
 /// The most bytes of keys, variables and accounts together. One log event must hold them.
 const MAX_SETUP_BYTES: usize = 32 << 10;
+/// How the forms of user data begin that cloud-init knows.
+const USER_DATA_STARTS: [&str; 7] =
+    ["#cloud-", "#!", "#include", "#part-handler", "## template:", "content-type:", "mime-version:"];
 /// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
 const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
@@ -46,13 +49,38 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
     let json = serde_json::to_vec(setup)
         .map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
     if MAX_SETUP_BYTES < json.len() {
-        let advice = "keys and variables may have 32 KiB together; copy the rest in with `palisade vps cp`";
-        return Err(ApiError::invalid_field("env", advice));
+        let (field, advice) = match setup.user_data.is_empty() {
+            true => (
+                "env",
+                "keys and variables may have 32 KiB together; copy the rest in with `palisade vps cp`",
+            ),
+            false => {
+                ("user_data", "keys and user data may have 32 KiB together; fetch the rest with #include")
+            }
+        };
+        return Err(ApiError::invalid_field(field, advice));
     }
     call.hide_body()?;
     let secrets = call.app.ports.secrets.clone();
     let sealed = secrets.seal(json, GUEST_SETUP.to_owned()).await?;
     Ok(Some(SealedSetup { sealed, has_ssh_key: !setup.ssh_keys.is_empty() }))
+}
+
+/// Refuses what this kind of server would ignore.
+pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -> Result<(), ApiError> {
+    let is_machine = engine == Some(EngineKind::Qemu);
+    let start = setup.user_data.trim_start().to_ascii_lowercase();
+    let is_known = USER_DATA_STARTS.iter().any(|known| start.starts_with(known));
+    let (field, advice) = if is_machine && !setup.environment.is_empty() {
+        ("env", "a virtual machine takes no variables; write them in its user data")
+    } else if setup.user_data.is_empty() || (is_machine && is_known) {
+        return Ok(());
+    } else if is_machine {
+        ("user_data", "cloud-init would ignore it; begin it with a line such as #cloud-config or #!/bin/sh")
+    } else {
+        ("user_data", "is for virtual machines; a container takes variables")
+    };
+    Err(ApiError::invalid_field(field, advice))
 }
 
 /// The SIP accounts for a server from this template, each with a new password of 80 random bits.

@@ -113,6 +113,12 @@ pub(super) struct PostVps {
     /// Variables of the container's first process, each as NAME=value.
     #[serde(default)]
     env: Vec<String>,
+    /// What cloud-init gets in a virtual machine, such as a text that begins with #cloud-config.
+    #[serde(default)]
+    user_data: String,
+    /// How a virtual machine boots. Defaults to bios.
+    #[cfg_attr(test, schemars(extend("enum" = ["bios", "uefi"])))]
+    firmware: Option<String>,
     /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
     time_zone: Option<String>,
     partition: Option<String>,
@@ -126,7 +132,8 @@ pub(super) struct PostVps {
     /// The CPU limit as a number of processors, from 0.01; a whole number for qemu. 0 means no
     /// limit.
     cpus: Option<f64>,
-    /// The most that a container's files may take. 0 means as much as its pool can spare.
+    /// The most that a container's files may take; 0 means as much as its pool can spare. For a
+    /// virtual machine, the size to which its disk grows at its next start.
     disk_bytes: Option<u64>,
     /// The most processes and threads of a container. 0 means the default, 4096.
     processes: Option<u32>,
@@ -208,10 +215,12 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
+        firmware: form.firmware,
     }
     .parse()?;
     let accounts = new_accounts(&call, &source)?;
-    let setup = GuestSetup { ssh_keys: form.ssh_keys, environment: form.env, accounts, is_clone: false };
+    let (ssh_keys, environment, user_data) = (form.ssh_keys, form.env, form.user_data);
+    let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
     let new = NewVps {
         partition: form.partition.as_deref().map(plain_name),
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
@@ -227,6 +236,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         is_on: form.start.unwrap_or(true),
         ..NewVps::named(&form.name, source)
     };
+    super::setup::check_for_engine(&setup, new.engine)?;
     let sealed_setup = seal_setup(&mut call, &setup).await?;
     let (password, app) = (seal_root_password(&mut call, form.root_password).await?, call.app.clone());
     // Check the host again: a missing prerequisite may have been installed a moment ago.
@@ -250,7 +260,8 @@ pub(super) struct PatchVps {
     /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at
     /// once, and to a virtual machine at its next start.
     cpus: Option<f64>,
-    /// The most that a container's files may take. 0 means as much as its pool can spare.
+    /// The most that a container's files may take; 0 means as much as its pool can spare. For a
+    /// virtual machine, the size to which its disk grows at its next start.
     disk_bytes: Option<u64>,
     /// The most processes and threads of a container. 0 means the default, 4096.
     processes: Option<u32>,
@@ -274,6 +285,9 @@ pub(super) struct PatchVps {
     /// The server's place in a failover, a drain and a boot of its host, 0 to 1000: a higher one
     /// comes first. Only the provider may raise it.
     priority: Option<u32>,
+    /// How a virtual machine boots from its next start on.
+    #[cfg_attr(test, schemars(extend("enum" = ["bios", "uefi"])))]
+    firmware: Option<String>,
     grace_seconds: Option<u32>,
     #[cfg_attr(test, schemars(extend(
         "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
@@ -333,6 +347,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
+        firmware: form.firmware,
     }
     .parse()?;
     let (write, app) = (call.write()?, call.app.clone());

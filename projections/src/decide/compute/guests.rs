@@ -26,9 +26,19 @@ impl Rules<'_> {
             self.refuse_if_busy(vps, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
             (vps.subject(), vps.profile.engine)
         };
-        if engine != EngineKind::Lxc && !matches!(access, GuestAccess::Export(_)) {
-            let detail =
-                format!("{} is a virtual machine, and only containers can be entered; use SSH", subject.name);
+        // What a shell is for a container, the serial console is for a machine.
+        let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
+        let access = if is_console { GuestAccess::Console } else { access };
+        let is_serial =
+            matches!(access, GuestAccess::Console | GuestAccess::Output) && self.compute.has_level_13();
+        if engine != EngineKind::Lxc && !is_serial && !matches!(access, GuestAccess::Export(_)) {
+            let name = subject.name;
+            let detail = match self.compute.has_level_13() {
+                true => format!("{name} is a virtual machine; use SSH, or `palisade vps console {name}`"),
+                false => {
+                    format!("{name} is a virtual machine, whose console needs all hosts upgraded; use SSH")
+                }
+            };
             return Err(Refused::Conflict("not_a_container", detail));
         }
         check_access(&access)?;
@@ -48,7 +58,7 @@ fn check_access(access: &GuestAccess) -> Result<(), Refused> {
             check("command", program, "", "a program, such as ls").and_then(|()| check_user(user))
         }
         GuestAccess::Shell { user } => check_user(user),
-        GuestAccess::Output | GuestAccess::Export(_) => Ok(()),
+        GuestAccess::Output | GuestAccess::Console | GuestAccess::Export(_) => Ok(()),
         GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
             check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
         }

@@ -29,6 +29,7 @@ impl Rules<'_> {
             if let Some(flaw) = flaw_of(&option, spec.engine).filter(|_| !option.is_default()) {
                 return Err(Refused::invalid(option.name(), &value_in_words(&option), flaw));
             }
+            self.check_disk_of_machine(spec, &option)?;
             if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
             {
                 self.rights.need(Privilege::VpsEnter)?;
@@ -42,6 +43,24 @@ impl Rules<'_> {
             spec.set(option);
         }
         Ok(())
+    }
+
+    /// The disk of a machine only grows. Its size counts for the quota, and without this option only
+    /// the provider knows it.
+    fn check_disk_of_machine(&self, spec: &VpsSpec, option: &VpsOption) -> Result<(), Refused> {
+        let (VpsOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
+        let advice = match VpsOption::disk_bytes(&spec.options) {
+            None if *wanted == 0 => return Ok(()),
+            _ if !self.compute.has_level_13() => {
+                "can be set for a virtual machine once all hosts are upgraded".to_owned()
+            }
+            Some(had) if wanted < had => {
+                format!("would shrink the disk; use {} or more", bytes_in_words(*had))
+            }
+            None if !self.is_provider() => "is first set by the provider for a virtual machine".to_owned(),
+            Some(_) | None => return Ok(()),
+        };
+        Err(Refused::invalid(option.name(), &value_in_words(option), advice))
     }
 
     /// The options of a restored server. A customer must not get back what the provider has taken
@@ -80,7 +99,7 @@ impl Rules<'_> {
         let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
         match option {
             VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
-            VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) => false,
+            VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Uefi(_) => false,
             VpsOption::Priority(priority) => spec.priority() < *priority,
             VpsOption::Processes(count) => {
                 VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
@@ -115,6 +134,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::Disk(_)
             | VpsOption::Check(_)
             | VpsOption::RestartWhenSilent(_)
+            | VpsOption::Uefi(_)
     )
 }
 
@@ -146,10 +166,8 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::TimeZone(_) | VpsOption::Processes(_) | VpsOption::Swap(_), EngineKind::Qemu) => {
             Some("cannot be set for a virtual machine; set it inside")
         }
-        (VpsOption::Disk(_), EngineKind::Qemu) => {
-            Some("cannot be set for a virtual machine, whose disk has the size of its image")
-        }
-        (VpsOption::Disk(bytes), EngineKind::Lxc) => {
+        (VpsOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
+        (VpsOption::Disk(bytes), _) => {
             (!DISK_BYTES.contains(bytes)).then_some("is no size for a disk; use 16M or more, as in 10G")
         }
         (VpsOption::Processes(count), EngineKind::Lxc) => {
@@ -167,7 +185,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::Check(check), _) => {
             (!check.is_valid()).then_some("is no check; use one such as sip:5060")
         }
-        (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_), _) => None,
+        (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Uefi(_), _) => None,
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }

@@ -32,6 +32,10 @@ impl<'a> Rules<'a> {
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine, &partition)?;
         check_root_access(&new, &origin, setup.as_ref())?;
+        if engine == EngineKind::Qemu && setup.is_some() && !self.compute.has_level_13() {
+            let advice = "takes SSH keys and user data once all hosts are upgraded";
+            return Err(Refused::invalid("engine", "qemu", advice));
+        }
         let mut profile = VpsSpec {
             nics: Vec::new(),
             name: new.name,
@@ -367,13 +371,10 @@ impl<'a> Rules<'a> {
 }
 
 /// Refuses a container from an image into which root could sign in only with the image's own
-/// password, and a virtual machine with settings that only a container can be given.
+/// password.
 fn check_root_access(new: &NewVps, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
     let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
     match (new.engine, &new.source) {
-        (Some(EngineKind::Qemu), _) if setup.is_some() => {
-            Err(Refused::invalid("engine", "qemu", "takes no SSH keys and no variables; leave them out"))
-        }
         (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {
             let advice = "needs an SSH key or a new password for root, since its own is public; \
                           use --ssh-key FILE or --root-password-stdin";

@@ -200,6 +200,32 @@ fn a_machine_gets_whole_processors_only() {
 }
 
 #[test]
+fn the_disk_of_a_machine_only_grows_and_a_container_has_no_firmware() {
+    let mut cluster = Cluster::new();
+    let mut machines = survey();
+    machines.engines.push((EngineKind::Qemu, None));
+    machines.pools.push(Pool {
+        name: "disks".to_owned(),
+        kind: StoreKind::Qcow2,
+        ..machines.pools[0].clone()
+    });
+    cluster.report(ONE, Report::Survey(Some(machines), 20));
+    let source = Source::Image("/srv/pbx.ova".to_owned());
+    let machine = cluster.create(NewVps {
+        engine: Some(EngineKind::Qemu),
+        may_emulate: true,
+        source,
+        ..new("machine")
+    });
+    cluster.grant(set_option(machine, VpsOption::Disk(20 << 30)));
+    for smaller in [0, 10 << 30] {
+        cluster.refuse(set_option(machine, VpsOption::Disk(smaller)), "invalid_value", "20 GiB or more");
+    }
+    cluster.grant(set_option(machine, VpsOption::Uefi(true)));
+    cluster.refuse(set_option(cluster.pbx, VpsOption::Uefi(true)), "invalid_value", "for virtual machines");
+}
+
+#[test]
 fn a_plain_server_is_made_replicated_and_taken_over_in_events_of_level_4() {
     let mut cluster = Cluster::at_level(Level::new(4));
     cluster.replicate();

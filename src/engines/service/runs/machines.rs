@@ -36,7 +36,9 @@ pub(super) fn follow(
         for event in events.into_iter().flatten() {
             match event {
                 Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
+                Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
+                    let _a_full_disk_costs_only_the_log = crate::lxc::console::append(&place.folder, &bytes);
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }

@@ -157,7 +157,7 @@ fn is_safe_file_name(name: &str) -> bool {
 }
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.
-pub(super) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
+pub(crate) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
     let (length, mut offset) = (from.metadata()?.len(), 0);
     while let Some(start) = next_data(from, offset)? {
         offset = rustix::fs::seek(from, SeekFrom::Hole(start))?.min(start + COPY_STEP_BYTES);

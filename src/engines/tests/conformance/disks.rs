@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
 
+use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{EndingCause, EngineRequest, EngineResponse, GuestSetup, Pause, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
@@ -33,6 +34,12 @@ const POWER_OFF: &[u8] = &[
     0xb4, 0x86, 0xb9, 0x20, 0x00, 0x31, 0xd2, 0xcd, 0x15, // int 15h
     0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, // out 604h
     0xf4, 0xeb, 0xfd,
+];
+
+/// Sends each byte from the serial console back as the next one of the alphabet.
+const ECHO: &[u8] = &[
+    0xba, 0xfd, 0x03, 0xec, 0xa8, 0x01, 0x74, 0xf8, // wait for a byte
+    0xba, 0xf8, 0x03, 0xec, 0xfe, 0xc0, 0xee, 0xeb, 0xef, // in, inc, out
 ];
 
 /// A disk of 16 MiB with these bytes at these places, and the signature of a boot sector.
@@ -144,6 +151,40 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
     host.start(2);
     assert_eq!(causes(&vitals_once(&host, 2, |machine| machine.ending_count > 0)), [EndingCause::Exit(0)]);
+}
+
+#[test]
+fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
+    need_root!();
+    let mut host = Host::new(StoreKind::Qcow2);
+    host.ok(make(fence(1), image(&disk(&host, &[(0, ECHO)])), None));
+    let console = || SessionRequest::Exec(vps(1), Exec::default());
+    host.refuses_session(console(), ProblemCode::Invalid, "start it first");
+    host.start(1);
+    let output =
+        |host: &Host| host.session(SessionRequest::Output { vps: vps(1), follows: false }, b"").text();
+    for (typed, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
+        let session = host.open(console()).unwrap();
+        assert!(matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n")));
+        host.refuses_session(console(), ProblemCode::Invalid, "another session");
+        // The BIOS empties the port when it sets it up.
+        wait_until("the guest answers", || {
+            session.send_data(typed.as_bytes());
+            output(&host).contains(answer)
+        });
+        session.read_until(answer);
+        if typed == "x" {
+            host.start_engine_service(&[]);
+        } else {
+            session.send_data(b"\x1d");
+            session.finish();
+        }
+    }
+    host.stop(1, 0);
+
+    host.ok(make(fence(2), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.start(2);
+    host.open(SessionRequest::Output { vps: vps(2), follows: true }).unwrap().read_until("!\n");
 }
 
 #[test]

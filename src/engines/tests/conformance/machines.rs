@@ -191,9 +191,8 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     let backed = empty_disk(folder, "backed", &["-b", "plain", "-F", "qcow2"]);
     refuses(&backed, "has a backing file");
     refuses(&empty_disk(folder, "split", &["-o", "data_file=data"]), "has an external data file");
-    refuses(&folder.join("data"), "not in the format qcow2");
+    refuses(&folder.join("data"), "has no known format");
     refuses(folder, "vmlinuz");
-    host.refuses(make(fence(1), image(&plain), Some("word")), ProblemCode::Invalid, "leave it out");
     host.refuses(make_template(fence(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
 
     host.ok(make(fence(1), image(&plain), None));

@@ -7,6 +7,7 @@
 mod bridges;
 mod capacity;
 mod cards;
+mod cloud_images;
 mod commands;
 mod containers;
 mod copies;

@@ -17,12 +17,13 @@
   let forScreenReader = $state(false);
 
   const session: ShellState = $derived(shell?.state ?? { kind: 'idle' });
-  const isRunning = $derived(vps.state === 'running');
+  const isRunning = $derived(vps.engine === 'qemu' ? vps.booted : vps.state === 'running');
   const hasEnded = $derived(!['idle', 'connecting', 'open'].includes(session.kind));
 
   function describe(state: ShellState): string {
     if (state.kind === 'exit') return say.exited(state.code);
     if (state.kind === 'failure') return say.failed(sentence(state.detail || state.code));
+    if (state.kind === 'open' && vps.engine === 'qemu') return say.serial(vps.name);
     return say.session[state.kind](vps.name);
   }
 

@@ -16,8 +16,8 @@ const ALL: readonly Limit[] = ['disk_bytes', 'processes', 'swap_bytes', 'io_mbps
 
 const isSize = (limit: Limit) => limit === 'disk_bytes' || limit === 'swap_bytes';
 
-/** A virtual machine has its disk, processes and swap inside. */
-export const limitsOf = (engine: Vps['engine']): readonly Limit[] => (engine === 'lxc' ? ALL : ['io_mbps', 'bandwidth_mbps']);
+/** A virtual machine has its processes and swap inside. */
+export const limitsOf = (engine: Vps['engine']): readonly Limit[] => (engine === 'lxc' ? ALL : ['disk_bytes', 'io_mbps', 'bandwidth_mbps']);
 
 /** The limits of a container for which none is set. */
 export function defaultLimits(memoryBytes: number): Limits {

@@ -88,7 +88,7 @@
         {#if lines.length > 0}<figure><figcaption class="dim small">{say.lastOutput}</figcaption><pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre></figure>{/if}
         {#snippet actions()}
           {#if cause.includes('memory') && may('vps.edit')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'edit', vps })}>{say.moreMemory}</Act>{/if}
-          {#if vps.engine === 'lxc' && may('vps.enter')}<a class="button" href="/vps/{vps.id}?part=output">{say.allOutput}</a>{/if}
+          {#if may('vps.enter')}<a class="button" href="/vps/{vps.id}?part=output">{say.allOutput}</a>{/if}
           {@render silence('server-keeps-ending', what)}
         {/snippet}
       </Item>

@@ -26,6 +26,8 @@
 
   /** The choice of an image by its path. The other choices are `ENGINE TEMPLATE` and `image NAME`. */
   const BY_PATH = 'image';
+  /** The same for the disk of a virtual machine. */
+  const BY_DISK = 'image-of-machine';
   const say = words.vps;
   const shared = words.compute;
   const sending = new Sending();
@@ -37,7 +39,7 @@
   $effect(() => storage.follow());
 
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false });
+  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false, firmware: 'bios', userData: '' });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
@@ -47,7 +49,7 @@
   const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
   const offered = $derived((images.value ?? []).filter((image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition)));
   const isImage = $derived(wish.source.startsWith('image'));
-  const kind = $derived(wish.source.startsWith('qemu ') ? 'qemu' : 'lxc');
+  const kind = $derived(wish.source.startsWith('qemu ') || wish.source === BY_DISK ? 'qemu' : 'lxc');
   const lack = $derived(storage.value?.items.find(({ host }) => host.name === wish.host)?.missing ?? templates.value?.missing ?? template?.missing);
 
   function request() {
@@ -55,7 +57,9 @@
     return {
       name: wish.name.trim(),
       ...(isImage ? { image: name ?? wish.image.trim() } : { template: name, engine }),
-      ...(kind === 'lxc' && { root_password: wish.password || undefined, ssh_keys: linesOf(wish.keys), env: linesOf(wish.env), time_zone: given(wish.zone) }),
+      root_password: wish.password || undefined,
+      ssh_keys: linesOf(wish.keys),
+      ...(kind === 'lxc' ? { env: linesOf(wish.env), time_zone: given(wish.zone) } : { engine: kind, firmware: wish.firmware, user_data: given(wish.userData) && `${wish.userData.trim()}\n` }),
       memory_bytes: bytes('memory', wish.memory),
       // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', say.notCpus[kind](wish.cpus))) || undefined,
@@ -64,7 +68,7 @@
       host: given(wish.host),
       network: given(wish.network),
       address: given(wish.address),
-      allow_emulation: engine === 'qemu' && wish.emulate,
+      allow_emulation: kind === 'qemu' && wish.emulate,
       start: wish.start,
     };
   }
@@ -84,15 +88,17 @@
   <Select label={shared.template} hint={template?.about ?? ''} bind:value={wish.source}>
     {#each templates.value?.items ?? [] as { name, engine } (`${engine} ${name}`)}<option value="{engine} {name}">{name} ({engine})</option>{/each}
     {#if offered.length > 0}<optgroup label={say.images}>{#each offered as { id, name } (id)}<option value="image {name}">{name}</option>{/each}</optgroup>{/if}
-    {#if may('storage.edit')}<option value={BY_PATH}>{say.ownImage}</option>{/if}
+    {#if may('storage.edit')}<option value={BY_PATH}>{say.ownImage}</option><option value={BY_DISK}>{say.machine.ownDisk}</option>{/if}
   </Select>
   {#if wish.source === BY_PATH}<Field name="image" label={say.image} hint={say.imageHint} {sending} bind:value={wish.image} />{/if}
   {#if kind === 'qemu'}
+    {#if wish.source === BY_DISK}<Field name="image" label={say.machine.disk} hint={say.machine.diskHint} {sending} bind:value={wish.image} />{/if}
+    <Select label={say.machine.firmware} bind:value={wish.firmware}><option value="bios">BIOS</option><option value="uefi">UEFI</option></Select>
     <Check label={say.emulate} bind:checked={wish.emulate} />
-  {:else}
-    <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />
-    <Lines name="ssh_keys" label={say.sshKeys} hint={say.sshKeysHint} {sending} bind:value={wish.keys} />
   {/if}
+  <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={kind === 'qemu' ? say.machine.needsCloudInit : isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />
+  <Lines name="ssh_keys" label={say.sshKeys} hint={say.sshKeysHint} {sending} bind:value={wish.keys} />
+  {#if kind === 'qemu'}<Lines name="user_data" label={say.machine.userData} hint={say.machine.userDataHint} rows={4} {sending} bind:value={wish.userData} />{/if}
   <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
   <Field name="cpus" inputmode="decimal" label={say.cpus} hint={say.cpusHint[kind]} {sending} bind:value={wish.cpus} />
   {#if partitions.length > 1}

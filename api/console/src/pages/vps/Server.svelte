@@ -28,10 +28,11 @@
   /** Until the server's own answer comes, what the list knew of it. */
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
-  const mayEnter = $derived(shown?.engine === 'lxc' && may('vps.enter'));
+  const mayEnter = $derived(may('vps.enter'));
+  const hasFiles = $derived(mayEnter && shown?.engine === 'lxc');
   const parts = $derived(partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read') }));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
-  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && hasFiles ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
   const overview = new Later(async () => (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0]);
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
@@ -82,7 +83,7 @@
     {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)} <strong>{failoverMark(vps)}</strong></Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
-  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
+  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} {hasFiles} refused={isHeld(vps) ? say.busy : null} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
   {:else if part === 'storage'}

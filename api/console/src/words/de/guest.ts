@@ -12,6 +12,7 @@ export const guest: Words['guest'] = {
   exited: (code) => `Die Shell endete mit dem Exit-Code ${code}.`,
   failed: (reason) => `Das Terminal ist geschlossen: ${reason}`,
   reconnect: 'Neu verbinden',
+  serial: (name) => `Mit der seriellen Konsole von ${name} verbunden.`,
   input: 'Eingabe des Terminals',
   screenReader: 'Modus für Screenreader',
   dropped: 'Der Server schrieb schneller, als der Browser zeichnen kann; ein Teil der Ausgabe fehlt.',

@@ -15,6 +15,8 @@ export const limits: Words['limits'] = {
     bandwidth_mbps: 'Je Karte und Richtung. Leer: keine Grenze.',
   },
   none: 'Keine Grenze',
+  asItsImage: 'Wie sein Image',
+  diskOfMachine: 'Etwa 20G. Die Platte wächst beim nächsten Start und kann nicht schrumpfen. Leer: wie sein Image.',
   poolsRoom: 'Was der Pool übrig hat',
   onlyProvider: 'Den Plattenplatz wählen Sie selbst. Die übrigen Grenzen können Sie senken; anheben kann sie nur der Anbieter.',
   onlyLower: (name, most) => `${name}: Mehr als ${most} kann nur der Anbieter erlauben.`,

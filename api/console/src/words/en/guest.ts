@@ -11,6 +11,7 @@ export const guest = {
   exited: (code: number) => `The shell has ended with exit code ${code}.`,
   failed: (reason: string) => `The terminal is closed: ${reason}`,
   reconnect: 'Reconnect',
+  serial: (name: string) => `Connected to the serial console of ${name}.`,
   input: 'Terminal input',
   screenReader: 'Screen reader mode',
   dropped: 'The server printed faster than the browser can draw, so some output is missing.',

@@ -17,6 +17,8 @@ export const limits = {
     bandwidth_mbps: 'For each card and direction. Empty: no limit.',
   },
   none: 'No limit',
+  asItsImage: 'That of its image',
+  diskOfMachine: 'Such as 20G. The disk grows at the next start, and cannot shrink. Empty: that of its image.',
   poolsRoom: 'What the pool can spare',
   onlyProvider: 'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
   onlyLower: (name: string, most: string) => `${name}: only the provider can allow more than ${most}.`,

@@ -1,0 +1,105 @@
+//! What cloud-init finds in a machine: a small disk in the form NoCloud, made again at each start.
+//!
+//! The instance's id is the server's, so cloud-init sets keys, password and user data once, and
+//! again in a clone. Name and addresses follow the server's at every boot.
+
+use std::collections::BTreeMap;
+use std::fs::DirBuilder;
+use std::net::IpAddr;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use engine_protocol::{NicConfig, RunConfig};
+use log_format::event::Problem;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::raw_file_arguments;
+use crate::engine::{InstanceDir, VolumeSource};
+use crate::guest::name_servers;
+use crate::images::password;
+use crate::problem::IoContext;
+use crate::records;
+use crate::stores::{CallContext, program};
+
+/// The name of the file in a volume. A machine without it gets no disk for cloud-init.
+pub(crate) const RECORD: &str = "cloud-init.json";
+const FOLDER: &str = "cloud-init";
+const SEED: &str = "seed.raw";
+
+/// What a machine was given when it was made.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Record {
+    ssh_keys: Vec<String>,
+    password_hash: Option<String>,
+    user_data: String,
+}
+
+pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+    let hash = |word| password::check(word).and_then(|()| password::hash(word, context));
+    let password_hash = source.password.map(hash).transpose()?;
+    let (ssh_keys, user_data) = (source.setup.ssh_keys.clone(), source.setup.user_data.clone());
+    records::write(&draft.join(RECORD), &Record { ssh_keys, password_hash, user_data })
+}
+
+/// Makes the disk, and returns QEMU's arguments for it. They must follow those of the machine's own
+/// disk, which so stays the first.
+pub(super) fn arguments(
+    place: &InstanceDir,
+    volume: &Path,
+    definition: &RunConfig,
+) -> Result<Vec<String>, Problem> {
+    let Some(record) = records::read::<Record>(&volume.join(RECORD))? else { return Ok(Vec::new()) };
+    let folder = place.folder.join(FOLDER);
+    let files = folder.join("files");
+    DirBuilder::new().recursive(true).mode(0o700).create(&files).doing("make the disk for cloud-init")?;
+    let meta_data = json!({ "instance-id": place.vps.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
+    let network = network_config(definition, &name_servers::of_guest(&definition.name_servers));
+    // JSON is YAML, and leaves no text a way out of its string.
+    for (name, text) in [
+        ("meta-data", meta_data.to_string()),
+        ("network-config", network.to_string()),
+        ("vendor-data", format!("#cloud-config\n{}", vendor_data(&record))),
+        ("user-data", record.user_data),
+    ] {
+        records::provide(&files.join(name), text.as_bytes())?;
+    }
+    let fat = "driver=vvfat,dir=files,label=CIDATA,floppy=on,fat-type=12";
+    let mut make = program::command("qemu-img");
+    make.current_dir(&folder).args(["convert", "--image-opts", "-O", "raw", fat, SEED]);
+    program::run(&mut make, &CallContext::default())?;
+    let device = ["-device".to_owned(), format!("virtio-blk-pci,drive={FOLDER}")];
+    Ok([raw_file_arguments(FOLDER, &folder.join(SEED), true)?, device].concat())
+}
+
+/// The settings that the user's own data can override.
+fn vendor_data(record: &Record) -> Value {
+    let users =
+        record.password_hash.iter().map(|hash| json!({ "name": "root", "password": hash, "type": "hash" }));
+    let mut data = BTreeMap::from([
+        ("disable_root", json!(false)),
+        ("manage_etc_hosts", json!("localhost")),
+        ("updates", json!({ "network": { "when": ["boot"] } })),
+    ]);
+    let users = Vec::from_iter(users);
+    data.extend((!users.is_empty()).then(|| ("chpasswd", json!({ "expire": false, "users": users }))));
+    json!(data)
+}
+
+fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
+    let of_card = |card: &NicConfig| {
+        let is_own = |own: &&NicConfig| own.number == card.number;
+        let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|own| own.address));
+        let route = |own: &NicConfig| json!({ "to": if own.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" }, "via": own.gateway });
+        let settings = json!({
+            "match": { "macaddress": card.mac.to_string() },
+            "set-name": card.card_name(),
+            "addresses": addresses,
+            "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(route)),
+            "nameservers": { "addresses": name_servers },
+        });
+        (card.card_name(), settings)
+    };
+    json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.cards().map(of_card)) })
+}

@@ -1,0 +1,203 @@
+//! Turns a user's disk into a plain qcow2 one.
+//!
+//! The format comes from the disk's first bytes, so `qemu-img` never guesses. It runs as a user of
+//! its own, without a network, in a folder that holds only a copy of the disk. Only its output is
+//! ever opened as root.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::{FileExt, chown, fchown};
+use std::path::Path;
+use std::process::Command;
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::image;
+use crate::problem::{IoContext, invalid, quoted};
+use crate::records;
+use crate::stores::{CallContext, Capacity, DISK, copy_with_holes, program};
+
+/// The user and group of `qemu-img`: the id after that of the running machines.
+const USER: u32 = super::USER + 1;
+const FOLDER: &str = "import";
+const SOURCE: &str = "source";
+/// The most members of an OVA that are looked at.
+const MAX_MEMBERS: usize = 64;
+/// The limits for reading a header: a small file can claim huge tables.
+const HEADER_LIMITS: [&str; 3] = ["prlimit", "--as=2147483648", "--cpu=60"];
+const FORMATS: &str = "give a disk as qcow2, raw, VMDK, VHDX or OVA";
+const ADVICE: &str = "make one file of it with `qemu-img convert -O qcow2 OLD NEW`";
+
+#[derive(Debug, Clone, Copy)]
+enum Form {
+    /// A disk, with the name that `qemu-img` has for its format.
+    Disk(&'static str),
+    Ova,
+    /// What the file is instead, and what to do.
+    Refused(&'static str, &'static str),
+}
+
+/// Bytes at an offset, and what they mean. The first that fit decide.
+const SIGNATURES: [(u64, &[u8], Form); 16] = [
+    (0, b"QFI\xfb", Form::Disk("qcow2")),
+    (0, b"KDMV", Form::Disk("vmdk")),
+    (0, b"vhdxfile", Form::Disk("vhdx")),
+    (257, b"ustar", Form::Ova),
+    (0, b"# Disk DescriptorFile", Form::Refused("only names other files", ADVICE)),
+    (0, b"COWD", Form::Refused("is a VMDK of an old kind", ADVICE)),
+    (0, b"conectix", Form::Refused("is a VHD", ADVICE)),
+    (0, b"QED\0", Form::Refused("is in the format QED", ADVICE)),
+    (64, b"\x7f\x10\xda\xbe", Form::Refused("is a VDI", ADVICE)),
+    (0, b"\x1f\x8b", Form::Refused("is packed with gzip", "unpack it first")),
+    (0, b"\xfd7zXZ", Form::Refused("is packed with xz", "unpack it first")),
+    (0, b"\x28\xb5\x2f\xfd", Form::Refused("is packed with zstd", "unpack it first")),
+    (0, b"PK\x03\x04", Form::Refused("is packed with zip", "unpack it first")),
+    (0x8001, b"CD001", Form::Refused("is an ISO", "install it elsewhere, and give the installed disk")),
+    (510, b"\x55\xaa", Form::Disk("raw")),
+    // A file system of ext4 without partitions, for a machine that has its kernel beside it.
+    (0x438, b"\x53\xef", Form::Disk("raw")),
+];
+
+fn form_of(file: &File) -> Form {
+    let fits = |offset: u64, signature: &[u8]| {
+        let mut found = vec![0; signature.len()];
+        file.read_exact_at(&mut found, offset).is_ok() && found == signature
+    };
+    let known = SIGNATURES.iter().find(|(offset, signature, _)| fits(*offset, signature));
+    known.map_or(Form::Refused("has no known format and no partitions", FORMATS), |(.., form)| *form)
+}
+
+/// Makes the disk of a draft from a user's file.
+pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+    let (what, folder) = ("copy the machine's disk", draft.join(FOLDER));
+    let form = form_of(given);
+    if !matches!(form, Form::Ova) {
+        format_of(form)?;
+    }
+    let allocated =
+        std::os::unix::fs::MetadataExt::blocks(&given.metadata().doing(what)?).saturating_mul(512);
+    Capacity::of(draft)?.admit("the machine's disk", allocated)?;
+    fs::create_dir(&folder).doing(what)?;
+    let copy = File::create_new(folder.join(SOURCE)).doing(what)?;
+    match form {
+        Form::Ova => unpack(given, &copy, context)?,
+        Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).doing(what)?,
+    }
+    // The user's file may have changed meanwhile, so only the copy counts.
+    let format = format_of(form_of(&copy))?;
+    if format == "qcow2" {
+        image::disk_bytes(&folder.join(SOURCE))?;
+    }
+    // The folder stays root's, so the program can write these two files and make no others.
+    let output = File::create_new(folder.join(DISK)).doing(what)?;
+    [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).doing(what)?;
+    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).doing(what)?;
+
+    check_is_whole(&folder, format, context)?;
+    let measured = ask(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
+    let total = measured.get("required").and_then(Value::as_u64);
+    Capacity::of(draft)?.admit("the machine's disk", total.unwrap_or(0))?;
+    let mut convert = confined(&folder, &[]);
+    convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
+    let report = || context.report(output.metadata().map_or(0, |found| found.len()), total);
+    program::run_watched(&mut convert, context, report).map_err(|problem| unreadable(problem, context))?;
+    chown(folder.join(DISK), Some(0), Some(0)).doing(what)?;
+    fs::rename(folder.join(DISK), draft.join(DISK)).and_then(|()| records::remove(&folder)).doing(what)
+}
+
+fn format_of(form: Form) -> Result<&'static str, Problem> {
+    match form {
+        Form::Disk(format) => Ok(format),
+        Form::Ova => Err(invalid(format!("the OVA holds another archive; {FORMATS}"))),
+        Form::Refused(what, advice) => Err(invalid(format!("the disk {what}; {advice}"))),
+    }
+}
+
+/// Copies the one disk of an OVA. Its description is not read, so it cannot name another file.
+fn unpack(archive: &File, mut target: &File, context: &CallContext) -> Result<(), Problem> {
+    let broken = |error: io::Error| invalid(format!("the OVA cannot be read: {error}"));
+    let (mut archive, mut disks) = (tar::Archive::new(archive), Vec::new());
+    for member in archive.entries_with_seek().map_err(broken)?.take(MAX_MEMBERS) {
+        let mut member = member.map_err(broken)?;
+        let name = String::from_utf8_lossy(&member.path_bytes()).into_owned();
+        let is_disk =
+            [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"].iter().any(|end| name.to_lowercase().ends_with(end));
+        // Members that begin with `._` are what macOS adds to an archive.
+        if !is_disk
+            || !member.header().entry_type().is_file()
+            || name.rsplit('/').next().is_some_and(|own| own.starts_with("._"))
+        {
+            continue;
+        }
+        disks.push(quoted(&name));
+        let mut done = 0;
+        while disks.len() == 1 && done < member.size() {
+            context.check()?;
+            match io::copy(&mut (&mut member).take(image::BYTES_BETWEEN_REPORTS), &mut target)
+                .doing("unpack the OVA")?
+            {
+                0 => return Err(broken(io::ErrorKind::UnexpectedEof.into())),
+                bytes => done += bytes,
+            }
+            context.report(done, Some(member.size()));
+        }
+    }
+    match disks.as_slice() {
+        [_] => Ok(()),
+        [] => Err(invalid(format!("the OVA holds no disk; {FORMATS}"))),
+        [first, second, ..] => Err(invalid(format!(
+            "the OVA holds {first} and {second}, and a machine has one disk; unpack it with tar, and give one of them"
+        ))),
+    }
+}
+
+/// Refuses a disk of which a part is in another file.
+fn check_is_whole(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
+    let told = ask(folder, &["info", "-f", format], context)?;
+    let data = |name: &str| told.pointer(&format!("/format-specific/data/{name}"));
+    let mut extents = data("extents").and_then(Value::as_array).into_iter().flatten();
+    let is_one_file = extents.all(|extent| extent.get("filename") == Some(&json!(SOURCE)))
+        && data("create-type").is_none_or(|kind| kind == "monolithicSparse" || kind == "streamOptimized");
+    let flaw = if told.get("backing-filename").is_some() {
+        "has a backing file"
+    } else if !is_one_file || data("data-file").is_some() {
+        "names other files"
+    } else if told.get("encrypted") == Some(&json!(true)) {
+        "is encrypted"
+    } else {
+        return Ok(());
+    };
+    Err(invalid(format!("the disk {flaw}; {ADVICE}")))
+}
+
+/// What `qemu-img` says about the disk.
+fn ask(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Problem> {
+    let mut command = confined(folder, &HEADER_LIMITS);
+    let said = program::run(command.args(words).args(["--output=json", SOURCE]), context);
+    serde_json::from_str(&said.map_err(|problem| unreadable(problem, context))?)
+        .doing("read what qemu-img says")
+}
+
+fn unreadable(problem: Problem, context: &CallContext) -> Problem {
+    if context.check().is_err() || problem.code == log_format::event::ProblemCode::NoSpace {
+        return problem;
+    }
+    invalid(format!("the disk is damaged, or needs other files: {problem}"))
+}
+
+/// `qemu-img` behind these further programs. It enters the folder while it is still root.
+fn confined(folder: &Path, wrapper: &[&str]) -> Command {
+    let mut command = program::command("unshare");
+    command.current_dir(folder).args([
+        "--net",
+        "setpriv",
+        &format!("--reuid={USER}"),
+        &format!("--regid={USER}"),
+    ]);
+    command
+        .args(["--clear-groups", "--no-new-privs", "--pdeathsig", "KILL", "--"])
+        .args(wrapper)
+        .arg("qemu-img");
+    command
+}

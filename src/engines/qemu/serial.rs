@@ -1,0 +1,67 @@
+//! A machine's serial console. It writes into a ring buffer, except while a user has it: then QEMU
+//! has one end of a pair of sockets in its place.
+
+use std::fs::File;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::{CONSOLE_BYTES, Machine};
+use crate::engine::InstanceDir;
+use crate::problem::{IoContext, invalid};
+
+const LOCK_FILE: &str = "serial.lock";
+
+/// The console while one user has it.
+pub(crate) struct Line {
+    pub(crate) socket: UnixStream,
+    machine: Machine,
+    _lock: File,
+}
+
+impl Line {
+    pub(crate) fn open(place: &InstanceDir) -> Result<Self, Problem> {
+        let machine =
+            Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
+        let lock = lock(place)
+            .ok_or_else(|| invalid("another session has the serial console; leave that one first"))?;
+        let (socket, far) = UnixStream::pair().doing("open the serial console")?;
+        let mut qmp = machine.connect()?;
+        qmp.name_file("serial", &File::from(OwnedFd::from(far)))?;
+        let address = json!({"type": "fd", "data": {"str": "serial"}});
+        qmp.ask("chardev-change", backend("socket", json!({"addr": address, "server": false})))?;
+        Ok(Self { socket, machine, _lock: lock })
+    }
+}
+
+impl Drop for Line {
+    fn drop(&mut self) {
+        let _the_machine_has_ended = self.machine.ask("chardev-change", ring_buffer());
+    }
+}
+
+/// Gives the console its ring buffer back, if a killed service has left a socket there.
+pub(super) fn recover(machine: &Machine) {
+    let Some(_lock) = lock(&machine.place) else { return };
+    let all = machine.ask("query-chardev", json!({})).unwrap_or_default();
+    let is_ring = |one: &Value| one.get("filename").is_some_and(|name| name == "ringbuf");
+    let mut consoles =
+        all.as_array().into_iter().flatten().filter(|one| one.get("label") == Some(&json!("console")));
+    if consoles.any(|console| !is_ring(console)) {
+        let _left_for_the_next_session = machine.ask("chardev-change", ring_buffer());
+    }
+}
+
+fn lock(place: &InstanceDir) -> Option<File> {
+    File::create(place.folder.join(LOCK_FILE)).ok().filter(|file| file.try_lock().is_ok())
+}
+
+fn ring_buffer() -> Value {
+    backend("ringbuf", json!({"size": CONSOLE_BYTES}))
+}
+
+fn backend(kind: &str, data: Value) -> Value {
+    json!({"id": "console", "backend": {"type": kind, "data": data}})
+}

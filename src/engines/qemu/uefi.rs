@@ -1,0 +1,45 @@
+//! UEFI for a machine: the host's OVMF, with variables that lie in the volume and so are part of
+//! every snapshot.
+
+use std::fs;
+use std::path::Path;
+
+use engine_protocol::RunConfig;
+use log_format::event::{Problem, VpsOption};
+
+use super::raw_file_arguments;
+use crate::problem::{IoContext, invalid, missing};
+use crate::records;
+
+/// The name of the file in a volume.
+pub(crate) const VARIABLES: &str = "uefi-variables";
+/// The variables fit only the build of this size, so no other is looked for.
+const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
+const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
+
+pub(super) fn admit(definition: &RunConfig) -> Result<(), Problem> {
+    let is_installed = [CODE, FIRST_VARIABLES].iter().all(|file| Path::new(file).is_file());
+    if is_installed || VpsOption::uefi(&definition.options).is_none() {
+        return Ok(());
+    }
+    Err(missing("this host has no UEFI for virtual machines; run `apt-get install ovmf`"))
+}
+
+/// QEMU's arguments for the firmware; none for a BIOS.
+pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<String>, Problem> {
+    if VpsOption::uefi(&definition.options).is_none() {
+        return Ok(Vec::new());
+    }
+    admit(definition)?;
+    let variables = volume.join(VARIABLES);
+    if fs::symlink_metadata(&variables).is_err() {
+        records::write_bytes(&variables, &fs::read(FIRST_VARIABLES).doing("read the variables of OVMF")?)?;
+    }
+    records::open_regular_file(&variables).doing("read the machine's UEFI variables").map_err(invalid)?;
+    Ok([
+        raw_file_arguments("uefi-code", Path::new(CODE), true)?,
+        raw_file_arguments(VARIABLES, &variables, false)?,
+        ["-machine".to_owned(), format!("pflash0=uefi-code,pflash1={VARIABLES}")],
+    ]
+    .concat())
+}

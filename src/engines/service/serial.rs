@@ -1,0 +1,69 @@
+//! The session at the serial console of a virtual machine.
+
+use std::io::{ErrorKind, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::session::Frame;
+use log_format::event::Problem;
+
+use super::session::Session;
+use super::test_boot::is_test_boot;
+use crate::engine::InstanceDir;
+use crate::lxc::console;
+use crate::problem::{IoContext, invalid};
+use crate::qemu::serial::Line;
+
+/// Ctrl-], with which a user leaves.
+const ESCAPE: u8 = 0x1d;
+const GREETING: &[u8] = b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
+/// After the end of its input a session goes on until the machine has been silent for so long.
+const SILENCE: Duration = Duration::from_secs(2);
+/// How long a write waits for a guest that reads nothing. The session ends then.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
+    if is_test_boot(place) {
+        return Err(invalid("the server runs only for a test boot, which has no console"));
+    }
+    let line = Line::open(place)?;
+    line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).doing("open the serial console")?;
+    line.socket.set_read_timeout(Some(SILENCE)).doing("open the serial console")?;
+    session.accept()?;
+    session.send(Frame::Errors(GREETING.to_vec())).doing("send the console's output")?;
+    thread::scope(|scope| {
+        let typing = thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
+        let (typing, mut part) = (typing.doing("start a thread")?, [0; 4_096]);
+        loop {
+            let count = match (&line.socket).read(&mut part) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => continue,
+                read => read.unwrap_or(0),
+            };
+            let output = part.split_at(count).0;
+            let _a_full_disk_costs_only_the_log = console::append(&place.folder, output);
+            if output.is_empty() || session.send(Frame::Data(output.to_vec())).is_err() {
+                session.shut_down(Shutdown::Read);
+                return Ok(());
+            }
+        }
+    })
+}
+
+fn pass_input(session: &Session, mut socket: &UnixStream) {
+    loop {
+        match session.receive() {
+            Ok(Frame::Data(bytes)) => {
+                let typed = bytes.split(|byte| *byte == ESCAPE).next().unwrap_or_default();
+                if socket.write_all(typed).is_err() || typed.len() < bytes.len() {
+                    break;
+                }
+            }
+            Ok(Frame::Resize(_)) => {}
+            Ok(Frame::End) => return,
+            Ok(_) | Err(_) => break,
+        }
+    }
+    let _ends_the_output = socket.shutdown(Shutdown::Read);
+}

@@ -1,0 +1,207 @@
+//! The formats of disks, and a Debian that cloud-init sets up.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
+use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
+
+use crate::host::{Host, WORKSPACE, fence, image, make, need_root, output_of, point, vps};
+use crate::machines::disk_of;
+
+/// How long an emulated Debian may take to boot on a busy machine.
+const BOOT_DEADLINE: Duration = Duration::from_secs(900);
+
+fn shell(folder: &Path, script: &str) -> String {
+    output_of(Command::new("bash").args(["-ec", &format!("umask 022; {script}")]).current_dir(folder))
+}
+
+/// A host whose scratch folder has one disk in every format.
+fn host_with_disks() -> Host {
+    let host = Host::new(StoreKind::Qcow2);
+    shell(
+        &host.scratch.0,
+        r"head -c 1M /dev/urandom >raw; printf '\0%.0s' {1..510} | dd of=raw conv=notrunc status=none
+        printf '\125\252' | dd of=raw bs=1 seek=510 conv=notrunc status=none; truncate -s 32M raw
+        for format in vmdk vhdx; do qemu-img convert -f raw -O $format raw $format; done
+        qemu-img convert -f raw -O qcow2 -c raw qcow2
+        qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw Disk1.vmdk
+        echo '<Envelope/>' >pbx.ovf; tar cf ova pbx.ovf Disk1.vmdk",
+    );
+    host
+}
+
+fn make_with(number: u8, contents: Contents, password: Option<&str>, setup: GuestSetup) -> EngineRequest {
+    let EngineRequest::MakeVolume { pool, .. } = make(fence(number), contents.clone(), None) else {
+        panic!()
+    };
+    let password = password.map(|word| Password(word.to_owned()));
+    EngineRequest::MakeVolume { fence: fence(number), pool, contents, password, setup }
+}
+
+#[test]
+fn every_format_gives_the_same_disk_and_is_read_without_root() {
+    need_root!();
+    let host = host_with_disks();
+    for (number, name) in (1..).zip(["raw", "qcow2", "vmdk", "vhdx", "ova"]) {
+        host.ok(make(fence(number), image(&host.scratch.0.join(name)), None));
+        shell(
+            &host.scratch.0,
+            &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
+        );
+        assert_eq!(shell(&host.volume(number), "stat -c %n:%u *"), "cloud-init.json:0\ndisk.qcow2:0\n");
+    }
+    // This disk takes its data from a file that only root may read, so root's `qemu-img` opens it.
+    let folder = &host.scratch.0;
+    shell(folder, &with_extent("$PWD/secret"));
+    shell(folder, "cp raw secret; chmod 600 secret; qemu-img info -f vmdk extent");
+    host.refuses(
+        make(fence(9), image(&folder.join("extent")), None),
+        ProblemCode::Invalid,
+        "Permission denied",
+    );
+}
+
+/// The script that makes `extent`: a sparse VMDK without a size, whose description names a file.
+fn with_extent(path: &str) -> String {
+    format!(
+        r#"cp vmdk extent; head -c 8 /dev/zero | dd of=extent bs=1 seek=12 conv=notrunc status=none
+        printf 'version=1\nCID=1\nparentCID=ffffffff\ncreateType="monolithicFlat"\nRW 1 FLAT "%s" 0\n\0' "{path}" |
+            dd of=extent bs=512 seek=1 conv=notrunc status=none"#
+    )
+}
+
+#[test]
+fn a_disk_that_names_another_path_is_refused_in_every_format() {
+    need_root!();
+    let host = host_with_disks();
+    // The flag HasParent follows the block size in the first entry of a VHDX's metadata.
+    let with_parent = r"cp vhdx bad; at=$(grep -obUa metadata bad | head -1 | cut -d: -f1)
+        printf '\2' | dd of=bad bs=1 seek=$((at + 65536 + 4)) conv=notrunc status=none";
+    for (script, words) in [
+        ("qemu-img create -q -f vmdk -b vmdk -F vmdk bad", "has a backing file"),
+        ("qemu-img create -q -f vmdk -o subformat=monolithicFlat bad 1M", "only names other files"),
+        (&format!("{}; mv extent bad", with_extent("/bin/sh")), "names other files"),
+        (with_parent, "needs other files"),
+        (
+            "qemu-img create -q -f qcow2 -b raw -F raw child.qcow2; tar cf bad child.qcow2",
+            "has a backing file",
+        ),
+        (
+            "qemu-img create -q -f vmdk -b vmdk -F vmdk child.vmdk; tar cf bad child.vmdk",
+            "has a backing file",
+        ),
+        ("ln -s $PWD/vmdk link.vmdk; tar cf bad pbx.ovf link.vmdk", "holds no disk"),
+        ("cp vmdk two.vmdk; tar cf bad Disk1.vmdk two.vmdk", "a machine has one disk"),
+        ("head -c 500000 ova >bad", "cannot be read"),
+        ("qemu-img create -q -f qed -b raw -F raw bad", "QED"),
+        ("qemu-img convert -f raw -O vpc raw bad", "is a VHD"),
+        ("xz <raw >bad", "unpack it first"),
+        (": >bad", "no known format"),
+    ] {
+        shell(&host.scratch.0, &format!("rm -f bad; {script}"));
+        host.refuses(make(fence(1), image(&host.scratch.0.join("bad")), None), ProblemCode::Invalid, words);
+    }
+}
+
+#[test]
+fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
+    need_root!();
+    let host = host_with_disks();
+    let (raw, sized) =
+        (image(&host.scratch.0.join("raw")), |bytes| vec![VpsOption::Disk(bytes), VpsOption::Uefi(true)]);
+    let setup = |bytes| GuestSetup { options: sized(bytes), ..GuestSetup::default() };
+    host.refuses(make_with(1, raw.clone(), None, setup(16 << 20)), ProblemCode::Invalid, "cannot shrink");
+    host.ok(make_with(1, raw, Some("a word for root"), setup(64 << 20)));
+    host.ok(EngineRequest::Start(fence(1), RunConfig { options: sized(64 << 20), ..host.definition(1) }));
+    assert_eq!(host.usage(1).provisioned_bytes, 64 << 20);
+    host.stop(1, 0);
+    shell(
+        &host.volume(1),
+        "printf mark >>uefi-variables; grep -qF '$6$' cloud-init.json; ! grep 'a word' cloud-init.json",
+    );
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    host.ok(make(fence(2), Contents::Point { of: vps(1), point: point(1) }, None));
+    for name in ["uefi-variables", "cloud-init.json"] {
+        assert!(fs::read(host.volume(1).join(name)).unwrap() == fs::read(host.volume(2).join(name)).unwrap());
+    }
+}
+
+/// Runs a script as root over SSH, once cloud-init is done.
+fn over_ssh(host: &Host, address: &str, script: &str) -> String {
+    let began = Instant::now();
+    loop {
+        let mut ssh = host.command("ssh");
+        ssh.args(["-F", "/dev/null", "-oBatchMode=yes", "-oStrictHostKeyChecking=no", "-oConnectTimeout=30"]);
+        ssh.args(["-oUserKnownHostsFile=/dev/null", "-i"])
+            .arg(host.scratch.0.join("key"))
+            .arg(format!("root@{address}"));
+        let output = ssh.arg(format!("cloud-init status --wait --long >&2 || {{ grep WARN /var/log/cloud-init.log; exit 1; }}; {script}")).output().unwrap();
+        if output.status.success() {
+            return String::from_utf8(output.stdout).unwrap();
+        }
+        let is_booting = output.status.code() == Some(255) && began.elapsed() < BOOT_DEADLINE;
+        assert!(is_booting, "{output:?}\n{:?}", crate::vitals::vitals_once(host, 1, |_| true).last_output);
+        std::thread::park_timeout(Duration::from_secs(1));
+    }
+}
+
+/// A host on which the server 1 is a Debian with these options.
+fn start_debian(options: Vec<VpsOption>) -> (Host, RunConfig) {
+    let host = Host::new(StoreKind::Qcow2);
+    let disk = Path::new(WORKSPACE).join("target/tools/cloud-disk/disk.qcow2");
+    let key = shell(
+        &host.scratch.0,
+        &format!("cp {} .; ssh-keygen -q -N '' -t ed25519 -f key; cat key.pub", disk.display()),
+    );
+    let user_data = "#cloud-config\nruncmd: ['echo once >>/root/ran']\n".to_owned();
+    let setup = GuestSetup {
+        ssh_keys: vec![key.trim().to_owned()],
+        user_data,
+        options: options.clone(),
+        ..Default::default()
+    };
+    host.ok(make_with(1, image(&host.scratch.0.join("disk.qcow2")), Some("a word for root"), setup));
+    let name_servers = vec!["10.9.0.53".parse().unwrap()];
+    let definition = RunConfig { options, name_servers, memory_bytes: 512 << 20, ..host.definition(1) };
+    host.ok(EngineRequest::Start(fence(1), definition.clone()));
+    (host, definition)
+}
+
+#[test]
+#[ignore = "boots Debian twice under emulation: make test-hosting"]
+fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
+    need_root!();
+    let (host, mut definition) = start_debian(vec![VpsOption::Disk(2 << 30)]);
+    let is_password =
+        r#"perl -e '$hash = (getpwnam "root")[1]; print crypt("a word for root", $hash) eq $hash'"#;
+    let script =
+        format!("hostname; cat ran; resolvectl dns eth0; ip route; df -BG --output=size /; {is_password}");
+    let told = over_ssh(&host, "10.9.0.1", &script);
+    for part in ["pbx1\nonce\n", "10.9.0.53", "default via 10.9.0.254", " 2G\n1"] {
+        assert!(told.contains(part), "{part}: {told}");
+    }
+    let unchanging = "cat ran /etc/ssh/ssh_host_ed25519_key.pub";
+    let before = over_ssh(&host, "10.9.0.1", unchanging);
+    assert!(host.stop(1, 300).unwrap().is_graceful);
+    definition.name = "renamed".to_owned();
+    definition.card.as_mut().unwrap().address = "10.9.0.77/24".parse().unwrap();
+    host.ok(EngineRequest::Start(fence(1), definition));
+    assert_eq!(
+        over_ssh(&host, "10.9.0.77", &format!("hostname; {unchanging}")),
+        format!("renamed\n{before}")
+    );
+}
+
+#[test]
+#[ignore = "boots Debian under emulation: make test-hosting"]
+fn cloud_init_sets_up_a_debian_by_uefi_with_two_processors() {
+    need_root!();
+    let (host, _) = start_debian(vec![VpsOption::Cpus(Cpus(200)), VpsOption::Uefi(true)]);
+    assert_eq!(
+        over_ssh(&host, "10.9.0.1", "hostname; nproc; ls -d /sys/firmware/efi"),
+        "pbx1\n2\n/sys/firmware/efi\n"
+    );
+}
