@@ -15,6 +15,7 @@ mkdir -p "$draft"
 
 packages=linux-image-cloud-amd64,systemd-sysv,systemd-resolved,udev,dbus,netplan.io,iproute2,openssh-server,sudo
 packages+=,cloud-init,cloud-guest-utils,e2fsprogs,fdisk,grub-pc-bin,grub-efi-amd64-bin,dosfstools,mtools
+# shellcheck disable=SC2016 # apt expands this.
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -1)
 eval "$(apt-config shell proxy Acquire::http::Proxy)"
 case ${proxy:-} in http*) export http_proxy=$proxy ;; esac
@@ -30,6 +31,7 @@ linux /vmlinuz root=LABEL=root console=ttyS0 quiet
 initrd /initrd.img
 boot
 GRUB
+# shellcheck disable=SC2016 # The guest's shell expands this.
 chroot "$root" sh -ec '
     systemctl --quiet enable systemd-networkd
     rm -f /etc/ssh/ssh_host_*; : >/etc/machine-id
