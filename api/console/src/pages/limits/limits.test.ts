@@ -44,6 +44,6 @@ test('a new server of a customer stays within the defaults', () => {
 });
 
 test('a virtual machine has only the limits that work from outside', () => {
-  expect(changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', had: null })).toEqual({ io_mbps: 5 });
+  expect(changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', had: null })).toEqual({ disk_bytes: 2 ** 30, io_mbps: 5 });
   expect(limitsOf('qemu').slice(1).map((limit) => shownLimit(limit, had[limit]))).toEqual(['50\u00a0MB/s', 'No limit']);
 });
