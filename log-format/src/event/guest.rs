@@ -40,6 +40,10 @@ pub enum GuestAccess {
     Export(Option<PointId>),
     /// Types at the serial console of a virtual machine.
     Console,
+    /// Sees the screen of a virtual machine, and types there.
+    Screen,
+    /// Gives root a new password.
+    Password,
 }
 
 impl GuestAccess {
@@ -53,6 +57,8 @@ impl GuestAccess {
             Self::Upload { .. } => "upload",
             Self::Export(_) => "export",
             Self::Console => "console",
+            Self::Screen => "screen",
+            Self::Password => "password",
         }
     }
 }
@@ -76,7 +82,7 @@ impl VpsEntered {
                 out.string("guest_user", user);
             }
             GuestAccess::Shell { user } => out.string("guest_user", user),
-            GuestAccess::Output | GuestAccess::Console => {}
+            GuestAccess::Output | GuestAccess::Console | GuestAccess::Screen | GuestAccess::Password => {}
             GuestAccess::Download { path, point } => {
                 out.string("path", path);
                 point.iter().for_each(|point| out.word("point", point));

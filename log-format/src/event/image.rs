@@ -1,4 +1,4 @@
-//! Images that were added to the cluster, from which containers are made.
+//! Images that were added to the cluster, from which servers are made.
 
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +36,13 @@ pub struct Image {
     pub bytes: u64,
     /// The partitions that may make servers from the image.
     pub offer: ImageOffer,
+}
+
+impl Image {
+    /// Whether the image at this path is the ISO of an installer, and not for containers.
+    pub fn is_iso(source: &str) -> bool {
+        source.starts_with('/') && source.to_ascii_lowercase().ends_with(".iso")
+    }
 }
 
 /// An image was added, or is offered to other partitions than before.

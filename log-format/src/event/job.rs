@@ -294,6 +294,12 @@ named! {
         Fetch = "fetch",
         /// Have the site stop the server, and fetch its last changes.
         LastFetch = "last_fetch",
+        /// Ask the target whether its QEMU and its processor could continue the running machine.
+        CheckHardware = "check_hardware",
+        /// Copy disk and memory of the running machine, and let it go on at the target.
+        Migrate = "migrate",
+        /// After a failed live move, find out whether the machine has arrived all the same.
+        CheckArrival = "check_arrival",
     }
 }
 
@@ -338,6 +344,10 @@ pub enum Output {
     Overdue,
     /// The backup is in the repository. The number is the size of its files in bytes.
     Uploaded(u64),
+    /// The machine runs at the target. It stood still for so many milliseconds; 0: unknown.
+    Arrived(u32),
+    /// This person has cancelled the job, which ends once it knows where its server runs.
+    Cancelled(Actor),
 }
 
 /// A step is done.
@@ -367,6 +377,8 @@ impl JobStepDone {
             Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
             Output::Unpacked(bytes) | Output::Uploaded(bytes) => out.word("bytes", bytes),
             Output::Overdue => out.word("overdue", true),
+            Output::Arrived(millis) => out.word("pause_millis", millis),
+            Output::Cancelled(by) => out.actor(by),
         }
     }
 }

@@ -83,6 +83,8 @@ vps_options! {
     Priority(u32) = priority, level 11;
     /// Whether a virtual machine boots by UEFI, and not by a BIOS.
     Uefi(bool) = uefi, level 13;
+    /// The name or the path of the ISO in the drive of a virtual machine; empty: it has none.
+    Iso(String) = iso, level 14;
 }
 
 impl VpsSpec {

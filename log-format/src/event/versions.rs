@@ -3,8 +3,8 @@
 
 use super::spec_v1::SchemaOne;
 use super::{
-    ComputeEvent, Destination, Event, GuestAccess, JobKind, Kind, MailEvent, SnapshotPurpose, Source, Step,
-    Topic, VpsSpec,
+    ComputeEvent, Destination, Event, GuestAccess, JobKind, Kind, MailEvent, Output, SnapshotPurpose, Source,
+    Step, Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -12,7 +12,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. A release with a new kind, schema or
 /// variant has the next level.
-pub const LEVEL: Level = Level::new(13);
+pub const LEVEL: Level = Level::new(14);
 
 /// The lowest level of a host with which this version shares a cluster.
 pub const OLDEST_LEVEL: Level = Level::new(2);
@@ -66,16 +66,15 @@ impl Event {
                 ComputeEvent::PointChecked(checked) => checked.keeper.level(),
                 ComputeEvent::JobStarted(started) => started.work.level(),
                 ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
-                ComputeEvent::JobStepDone(done) => Some(done.step.level()),
+                ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(
+                    matches!(done.output, Output::Arrived(_) | Output::Cancelled(_))
+                        .then_some(Level::new(14)),
+                ),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
                 ComputeEvent::ScheduleDefined(defined) => {
                     matches!(defined.schedule.destination, Destination::Site(..)).then_some(Level::new(12))
                 }
-                ComputeEvent::VpsEntered(entered) => {
-                    let of_export =
-                        matches!(entered.access, GuestAccess::Export(_)).then_some(Level::new(12));
-                    of_export.or((entered.access == GuestAccess::Console).then_some(Level::new(13)))
-                }
+                ComputeEvent::VpsEntered(entered) => entered.access.level(),
                 _ => None,
             },
             Self::Mail(event) => match &**event {
@@ -108,6 +107,22 @@ impl Topic {
     }
 }
 
+impl GuestAccess {
+    /// The level of a kind of access that is younger than `VpsEntered`.
+    pub const fn level(&self) -> Option<Level> {
+        match self {
+            Self::Command { .. }
+            | Self::Shell { .. }
+            | Self::Output
+            | Self::Download { .. }
+            | Self::Upload { .. } => None,
+            Self::Export(_) => Some(Level::new(12)),
+            Self::Console => Some(Level::new(13)),
+            Self::Screen | Self::Password => Some(Level::new(14)),
+        }
+    }
+}
+
 impl Step {
     const fn level(self) -> Level {
         Level::new(match self {
@@ -136,6 +151,7 @@ impl Step {
             | Self::SendToSite
             | Self::Fetch
             | Self::LastFetch => 12,
+            Self::CheckHardware | Self::Migrate | Self::CheckArrival => 14,
         })
     }
 }

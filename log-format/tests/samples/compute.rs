@@ -30,6 +30,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         outside(),
         sites(),
         customers(),
+        machines(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -520,5 +521,21 @@ fn customers() -> Vec<Event> {
         PartitionCountriesSet { partition: partition(), geo }.into(),
         NetworkOffered { name: "lan".to_owned(), partition: None, is_offered: true }.into(),
         UsageRecorded { host: HostId::new(1), day: 20_454, month: 24_312, is_last: true, servers }.into(),
+    ]
+}
+
+/// The variants of level 14.
+fn machines() -> Vec<Event> {
+    let before = profile(BackupExclusion::Never);
+    let after = VpsSpec { options: vec![VpsOption::Iso("installer".to_owned())], ..before.clone() };
+    let steps = vec![Step::CheckHardware, Step::Migrate, Step::CheckArrival];
+    vec![
+        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        VpsEntered { subject: subject(), access: GuestAccess::Screen }.into(),
+        VpsEntered { subject: subject(), access: GuestAccess::Password }.into(),
+        JobPlanned { job: JOB, steps, cause: None }.into(),
+        JobStepDone { job: JOB, step: Step::CheckHardware, output: Output::Done }.into(),
+        JobStepDone { job: JOB, step: Step::Migrate, output: Output::Cancelled(Actor::System) }.into(),
+        JobStepDone { job: JOB, step: Step::CheckArrival, output: Output::Arrived(31) }.into(),
     ]
 }
