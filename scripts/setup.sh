@@ -98,6 +98,15 @@ need_guest_kernel() {
     rm -rf $folder/package
 }
 
+# QEMU's guest agent, for that guest. Installed, it would serve this machine's own hypervisor.
+need_guest_agent() {
+    local folder=target/tools/guest-agent
+    [ -e $folder/usr/sbin/qemu-ga ] && return
+    mkdir -p $folder
+    (cd $folder && apt-get download -qq qemu-guest-agent 2>/dev/null && dpkg -x ./*.deb .) ||
+        say "apt has no qemu-guest-agent: no test enters a virtual machine"
+}
+
 # Unpacks packages from the backports for Debian 12 into a folder, with the libraries that this machine lacks.
 # Nothing is installed, and apt's own lists stay as they are.
 unpack_backports() {
@@ -167,13 +176,14 @@ test)
     need_packages prometheus
     # The engines and stores of virtual servers.
     need_packages lxcfs tzdata openssh-client
-    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils ovmf cpio xz-utils
+    need_packages lxc busybox-static btrfs-progs zfs-fuse e2fsprogs qemu-system-x86 qemu-utils ovmf xorriso cpio xz-utils
     need_packages skopeo umoci attr libcap2-bin acl restic zstd
     need_packages mmdebstrap debian-archive-keyring
     # Only root can build the reference guest, or test with it. The steps beside it mostly wait for the network.
     { [ "$(id -u)" -ne 0 ] || tests/guest/build.sh; } &
     guest=$!
     need_guest_kernel
+    need_guest_agent
     need_modules api/console
     need_modules tests/console
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack

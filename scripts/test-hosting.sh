@@ -4,12 +4,14 @@
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
+# They also move a telephone system in it live, and take it over. The rows live-… strike at each step of a live move,
+# and measure its gap in a call and the cost of a snapshot.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10)
+rows=(asterisk kamailio templates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-7.2 qemu-10 cloud-7.2 cloud-10 live-7.2 live-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -28,6 +30,19 @@ telephone() {
     PALISADE_STORE=$1 "${@:2}" "$PALISADE_TESTS" servers::telephone:: --nocapture 2>&1 | tee "$TMPDIR/test.log" || return 1
     grep -q '^test result: ok. [1-9]' "$TMPDIR/test.log" || return 1
     ! grep '^NOT RUN' "$TMPDIR/test.log" || return $not_run
+}
+
+# cloud FIRMWARE [WRAPPER]
+cloud() {
+    "${@:2}" scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images:: || return 1
+    PALISADE_FIRMWARE=$1 PALISADE_PATIENCE=5 "${@:2}" "$PALISADE_TESTS" --ignored --nocapture live::a_cloud_image
+}
+
+# live [WRAPPER]
+live() {
+    "$@" scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored --nocapture --test-threads=1 \
+        agent:: bitmaps:: migration:: || return 1
+    "$@" "$PALISADE_TESTS" --ignored --nocapture --test-threads=1 servers::machines:: live::the_gap
 }
 
 row() {
@@ -65,11 +80,19 @@ row() {
         ;;
     cloud-7.2)
         needs 7.2 qemu-system-x86_64 --version
-        scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images::
+        cloud bios
         ;;
     cloud-10)
         needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
-        scripts/with-qemu-10.sh scripts/cargo.sh test --locked --workspace --test conformance -- --include-ignored cloud_images::
+        cloud uefi scripts/with-qemu-10.sh
+        ;;
+    live-7.2)
+        needs 7.2 qemu-system-x86_64 --version
+        live
+        ;;
+    live-10)
+        needs 10 scripts/with-qemu-10.sh qemu-system-x86_64 --version
+        live scripts/with-qemu-10.sh
         ;;
     qemu-7.2)
         needs 7.2 qemu-system-x86_64 --version

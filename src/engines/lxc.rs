@@ -12,7 +12,6 @@
 pub(crate) mod attach;
 mod cgroup;
 mod config;
-pub(crate) mod console;
 pub(crate) mod files;
 mod groups;
 pub(crate) mod hang_up;
@@ -38,6 +37,7 @@ use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use self::launch::Launch;
+use crate::console;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;

@@ -3,6 +3,7 @@
 
 pub(crate) mod bridges;
 pub(crate) mod deadline;
+pub(crate) mod dhcp;
 pub(crate) mod filter;
 pub(crate) mod macs;
 pub(crate) mod nat;

@@ -5,20 +5,30 @@
 //! volume/vmlinuz, initrd      optional: started directly, in place of the disk's boot loader
 //! volume/cloud-init.json      optional: keys, password hash and user data for cloud-init
 //! volume/uefi-variables       from the first start with UEFI
+//! volume/installer.iso        optional: what is in the drive
 //! ```
 //! QEMU opens its files as root, and gives up root before the guest runs.
 
+pub(crate) mod agent;
+mod bitmaps;
 mod boot;
 pub(crate) mod cloud_init;
 mod convert;
 mod copy;
 pub(crate) mod events;
+pub(crate) mod hardware;
 pub(crate) mod image;
+pub(crate) mod iso;
+mod jobs;
+pub(crate) mod migration;
 mod qmp;
+pub(crate) mod reader;
+pub(crate) mod screen;
 pub(crate) mod serial;
 pub(crate) mod throttle;
 pub(crate) mod uefi;
 
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -39,10 +49,10 @@ use crate::engine::{
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
-use crate::network::{self, ports};
+use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, first_missing_program, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
-use crate::stores::{CallContext, DISK, VolumeStore, program};
+use crate::stores::{CallContext, DISK, DiskOrder, VolumeStore, program};
 use crate::virtualization;
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
@@ -55,6 +65,8 @@ const CONSOLE_BYTES: usize = 65_536;
 const POWER_BUTTON_INTERVAL: Duration = Duration::from_secs(3);
 /// The timeout for QMP commands. It is short, so that a hung machine does not delay the others.
 const SHORT_QMP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long QEMU gets to store its dirty bitmaps before it is killed.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Qemu;
 
@@ -69,7 +81,9 @@ impl VpsEngine for Qemu {
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
-        cpu_arguments(definition).and_then(|_| uefi::admit(definition))
+        cpu_arguments(definition).and_then(|_| uefi::admit(definition))?;
+        // An installer has no other way to learn its address.
+        if iso::is_inserted(definition) { dhcp::check(definition) } else { Ok(()) }
     }
 
     fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
@@ -86,29 +100,7 @@ impl VpsEngine for Qemu {
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let mut command = command(place, definition, volume)?;
-        image::grow(volume, &definition.options)?;
-        command
-            .args(uefi::arguments(volume, definition)?)
-            .args(cloud_init::arguments(place, volume, definition)?);
-        self.clean_up(place);
-        crate::lxc::console::mark_start(&place.folder);
-        let bridges = || {
-            definition
-                .cards()
-                .filter_map(|card| Some((card.number, card.bridge.as_deref()?)))
-                .zip(taps(place))
-        };
-        // Attach the taps before QEMU starts, so that a killed service leaves no machine
-        // unattached.
-        let made = bridges().try_for_each(|((number, bridge), tap)| make_port(place, number, &tap, bridge));
-        made.and_then(|()| program::run(&mut command, &CallContext::default()))
-            .inspect_err(|_| self.clean_up(place))?;
-        // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
-        let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
-            with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
-        });
-        self.find(place).ok_or_else(|| failed("QEMU ended at once"))
+        launch(place, definition, volume, None)
     }
 
     fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>> {
@@ -125,7 +117,7 @@ impl VpsEngine for Qemu {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(place).inspect(|machine| machine.recover());
-        let mut copy_disk = |target: &Path| copy::disk(place, &volume.join(DISK), target, context);
+        let mut copy_disk = |order: &DiskOrder<'_>| copy::disk(place, &volume.join(DISK), order, context);
         store.snapshot(place.vps, point, Some(&mut copy_disk), context)
     }
 
@@ -139,6 +131,45 @@ impl VpsEngine for Qemu {
     fn boot_limit(&self) -> Duration {
         Duration::from_secs(90)
     }
+}
+
+/// Starts QEMU. With the machine type of a running machine, it waits for that machine to arrive.
+pub(crate) fn launch(
+    place: &InstanceDir,
+    definition: &RunConfig,
+    volume: &Path,
+    arriving: Option<&str>,
+) -> Result<Box<dyn Guest>, Problem> {
+    let _no_reader = reader::end(place)?;
+    let mut command = command(place, definition, volume)?;
+    let memory = if arriving.is_some() { definition.memory_bytes } else { memory_bytes(definition)? };
+    command.args(["-m", &format!("{}k", memory >> 10), "-machine", arriving.unwrap_or("q35")]);
+    match arriving {
+        Some(_) => _ = command.args(["-incoming", "defer", "-S"]),
+        None => image::grow(volume, &definition.options)?,
+    }
+    // A guest names its cards by their slots, so later devices follow them or have slots of their own.
+    command
+        .args(uefi::arguments(volume, definition)?)
+        .args(cloud_init::arguments(place, volume, definition)?);
+    command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
+    Qemu.clean_up(place);
+    agent::forget(place);
+    hardware::record(place, definition)?;
+    crate::console::mark_start(&place.folder);
+    let bridges = || {
+        definition.cards().filter_map(|card| Some((card.number, card.bridge.as_deref()?))).zip(taps(place))
+    };
+    // Attach the taps before QEMU starts, so that a killed service leaves no machine
+    // unattached.
+    let made = bridges().try_for_each(|((number, bridge), tap)| make_port(place, number, &tap, bridge));
+    made.and_then(|()| program::run(&mut command, &CallContext::default()))
+        .inspect_err(|_| Qemu.clean_up(place))?;
+    // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
+    let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
+        with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
+    });
+    Qemu.find(place).ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// The names of the tap interfaces for all network cards that a machine can have.
@@ -164,20 +195,14 @@ fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>
 
 fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result<Command, Problem> {
     let has_kernel = image::check(volume)?;
-    let disk = volume.join(DISK);
-    let disk = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
     let is_isolated = definition.card.as_ref().is_some_and(|card| card.bridge.is_none());
     let mut command = program::command(if is_isolated { "unshare" } else { PROGRAM });
     if is_isolated {
         command.args(["--net", PROGRAM]);
     }
-    command.current_dir(&place.folder).args(["-name", &place.name, "-uuid", &uuid(place)]);
-    command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "q35", "-sandbox", "on"]);
-    command.args(cpu_arguments(definition)?).args(["-m", &format!("{}M", definition.memory_bytes >> 20)]);
-    command.args(["-daemonize", "-pidfile"]).arg(place.folder.join(PID_FILE)).args(drop_root_arguments()?);
-    for socket in [qmp::SOCKET, events::SOCKET] {
-        command.args(["-qmp", &format!("unix:{socket},server=on,wait=off")]);
-    }
+    command.current_dir(&place.folder).args(basic_arguments(place)?).args(["-uuid", &uuid(place)]);
+    command.args(cpu_arguments(definition)?);
+    command.args([events::SOCKET, migration::SOCKET].map(qmp_arguments).concat());
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args([
         "-chardev",
@@ -185,10 +210,11 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
         "-serial",
         "chardev:console",
     ]);
-    command.args(["-blockdev", &qcow2_options(copy::DISK_NODE, disk).to_string()]);
+    let order = if iso::is_inserted(definition) { ",bootindex=1" } else { "" };
+    command.args(disk_arguments(&volume.join(DISK))?);
     command.args([
         "-device",
-        &format!("virtio-blk-pci,drive={}", copy::DISK_NODE),
+        &format!("virtio-blk-pci,drive={}{order}", copy::DISK_NODE),
         "-device",
         "virtio-rng-pci",
     ]);
@@ -207,6 +233,26 @@ fn command(place: &InstanceDir, definition: &RunConfig, volume: &Path) -> Result
         command.args(["-append", &kernel_command_line(definition)]);
     }
     Ok(command)
+}
+
+/// The arguments of a QEMU that [`Machine::find`] finds, and that runs without root.
+fn basic_arguments(place: &InstanceDir) -> Result<Vec<OsString>, Problem> {
+    let plain =
+        ["-name", &place.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
+    let mut arguments = Vec::from_iter(plain.map(OsString::from));
+    arguments.extend(["-daemonize".into(), "-pidfile".into(), place.folder.join(PID_FILE).into()]);
+    arguments
+        .extend(drop_root_arguments()?.into_iter().chain(qmp_arguments(qmp::SOCKET)).map(OsString::from));
+    Ok(arguments)
+}
+
+fn qmp_arguments(socket: &str) -> [String; 2] {
+    ["-qmp".to_owned(), format!("unix:{socket},server=on,wait=off")]
+}
+
+fn disk_arguments(disk: &Path) -> Result<[String; 2], Problem> {
+    let path = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
+    Ok(["-blockdev".to_owned(), qcow2_options(copy::DISK_NODE, path).to_string()])
 }
 
 /// QEMU's options for a qcow2 disk. A backing file is never opened, whatever the header says.
@@ -242,10 +288,21 @@ fn cpu_arguments(definition: &RunConfig) -> Result<[&'static str; 4], Problem> {
     }
 }
 
+fn help() -> Result<String, Problem> {
+    program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())
+}
+
+/// The memory of a new machine. Before version 9, QEMU loses writes of an emulated processor during
+/// a migration, unless the size is no multiple of 256 KiB.
+fn memory_bytes(definition: &RunConfig) -> Result<u64, Problem> {
+    let major = |help: String| help.split_once("version ")?.1.split('.').next()?.parse::<u32>().ok();
+    let loses_writes = virtualization::current() != Virtualization::Active && major(help()?) < Some(9);
+    Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
+}
+
 /// The arguments that make QEMU drop root. QEMU 9.1 replaced `-runas` with `-run-with`.
 fn drop_root_arguments() -> Result<[String; 2], Problem> {
-    let help = program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())?;
-    if help.contains("\n-runas ") {
+    if help()?.contains("\n-runas ") {
         return Ok(["-runas".to_owned(), format!("{USER}:{USER}")]);
     }
     Ok(["-run-with".to_owned(), format!("user={USER}:{USER}")])
@@ -278,6 +335,12 @@ impl Machine {
 
     fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
         self.connect()?.ask(command, arguments)
+    }
+
+    /// Asks QEMU to close its disk and end, and waits for that no longer than `limit`.
+    fn terminate(&self, limit: Duration) {
+        self.process.signal(rustix::process::Signal::TERM.as_raw());
+        wait_for(limit, || self.has_ended());
     }
 }
 
@@ -323,19 +386,24 @@ impl Guest for Machine {
         Ok(ports_among(&self.place, links))
     }
 
-    fn has_live_changes(&self, _: &RunConfig) -> bool {
-        false
+    fn has_live_changes(&self, definition: &RunConfig) -> bool {
+        !iso::is_inserted(definition) && iso::is_open(self)
     }
 
     fn reconfigure(&self, _: &RunConfig) -> Result<(), Problem> {
-        Err(invalid("a virtual machine gets new cards and options at its next start"))
+        iso::eject(self)
     }
 
     fn resume(&self) -> Result<(), Problem> {
+        if migration::is_held(&self.place) {
+            return Err(failed(
+                "the machine stays paused, since a live move may have started it on another host",
+            ));
+        }
         let mut qmp = self.connect()?;
         match status(&mut qmp)?.as_str() {
             "running" => Ok(()),
-            "io-error" | "paused" => qmp.ask("cont", json!({})).map(drop),
+            "io-error" | "paused" | "postmigrate" => qmp.ask("cont", json!({})).map(drop),
             "suspended" => qmp.ask("system_wakeup", json!({})).map(drop),
             other => {
                 Err(failed(format!("QEMU has halted the machine ({other}); stop it and start it again")))
@@ -354,6 +422,9 @@ impl Guest for Machine {
     }
 
     fn shut_down(&self, grace: Duration) -> bool {
+        if migration::is_held(&self.place) {
+            return false;
+        }
         let start = Instant::now();
         // A paused guest does not see the power button.
         let _killed_in_the_end = self.resume();
@@ -365,6 +436,7 @@ impl Guest for Machine {
     }
 
     fn kill(&self) -> Result<(), Problem> {
+        self.terminate(QUIT_TIMEOUT);
         self.process.kill();
         let has_ended = wait_for(KILL_TIMEOUT, || self.has_ended());
         if has_ended { Ok(()) } else { Err(failed("QEMU was killed, but has not ended")) }
@@ -403,5 +475,8 @@ impl Guest for Machine {
     fn recover(&self) {
         let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
+        if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {
+            tracing::warn!(vps = %self.place.vps, "cannot finish what an earlier service began: {problem}");
+        }
     }
 }

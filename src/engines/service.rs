@@ -5,6 +5,7 @@
 //!           one thread each                   leases ─> deadlines, watchdog
 //! ```
 
+mod agent;
 mod archives;
 mod busiest;
 mod capacity;
@@ -26,6 +27,7 @@ mod leases;
 mod leftovers;
 mod limits;
 mod locks;
+mod migration;
 mod output;
 mod questions;
 mod renewals;
@@ -33,6 +35,7 @@ mod repository;
 mod requests;
 mod rollback;
 mod runs;
+mod screen;
 mod serial;
 pub(crate) mod session;
 mod session_limits;
@@ -77,9 +80,10 @@ use self::usage::Meters;
 use self::vitals::PoolChecks;
 use crate::engine::{Guest, InstanceDir, VpsEngine};
 use crate::lxc::Lxc;
+use crate::network::dhcp;
 use crate::network::nat::Nat;
 use crate::problem::IoContext;
-use crate::qemu::Qemu;
+use crate::qemu::{self, Qemu};
 use crate::records::held;
 use crate::stores::Pools;
 use crate::user::User;
@@ -91,7 +95,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
-/// How often the service checks that no other program has removed its rules for NAT.
+/// How often the service checks that no other program has removed its rules for NAT, or ended its
+/// DHCP servers.
 const NAT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(60);
@@ -181,6 +186,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.wipe_temporary_drafts();
     service.remove_archive_leftovers();
     service.sweep_image_caches();
+    service.settle_arrivals();
     service.clean_up_leftovers()?;
     service.take_first_vitals();
     let listener = folder::listen(&directory, user)?;
@@ -189,7 +195,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_pool_faults)?;
     spawn_background(&service, Service::watch_limits)?;
     spawn_background(&service, Service::watch_pools)?;
-    spawn_background(&service, Service::watch_nat)?;
+    spawn_background(&service, Service::watch_networks)?;
     spawn_background(&service, |service| service.filters.watch())?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
@@ -224,7 +230,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &places.tag).remove();
     // A server that could not be stopped keeps its filter.
-    stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed)
+    stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed).and(places.serve_dhcp())
 }
 
 impl Service {
@@ -261,10 +267,13 @@ impl Service {
         is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
     }
 
-    fn watch_nat(self: &Arc<Self>) {
+    fn watch_networks(self: &Arc<Self>) {
         loop {
             if let Err(problem) = self.nat.repair() {
                 tracing::warn!("cannot restore the rules for NAT: {problem}");
+            }
+            if let Err(problem) = self.places.serve_dhcp() {
+                tracing::debug!("cannot serve DHCP: {problem}");
             }
             thread::sleep(NAT_CHECK_INTERVAL);
         }
@@ -300,9 +309,25 @@ impl InstanceDirs {
         ids.into_iter().map(|vps| self.of(vps)).collect()
     }
 
+    /// Serves DHCP to the machines that run now.
+    fn serve_dhcp(&self) -> Result<(), Problem> {
+        dhcp::follow(&self.directory, || self.all().iter().filter_map(qemu::hardware::started_with).collect())
+    }
+
+    /// Call it when a server has started or ended. Most machines know their address without DHCP,
+    /// so a failure keeps none from running.
+    fn update_dhcp(&self, place: &InstanceDir) {
+        if qemu::hardware::is_recorded(place)
+            && let Err(problem) = self.serve_dhcp()
+        {
+            tracing::warn!(vps = %place.vps, "cannot serve DHCP: {problem}");
+        }
+    }
+
     /// Cleans up after the requests that were running when an earlier service was killed.
     fn recover(&self) {
         for place in self.all() {
+            qemu::reader::recover(&place);
             let Some(guest) = guest(&place) else { continue };
             guest.recover();
             health::recover(&place);

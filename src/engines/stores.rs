@@ -42,22 +42,46 @@ pub(crate) use files::{failed, modified_at};
 pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use pools::folder_flaw;
-pub(crate) use qcow2::convert as convert_disk;
+pub use qcow2::extents::Extent;
 pub(crate) use qcow2::stream::copy as copy_with_holes;
+pub(crate) use qcow2::{bitmap_name, convert as convert_disk, data_bytes, extents, flatten, layers};
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
-/// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain and
-/// small, and there are no folders.
+/// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain,
+/// and there are no folders.
 pub const DISK: &str = "disk.qcow2";
 
 /// The name of the disk in a snapshot of the store `qcow2`, where it is a raw file.
 pub(crate) const RAW_DISK: &str = "disk.raw";
 
+/// The name of an installer's ISO in a volume or an image of the store `qcow2`.
+pub(crate) const ISO: &str = "installer.iso";
+
 /// A pool with fewer free bytes than this counts as full.
 pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 
-/// A callback that copies a running machine's disk, as of one instant, to a new qcow2 file.
-pub type CopyDisk<'a> = &'a mut dyn FnMut(&Path) -> Result<(), Problem>;
+/// A callback that copies a machine's disk as it is at one instant.
+pub type CopyDisk<'a> = &'a mut dyn FnMut(&DiskOrder<'_>) -> Result<Copied, Problem>;
+
+/// What a [`CopyDisk`] is asked for.
+pub struct DiskOrder<'a> {
+    /// The sparse raw file that it makes, with the length of the disk.
+    pub target: &'a Path,
+    /// The guid of the new snapshot.
+    pub guid: Guid,
+    /// The guids of the server's snapshots in the pool, the newest first.
+    pub earlier: &'a [Guid],
+    /// Fails unless the pool has room for so many bytes, or without a number for the whole disk.
+    pub admit: &'a dyn Fn(Option<u64>) -> Result<(), Problem>,
+}
+
+/// What a [`CopyDisk`] has put into its file.
+pub enum Copied {
+    /// The whole disk, with the reason if the pool has an earlier snapshot.
+    Whole(Option<String>),
+    /// The ranges that were written since this snapshot. Those with `false` are zeros.
+    Changes(Guid, Vec<Extent<bool>>),
+}
 
 /// Pauses the guest, calls its argument once, and resumes the guest.
 pub type Pause<'a> = &'a dyn Fn(&mut dyn FnMut() -> Result<(), Problem>) -> Result<(), Problem>;
@@ -185,13 +209,13 @@ pub trait VolumeStore: Send + Sync {
     /// Removes the volume and the draft. The snapshots stay.
     fn wipe(&self, vps: VpsId) -> Result<(), Problem>;
 
-    /// Takes a snapshot of the volume, unless the snapshot exists. `running` copies the disk of a
-    /// running machine, and only the store `qcow2` uses it.
+    /// Takes a snapshot of the volume, unless the snapshot exists. `copy` copies the disk of a
+    /// machine, and only the store `qcow2` uses it.
     fn snapshot(
         &self,
         vps: VpsId,
         point: PointId,
-        running: Option<CopyDisk<'_>>,
+        copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem>;
 
@@ -232,9 +256,9 @@ pub trait VolumeStore: Send + Sync {
     /// Estimates the size of a stream, in bytes.
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
 
-    /// The space that receiving a stream needs besides the stream's own size.
-    fn overhead(&self, _cargo: &StreamHeader) -> Result<u64, Problem> {
-        Ok(0)
+    /// Why a snapshot had to read all data of its volume, and not only the changes.
+    fn remark(&self, _vps: VpsId, _point: PointId) -> Option<String> {
+        None
     }
 
     /// Writes the stream of the snapshot that `header` names to `out`.

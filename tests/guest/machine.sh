@@ -6,9 +6,6 @@ cd "$(dirname "$0")/../.."
 umask 022
 layout=target/tools/reference-guest kernel=target/tools/guest-kernel machine=target/tools/reference-machine
 
-# The files of the layout that a file of it names.
-blobs_of() { grep -o 'sha256:[0-9a-f]*' "$1" | sed "s,sha256:,$layout/blobs/sha256/,"; }
-
 recipe=$(cat $layout/index.json $kernel/vmlinuz tests/guest/{machine,initrd}.sh | sha256sum)
 [ "$(cat $machine/recipe 2>/dev/null)" != "$recipe" ] || exit 0
 echo "setup: making the reference guest a virtual machine in $machine"
@@ -16,10 +13,7 @@ draft=$machine.new/draft
 rm -rf $machine.new
 mkdir -p $draft/root $draft/initrd/{bin,proc,sys,dev,disk}
 
-# A manifest names its configuration first, and then its layers.
-for layer in $(blobs_of "$(blobs_of $layout/index.json)" | tail -n +2); do
-    tar -C $draft/root --numeric-owner -xf "$layer"
-done
+tests/guest/unpack.sh $draft/root
 PATH=$PATH:/usr/sbin mke2fs -q -t ext4 -d $draft/root $draft/disk 768M >/dev/null
 qemu-img convert -f raw -O qcow2 $draft/disk $machine.new/disk.qcow2
 

@@ -51,7 +51,7 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
         "mount.entry = /run/tun dev/net/tun none bind,optional,create=file 0 0".to_owned(),
         "pty.max = 1024".to_owned(),
         format!("console.logfile = /run/vps/{name}/console.log"),
-        format!("console.size = {}", super::console::FILE_BYTES),
+        format!("console.size = {}", crate::console::FILE_BYTES),
         "console.rotate = 1".to_owned(),
         format!("seccomp.profile = /run/vps/{name}/{}", super::seccomp::FILE),
         format!("uts.name = {}", definition.name),

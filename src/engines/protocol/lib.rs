@@ -9,6 +9,7 @@ mod figures;
 mod isolation;
 mod lease;
 mod manifest;
+mod migration;
 mod repository;
 pub mod session;
 mod setup;
@@ -28,6 +29,7 @@ pub use self::figures::{BusiestProcesses, Counters};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
 pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
+pub use self::migration::{Hardware, MigrationRequest, MigrationSession};
 pub use self::repository::{
     RepositoryAccess, RepositoryRequest, RepositorySecrets, RepositorySession, StoredBackup,
 };
@@ -350,6 +352,8 @@ pub enum EngineRequest {
     Archive(ArchiveRequest),
     /// Works in a restic repository.
     Repository(RepositoryAccess, RepositoryRequest),
+    /// Prepares or concludes a live move to this host.
+    Migration(MigrationRequest),
 }
 
 impl EngineRequest {
@@ -489,6 +493,9 @@ pub enum EngineResponse {
     Holdings(Vec<Holding>),
     /// The backups in a repository, the oldest first.
     Backups(Vec<StoredBackup>),
+    /// Whether a live move has brought a machine that has run here, with the milliseconds for which
+    /// it stood still. If not, that move never starts it here.
+    Arrived(Option<u32>),
 }
 
 /// A snapshot to be copied into another pool, mostly of another host.

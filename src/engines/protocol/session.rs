@@ -13,7 +13,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{ImageId, PointId, VpsId};
 use serde::{Deserialize, Serialize};
 
-use crate::{ArchiveSession, RepositoryAccess, RepositorySession};
+use crate::{ArchiveSession, MigrationSession, Password, RepositoryAccess, RepositorySession};
 
 /// The bytes of a frame before its body.
 pub const HEAD_BYTES: usize = 5;
@@ -70,7 +70,7 @@ pub struct GuestPath {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum SessionRequest {
-    /// Runs a command in a running container. The session ends with the command's exit code.
+    /// Runs a command in a running server. The session ends with the command's exit code.
     Exec(VpsId, Exec),
     /// Sends what a container has printed, also before its last restarts.
     Output {
@@ -93,6 +93,12 @@ pub enum SessionRequest {
     Archive(ArchiveSession),
     /// Reads from a restic repository, or stores the state of the cluster there.
     Repository(RepositoryAccess, RepositorySession),
+    /// Carries the protocol of VNC to the screen of a running machine, and back.
+    Screen(VpsId),
+    /// Gives root of a running machine a new password, through its guest agent.
+    SetPassword(VpsId, Password),
+    /// Moves a running machine to another host.
+    Migration(MigrationSession),
 }
 
 impl SessionRequest {
@@ -100,9 +106,12 @@ impl SessionRequest {
     pub const fn vps(&self) -> Option<VpsId> {
         match self {
             Self::Exec(vps, _)
+            | Self::Screen(vps)
+            | Self::SetPassword(vps, _)
             | Self::Output { vps, .. }
             | Self::Download(GuestPath { vps, .. }, _)
             | Self::Upload(GuestPath { vps, .. }) => Some(*vps),
+            Self::Migration(session) => Some(session.vps()),
             Self::Archive(session) => Some(session.vps()),
             Self::Repository(_, session) => session.vps(),
             Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports => None,

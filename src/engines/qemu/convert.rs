@@ -53,7 +53,7 @@ const SIGNATURES: [(u64, &[u8], Form); 16] = [
     (0, b"\xfd7zXZ", Form::Refused("is packed with xz", "unpack it first")),
     (0, b"\x28\xb5\x2f\xfd", Form::Refused("is packed with zstd", "unpack it first")),
     (0, b"PK\x03\x04", Form::Refused("is packed with zip", "unpack it first")),
-    (0x8001, b"CD001", Form::Refused("is an ISO", "install it elsewhere, and give the installed disk")),
+    (0x8001, b"CD001", Form::Refused("is an ISO", "let its name end in .iso, and give it with --iso")),
     (510, b"\x55\xaa", Form::Disk("raw")),
     // A file system of ext4 without partitions, for a machine that has its kernel beside it.
     (0x438, b"\x53\xef", Form::Disk("raw")),

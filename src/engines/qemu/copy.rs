@@ -1,125 +1,162 @@
-//! Copies a machine's disk as it is at one instant.
+//! Copies a machine's disk as it is at one instant: what a dirty bitmap names, or else all of it.
+//!
+//! A backup job of QEMU saves each block before the guest overwrites it. Its target is a qcow2 file
+//! whose data lies in a raw file of its own, at the offsets of the disk. That raw file is the copy,
+//! and the qcow2 file tells which ranges the job has written.
 
-use std::fs::{self, File};
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
 use log_format::event::Problem;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::jobs::{self, Job};
 use super::qmp::Qmp;
-use super::{Machine, image, qcow2_options};
+use super::{Machine, agent, bitmaps, image, qcow2_options, reader};
 use crate::engine::{Guest, InstanceDir};
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
 use crate::records;
-use crate::stores::CallContext;
+use crate::stores::{CallContext, Copied, DiskOrder, Extent, Guid, bitmap_name, extents, program};
 
 pub(super) const DISK_NODE: &str = "disk";
-/// The name in QEMU of the backup job, and of the block node that it writes to.
-const BACKUP_JOB_NAME: &str = "copy";
+const JOB: &str = "copy";
+/// The name of the qcow2 file beside the copy.
+const INDEX: &str = "index.qcow2";
 /// The most attempts at a copy. A copy is repeated if the machine starts or stops during it.
 const MAX_ATTEMPTS: usize = 4;
-/// The timeout for QMP commands during a copy. QEMU answers late while it flushes to a busy disk.
-const COPY_QMP_TIMEOUT: Duration = Duration::from_secs(120);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const LOST_BITMAP: &str = "the whole disk was read, since it has no dirty bitmap for an earlier snapshot: \
+    QEMU was killed, the machine has moved live, or that snapshot was removed or is of an earlier version";
 
 pub(super) fn disk(
     place: &InstanceDir,
     disk: &Path,
-    target: &Path,
+    order: &DiskOrder<'_>,
     context: &CallContext,
-) -> Result<(), Problem> {
+) -> Result<Copied, Problem> {
     for _ in 0..MAX_ATTEMPTS {
-        records::remove(target).doing("remove a spoilt copy")?;
-        if let Some(machine) = Machine::find(place) {
-            let copied = copy_running_disk(&machine, disk, target, context);
-            // QEMU closes its socket a moment before it ends.
-            if copied.is_ok()
-                || context.check().is_err()
-                || !wait_for(super::SHORT_QMP_TIMEOUT, || machine.has_ended())
-            {
-                return copied;
-            }
-        } else {
-            let changed = || fs::metadata(disk).and_then(|found| found.modified()).doing("read the disk");
-            let before = changed()?;
-            image::copy(records::open_regular_file(disk).doing("read the disk")?, target, context)?;
-            if Machine::find(place).is_none() && changed()? == before {
-                return Ok(());
-            }
+        let machine = reader::find_or_start(place, disk)?;
+        let copied = copy(&machine, disk, order, context);
+        // QEMU closes its socket a moment before it ends.
+        let is_interrupted = copied.is_err()
+            && context.check().is_ok()
+            && wait_for(super::SHORT_QMP_TIMEOUT, || machine.has_ended());
+        reader::end(place)?;
+        if !is_interrupted {
+            return copied;
         }
     }
     Err(failed("the machine started and stopped too often during the snapshot"))
 }
 
-/// Copies a running machine's disk with a QEMU backup job, which saves each block before the guest
-/// overwrites it.
-fn copy_running_disk(
+fn copy(
     machine: &Machine,
     disk: &Path,
-    target: &Path,
+    order: &DiskOrder<'_>,
     context: &CallContext,
-) -> Result<(), Problem> {
-    let connect = || Qmp::connect(&machine.place.folder, COPY_QMP_TIMEOUT);
+) -> Result<Copied, Problem> {
+    let connect = || Qmp::connect(&machine.place.folder, jobs::TIMEOUT);
     // A killed service may have left a job.
-    end_job(&connect)?;
-    image::make_disk(target, image::disk_bytes(disk)?, context)?;
-    let file = File::options().read(true).write(true).open(target).doing("open the copy")?;
-    let begin = || {
-        let mut qmp = connect()?;
-        let name = qmp.pass_file(&file)?;
-        qmp.ask("blockdev-add", qcow2_options(BACKUP_JOB_NAME, &name))?;
-        let job = json!({"job-id": BACKUP_JOB_NAME, "device": DISK_NODE, "target": BACKUP_JOB_NAME, "sync": "full", "auto-dismiss": false});
-        qmp.ask("blockdev-backup", job)
+    jobs::end(&connect, JOB)?;
+    let base = bitmaps::choose(&mut connect()?, order.earlier)?;
+    (order.admit)(base.map(|(_, bytes)| bytes))?;
+    let (folder, length) = (order.target.parent().unwrap_or(order.target), image::disk_bytes(disk)?);
+    let name = order.target.file_name().unwrap_or_default().display();
+    let mut create = program::command("qemu-img");
+    create.current_dir(folder).args([
+        "create",
+        "-q",
+        "-f",
+        "qcow2",
+        "-o",
+        &format!("data_file={name}"),
+        INDEX,
+    ]);
+    program::run(create.arg(length.to_string()), context)?;
+    let open = |path: &Path| File::options().read(true).write(true).open(path).doing("open the copy");
+    let (index, data) = (open(&folder.join(INDEX))?, open(order.target)?);
+    let run = || {
+        add_target(&mut connect()?, &index, &data)?;
+        let actions = actions(order.guid, base.map(|(guid, _)| guid), image::stores_bitmaps(disk)?);
+        agent::while_frozen(machine, || {
+            connect()?.ask("transaction", json!({"actions": actions})).map(drop)
+        })?;
+        wait_for_job(&connect, context)
     };
-    let copied = begin().and_then(|_| wait_for_job(&connect, context));
-    copied.and(end_job(&connect))?;
-    file.sync_all().doing("write the copy")
+    run().and(jobs::end(&connect, JOB))?;
+    data.set_len(length).and_then(|()| data.sync_all()).doing("write the copy")?;
+    let copied = match base {
+        Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
+        None if order.earlier.is_empty() => Copied::Whole(None),
+        None => {
+            tracing::info!(vps = %machine.place.vps, "{LOST_BITMAP}");
+            Copied::Whole(Some(LOST_BITMAP.to_owned()))
+        }
+    };
+    records::remove(&folder.join(INDEX)).doing("remove the index of the copy").map(|()| copied)
+}
+
+fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {
+    let mut options = qcow2_options(JOB, &qmp.pass_file(index)?);
+    let data = json!({"driver": "file", "filename": qmp.pass_file(data)?});
+    let more = [("data-file".to_owned(), data), ("detect-zeroes".to_owned(), json!("on"))];
+    options.as_object_mut().into_iter().for_each(|options| options.extend(more.clone()));
+    qmp.ask("blockdev-add", options).map(drop)
+}
+
+/// The transaction that begins the job and the next bitmap at the same instant.
+fn actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
+    let job = match base.map(bitmap_name) {
+        Some(bitmap) => json!({
+            "job-id": JOB, "device": DISK_NODE, "target": JOB, "auto-dismiss": false,
+            "sync": "bitmap", "bitmap": bitmap, "bitmap-mode": "never",
+        }),
+        None => {
+            json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "auto-dismiss": false, "sync": "full"})
+        }
+    };
+    json!([bitmaps::addition(guid, is_stored), {"type": "blockdev-backup", "data": job}])
 }
 
 fn wait_for_job(connect: &impl Fn() -> Result<Qmp, Problem>, context: &CallContext) -> Result<(), Problem> {
     loop {
         context.check()?;
-        let job = job(&mut connect()?)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
-        let figure = |name| job.get(name).and_then(Value::as_u64);
-        context.report(figure("current-progress").unwrap_or(0), figure("total-progress"));
-        if let Some(error) = job.get("error") {
-            return Err(failed(format!("QEMU cannot copy the disk: {error}")));
-        }
-        if is_concluded(&job) {
+        let job = Job::sound(&mut connect()?, JOB)?;
+        let (done, total) = job.progress();
+        context.report(done, Some(total));
+        if job.is("concluded") {
             return Ok(());
         }
         thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Ends the job if there is one, and closes its target.
-fn end_job(connect: &impl Fn() -> Result<Qmp, Problem>) -> Result<(), Problem> {
-    let ask = |command, arguments| connect()?.ask(command, arguments);
-    if job(&mut connect()?)?.is_some() {
-        let _concluded_already = ask("job-cancel", json!({"id": BACKUP_JOB_NAME}));
-        let found = || connect().and_then(|mut qmp| job(&mut qmp)).ok().flatten();
-        wait_for(COPY_QMP_TIMEOUT, || found().is_none_or(|job| is_concluded(&job)));
-        ask("job-dismiss", json!({"id": BACKUP_JOB_NAME}))?;
-    }
-    let nodes = ask("query-named-block-nodes", json!({"flat": true}))?;
-    if nodes
-        .as_array()
-        .into_iter()
-        .flatten()
-        .any(|node| node.get("node-name") == Some(&json!(BACKUP_JOB_NAME)))
-    {
-        ask("blockdev-del", json!({"node-name": BACKUP_JOB_NAME}))?;
-    }
-    connect()?.close_passed_files()
+/// A line of `qemu-img map`.
+#[derive(Deserialize)]
+struct Mapped {
+    start: u64,
+    length: u64,
+    present: bool,
+    zero: bool,
 }
 
-fn job(qmp: &mut Qmp) -> Result<Option<Value>, Problem> {
-    Ok(qmp.ask("query-jobs", json!({}))?.get(0).cloned())
-}
-
-fn is_concluded(job: &Value) -> bool {
-    job.get("status").is_some_and(|status| status == "concluded")
+fn written_ranges(folder: &Path, context: &CallContext) -> Result<Vec<Extent<bool>>, Problem> {
+    let mut map = program::command("qemu-img");
+    map.current_dir(folder).args(["map", "--output=json", "-f", "qcow2", INDEX]);
+    program::read_from(&mut map, context, |pipe| {
+        let mut written = Vec::new();
+        for line in BufReader::new(pipe).lines() {
+            let Mapped { start, length, present, zero } =
+                serde_json::from_str(line?.trim_matches(['[', ']', ',']))?;
+            if present {
+                extents::push(&mut written, (start..start + length, !zero));
+            }
+        }
+        Ok(written)
+    })
 }

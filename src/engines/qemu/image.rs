@@ -8,11 +8,11 @@ use std::path::Path;
 use engine_protocol::{Contents, bytes_in_words};
 use log_format::event::{Problem, VpsOption};
 
-use super::{boot, cloud_init, convert};
+use super::{bitmaps, boot, cloud_init, convert, iso};
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
-use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, program};
+use crate::stores::{CallContext, Capacity, DISK, ISO, layers, program};
 
 pub(crate) const KERNEL: &str = "vmlinuz";
 pub(crate) const INITRD: &str = "initrd";
@@ -40,10 +40,12 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
                 quoted(name)
             )));
         }
-        Contents::Image(path) => import(Path::new(path), draft, source, context)?,
-        Contents::Added(_) => {
-            return Err(invalid("an added image is for containers; give the path of a disk"));
+        Contents::Image(path) if VpsOption::iso(&setup.options).is_some() => {
+            iso::import(source.reader.open_image(Path::new(path))?, draft, context)?;
+            return prepare_installation(draft, source, context);
         }
+        Contents::Image(path) => import(Path::new(path), draft, source, context)?,
+        Contents::Added(_) => return prepare_installation(draft, source, context),
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
@@ -64,11 +66,30 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     cloud_init::record(draft, source, context)
 }
 
+/// Gives a draft that holds an ISO its empty disk.
+fn prepare_installation(
+    draft: &Path,
+    source: &VolumeSource<'_>,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    records::open_regular_file(&draft.join(ISO)).doing("read the ISO")?;
+    make_disk(&draft.join(DISK), empty_disk_bytes(source), context)?;
+    // An installer would offer the disk for cloud-init as a target, so it is there only on request.
+    let setup = source.setup;
+    let is_wanted = source.password.is_some() || !setup.ssh_keys.is_empty() || !setup.user_data.is_empty();
+    if is_wanted { cloud_init::record(draft, source, context) } else { Ok(()) }
+}
+
+fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
+    VpsOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
+}
+
 /// Gives the disk of a stopped machine the size of its option, if that is more.
 pub(super) fn grow(volume: &Path, options: &[VpsOption]) -> Result<(), Problem> {
     let (disk, wanted) =
         (volume.join(DISK), VpsOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
     if disk_bytes(&disk)? < wanted {
+        bitmaps::remove_spoilt(&disk)?;
         let mut resize = program::command("qemu-img");
         program::run(
             resize.args(["resize", "-q", "-f", "qcow2"]).arg(disk).arg(wanted.to_string()),
@@ -92,14 +113,12 @@ fn import(
         copy(source.reader.open_image(&path.join(name))?, &draft.join(name), context)?;
     }
     if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
-        let bytes =
-            VpsOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512);
-        return make_disk(&draft.join(DISK), bytes, context);
+        return make_disk(&draft.join(DISK), empty_disk_bytes(source), context);
     }
     convert::disk(&source.reader.open_image(&path.join(DISK))?, draft, context)
 }
 
-pub(super) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {
     let mut command = program::command("qemu-img");
     program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), context)
         .map(drop)
@@ -108,7 +127,7 @@ pub(super) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Resul
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's files";
     let total = source.metadata().doing(what)?.len();
-    Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's disk", total)?;
+    Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's file", total)?;
     let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
     while done < total {
         context.check()?;
@@ -132,7 +151,7 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
 
 /// Refuses the folder of a snapshot from which no machine could start.
 pub(super) fn check_snapshot(folder: &Path) -> Result<(), Problem> {
-    records::open_regular_file(&folder.join(RAW_DISK)).doing("read the machine's disk")?;
+    layers::Disk::open(folder).doing("read the machine's disk")?;
     check_kernel(folder).map(drop)
 }
 
@@ -145,6 +164,13 @@ fn check_kernel(volume: &Path) -> Result<bool, Problem> {
             .map_err(invalid)?;
     }
     Ok(has_kernel)
+}
+
+/// Whether a qcow2 disk has the version 3, which can store dirty bitmaps.
+pub(super) fn stores_bitmaps(path: &Path) -> Result<bool, Problem> {
+    let mut version = [0; 4];
+    let read = records::open_regular_file(path).and_then(|file| file.read_exact_at(&mut version, 4));
+    read.doing("read the machine's disk").map(|()| 3 <= u32::from_be_bytes(version))
 }
 
 /// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.

@@ -4,12 +4,13 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IoSlice, Read};
 use std::mem::MaybeUninit;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
 
 use log_format::event::Problem;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{
     self, AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAddrUnix, SocketFlags,
     SocketType,
@@ -26,6 +27,11 @@ const MAX_EVENTS: usize = 1_000;
 
 pub(super) struct Qmp(BufReader<UnixStream>);
 
+/// The items of an answer that is a list.
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
 /// Connects to a socket of QEMU. `patience` is the timeout of each read and write.
 pub(super) fn open(path: &Path, patience: Duration) -> io::Result<UnixStream> {
     let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
@@ -41,7 +47,11 @@ pub(super) fn open(path: &Path, patience: Duration) -> io::Result<UnixStream> {
 impl Qmp {
     /// Connects to a machine's QMP socket. `patience` is the timeout of each read and write.
     pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
-        let mut qmp = Self(BufReader::new(open(&folder.join(SOCKET), patience).doing("reach QEMU")?));
+        Self::connect_to(&folder.join(SOCKET), patience)
+    }
+
+    pub(super) fn connect_to(socket: &Path, patience: Duration) -> Result<Self, Problem> {
+        let mut qmp = Self(BufReader::new(open(socket, patience).doing("reach QEMU")?));
         qmp.ask("qmp_capabilities", json!({}))?;
         Ok(qmp)
     }
@@ -50,29 +60,42 @@ impl Qmp {
         self.exchange(command, arguments, None)
     }
 
+    /// Waits until QEMU has sent an event since its last answer, but no longer than `limit`.
+    pub(super) fn wait_for_event(&mut self, limit: Duration) {
+        if self.0.buffer().is_empty() {
+            let limit = Timespec::try_from(limit).unwrap_or_default();
+            let _event_or_late = poll(&mut [PollFd::new(self.0.get_ref(), PollFlags::IN)], Some(&limit));
+        }
+    }
+
     /// Passes QEMU the descriptor of a file that it may not open itself, and returns the path by
     /// which QEMU can use it.
     pub(super) fn pass_file(&mut self, file: &File) -> Result<String, Problem> {
-        let set = self.exchange("add-fd", json!({}), Some(file))?;
+        let set = self.exchange("add-fd", json!({}), Some(file.as_fd()))?;
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
     /// Passes QEMU a descriptor, which a later command takes by this name.
-    pub(super) fn name_file(&mut self, name: &str, file: &File) -> Result<(), Problem> {
-        self.exchange("getfd", json!({"fdname": name}), Some(file)).map(drop)
+    pub(super) fn name_file(&mut self, name: &str, file: &impl AsFd) -> Result<(), Problem> {
+        self.exchange("getfd", json!({"fdname": name}), Some(file.as_fd())).map(drop)
     }
 
     /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
     /// exits, which keeps their disk space in use. A disk in use has its own descriptor.
     pub(super) fn close_passed_files(&mut self) -> Result<(), Problem> {
         let sets = self.ask("query-fdsets", json!({}))?;
-        for set in sets.as_array().into_iter().flatten().filter(|set| set.pointer("/fds/0").is_some()) {
+        for set in items(&sets).filter(|set| set.pointer("/fds/0").is_some()) {
             self.ask("remove-fd", json!({"fdset-id": set.get("fdset-id")}))?;
         }
         Ok(())
     }
 
-    fn exchange(&mut self, command: &str, arguments: Value, file: Option<&File>) -> Result<Value, Problem> {
+    fn exchange(
+        &mut self,
+        command: &str,
+        arguments: Value,
+        file: Option<BorrowedFd<'_>>,
+    ) -> Result<Value, Problem> {
         let what = format!("ask QEMU for {command}");
         self.send(&json!({"execute": command, "arguments": arguments}), file).doing(&what)?;
         for _ in 0..MAX_EVENTS {
@@ -89,9 +112,9 @@ impl Qmp {
         Err(failed(format!("QEMU does not answer {command}")))
     }
 
-    fn send(&self, message: &Value, file: Option<&File>) -> io::Result<()> {
+    fn send(&self, message: &Value, file: Option<BorrowedFd<'_>>) -> io::Result<()> {
         let line = format!("{message}\n");
-        let files: Vec<_> = file.iter().map(AsFd::as_fd).collect();
+        let files = Vec::from_iter(file);
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut control = SendAncillaryBuffer::new(&mut space);
         if !files.is_empty() {

@@ -2,7 +2,6 @@
 //! has one end of a pair of sockets in its place.
 
 use std::fs::File;
-use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 
 use log_format::event::Problem;
@@ -29,7 +28,7 @@ impl Line {
             .ok_or_else(|| invalid("another session has the serial console; leave that one first"))?;
         let (socket, far) = UnixStream::pair().doing("open the serial console")?;
         let mut qmp = machine.connect()?;
-        qmp.name_file("serial", &File::from(OwnedFd::from(far)))?;
+        qmp.name_file("serial", &far)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});
         qmp.ask("chardev-change", backend("socket", json!({"addr": address, "server": false})))?;
         Ok(Self { socket, machine, _lock: lock })

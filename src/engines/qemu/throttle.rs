@@ -13,7 +13,12 @@ pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
     let (Some(machine), Some(limits)) = (Machine::find(place), Limits::read(place)) else { return Ok(()) };
     let (mut qmp, rate) = (machine.connect()?, limits.io_rate.unwrap_or(0));
     let disks = qmp.ask("query-block", json!({}))?;
-    let disk = disks.get(0).ok_or_else(|| failed("QEMU lists no disk of the machine"))?;
+    // The drives of the firmware and of an ISO are listed too.
+    let is_virtio =
+        |disk: &&Value| disk.get("qdev").and_then(Value::as_str).is_some_and(|path| path.contains("virtio"));
+    let disk = super::qmp::items(&disks)
+        .find(is_virtio)
+        .ok_or_else(|| failed("QEMU lists no disk of the machine"))?;
     let present = |name| disk.get("inserted").and_then(|node| node.get(name)).and_then(Value::as_u64);
     if ["bps_rd", "bps_wr"].map(present) == [Some(rate); 2] {
         return Ok(());

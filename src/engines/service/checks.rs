@@ -56,9 +56,10 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
             Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
         }
-        // Pools, archives and repositories validate their own values; the others are only numbers.
+        // Pools, archives, repositories and moves check their own values; the others are numbers.
         EngineRequest::Version
         | EngineRequest::Archive(_)
+        | EngineRequest::Migration(_)
         | EngineRequest::Repository(..)
         | EngineRequest::ShutDown
         | EngineRequest::Survey
@@ -80,7 +81,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     }
 }
 
-fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
+pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     if !is_valid_name(&definition.name, MAX_HOST_NAME, "-") {
         let name = quoted(&definition.name);
         return Err(invalid(format!(

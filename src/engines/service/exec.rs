@@ -22,6 +22,7 @@ use rustix::termios::{Action, OptionalActions, tcflow, tcgetattr, tcsetattr};
 use super::Service;
 use super::session::Session;
 use super::test_boot::is_test_boot;
+use crate::engine::InstanceDir;
 use crate::lxc::attach::{self, Attached, Ending, RunningContainer, Streams};
 use crate::lxc::hang_up::HANG_UP_GRACE;
 use crate::lxc::invocation::Invocation;
@@ -29,12 +30,29 @@ use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, invalid};
 
 impl Service {
+    pub(super) fn is_machine(&self, vps: VpsId) -> Result<bool, Problem> {
+        Ok(self.pools.find_volume(vps)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
+    }
+
+    /// The folder of a virtual machine that a user may enter.
+    pub(super) fn machine(&self, vps: VpsId) -> Result<InstanceDir, Problem> {
+        match self.places.of(vps) {
+            _ if !self.is_machine(vps)? => Err(invalid("the server is no virtual machine of this host")),
+            place if is_test_boot(&place) => {
+                Err(invalid("the server runs only for a test boot, which cannot be entered"))
+            }
+            place => Ok(place),
+        }
+    }
+
     pub(super) fn exec(&self, vps: VpsId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
         let place = self.places.of(vps);
         let Some(container) = RunningContainer::find(&place)? else {
-            let engine = self.pools.find_volume(vps)?.map(|(store, _)| store.kind().engine());
-            if exec.command.is_empty() && engine == Some(EngineKind::Qemu) {
-                return super::serial::serve(&place, session).map(|()| 0);
+            if self.is_machine(vps)? {
+                return match exec.command.is_empty() {
+                    true => super::serial::serve(&self.machine(vps)?, session).map(|()| 0),
+                    false => super::agent::exec(&self.machine(vps)?, exec, session),
+                };
             }
             self.container_volume(vps)?;
             return Err(invalid("the server does not run; start it first"));

@@ -37,8 +37,7 @@ use crate::stores::CallContext;
 const MAX_PATH_BYTES: usize = 4_095;
 /// The most levels of folders in a copy.
 const MAX_DEPTH: usize = 100;
-const MACHINES_NOT_SUPPORTED: &str =
-    "commands and files work only with containers; reach a virtual machine over SSH or its serial console";
+const MACHINES_NOT_SUPPORTED: &str = "single files cannot be read from a copy of a virtual machine; restore it as another server, and copy them from there";
 
 impl Service {
     pub(super) fn download(
@@ -55,6 +54,9 @@ impl Service {
             let snapshot =
                 session.cancelling(|context| self.open_snapshot(&pool, (file.vps, point), context))?;
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
+        }
+        if self.is_machine(file.vps)? {
+            return super::agent::files::download(&self.machine(file.vps)?, file, session);
         }
         let place = self.places.of(file.vps);
         let files = self.guest_files(&place)?;
@@ -86,8 +88,11 @@ impl Service {
     }
 
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<(), Problem> {
-        let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
         checked_path(&file.path)?;
+        if self.is_machine(file.vps)? {
+            return super::agent::files::upload(&self.machine(file.vps)?, file, session);
+        }
+        let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
         let epoch = self.fences.epoch(file.vps)?;
         plan::check_target(&self.guest_files(&place)?, file)?;
         session.cancelling(|context| {

@@ -119,26 +119,35 @@ impl Service {
         definition: &RunConfig,
     ) -> Result<(), Problem> {
         self.filters.follow(place, definition)?;
-        if guest.has_live_changes(definition) {
-            restore_mac(place, guest)?;
-            bridges::ensure_all(definition.addresses())?;
-            guest.reconfigure(definition)?;
-            tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
-            record_bridges(place, Some(definition))?;
-            // Only now does the filter stop passing the addresses that the server has lost.
-            self.filters.follow(place, definition)?;
+        if !guest.has_live_changes(definition) {
+            return Ok(());
         }
-        Ok(())
+        // A machine keeps the cards that it was started with.
+        if definition.engine == EngineKind::Qemu {
+            return guest.reconfigure(definition);
+        }
+        restore_mac(place, guest)?;
+        bridges::ensure_all(definition.addresses())?;
+        guest.reconfigure(definition)?;
+        tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
+        record_bridges(place, Some(definition))?;
+        // Only now does the filter stop passing the addresses that the server has lost.
+        self.filters.follow(place, definition)
     }
 
     fn update_files(&self, place: &InstanceDir, definition: &RunConfig) {
-        if definition.engine != EngineKind::Lxc {
-            return;
-        }
-        match self.pools.get(&definition.pool).and_then(|store| store.volume(place.vps)) {
-            Ok(Some(volume)) => lxc::update_files(place, &volume, definition),
-            Ok(None) => {}
-            Err(problem) => tracing::warn!(vps = %place.vps, "cannot update a server's files: {problem}"),
+        let update = |volume: Option<std::path::PathBuf>| match (volume, definition.engine) {
+            (Some(volume), EngineKind::Lxc) => {
+                lxc::update_files(place, &volume, definition);
+                Ok(())
+            }
+            (Some(volume), EngineKind::Qemu) => crate::qemu::iso::remove_if_ejected(&volume, definition),
+            (None, _) => Ok(()),
+        };
+        if let Err(problem) =
+            self.pools.get(&definition.pool).and_then(|store| store.volume(place.vps)).and_then(update)
+        {
+            tracing::warn!(vps = %place.vps, "cannot update a server's files: {problem}");
         }
     }
 

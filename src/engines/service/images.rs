@@ -1,10 +1,12 @@
 //! Keeps unpacked images as snapshots, makes drafts from them, and carries them between pools.
 
+use std::cell::OnceCell;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use engine_protocol::Contents;
+use engine_protocol::session::MAX_BODY;
 use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::{ImageId, VpsId};
 
@@ -16,7 +18,9 @@ use crate::engine::VolumeSource;
 use crate::images::export::{Import, export};
 use crate::images::{self, Base};
 use crate::problem::{IoContext, invalid, missing, quoted};
-use crate::stores::{CallContext, VolumeStore};
+use crate::qemu::iso;
+use crate::records;
+use crate::stores::{CallContext, ISO, VolumeStore};
 
 /// The draft of a new server.
 pub(super) struct Draft {
@@ -34,8 +38,15 @@ impl Service {
         source: &str,
         context: &CallContext,
     ) -> Result<u64, Problem> {
-        let store = self.container_store(pool)?;
+        let store = self.pools.get(pool)?;
         let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
+        if store.kind().engine() == EngineKind::Qemu {
+            if !has_image(store.as_ref(), image)? {
+                let file = self.user.open_image(Path::new(source))?;
+                self.store_image(image, pool, context, |draft| iso::import(file, draft, context))?;
+            }
+            return Ok(open_iso(store.as_ref(), image)?.metadata().doing("read the ISO")?.len());
+        }
         if has_image(store.as_ref(), image)? {
             return images::measure(self.open_image(image, pool, context)?.path(), context);
         }
@@ -48,7 +59,12 @@ impl Service {
     }
 
     pub(super) fn export_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        let context = CallContext::default();
+        let (store, context) = (self.pools.get(pool)?, CallContext::default());
+        if store.kind().engine() == EngineKind::Qemu {
+            let mut file = io::BufReader::with_capacity(MAX_BODY, open_iso(store.as_ref(), image)?);
+            session.accept()?;
+            return io::copy(&mut file, &mut { session }).map(drop).doing("send the ISO");
+        }
         let copy = self.open_image(image, pool, &context)?;
         session.accept()?;
         export(copy.path(), session, &context)
@@ -56,13 +72,16 @@ impl Service {
 
     /// Receives an image. A second import of the same image waits for the first one.
     pub(super) fn import_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
-        let (store, context) = (self.container_store(pool)?, CallContext::default());
+        let (store, context) = (self.pools.get(pool)?, CallContext::default());
         session.accept()?;
         let lock = self.locks.take(image.snapshot().0, LockKind::Volume, &context)?;
         if has_image(store.as_ref(), image)? {
             drop(lock);
             // The data is read to its end, so that the sender sees no broken connection.
             return io::copy(&mut session.input(), &mut io::sink()).map(drop).doing("receive the image");
+        }
+        if store.kind().engine() == EngineKind::Qemu {
+            return self.store_image(image, pool, &context, |draft| iso::receive(session.input(), draft));
         }
         let import = Import::begin(session.input())?;
         self.make_room_for(pool, import.announced_bytes(), &context)?;
@@ -86,15 +105,15 @@ impl Service {
         let from_image = |folder| Draft { folder, is_from_image: true };
         if store.kind().engine() == EngineKind::Lxc {
             images::check(source)?;
-            if let Contents::Added(image) = source.contents {
-                let folder = store.draft_from_image(vps, image.snapshot(), context);
-                return folder
-                    .map(from_image)
-                    .map_err(|problem| missing_image_problem(problem, *image, pool));
-            }
-            if let Some(base) = Base::of_volume(source, context)? {
-                return self.draft_from_cache(vps, pool, base, context).map(from_image);
-            }
+        }
+        if let Contents::Added(image) = source.contents {
+            let folder = store.draft_from_image(vps, image.snapshot(), context);
+            return folder.map(from_image).map_err(|problem| missing_image_problem(problem, *image, pool));
+        }
+        if store.kind().engine() == EngineKind::Lxc
+            && let Some(base) = Base::of_volume(source, context)?
+        {
+            return self.draft_from_cache(vps, pool, base, context).map(from_image);
         }
         let from =
             if let Contents::Point { of, point } = source.contents { Some((*of, *point)) } else { None };
@@ -129,21 +148,18 @@ impl Service {
         pool: &str,
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
-        self.container_store(pool)?;
         self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, image.snapshot(), context))
             .map_err(|problem| missing_image_problem(problem, image, pool))
     }
+}
 
-    fn container_store(&self, pool: &str) -> Result<Arc<dyn VolumeStore>, Problem> {
-        let store = self.pools.get(pool)?;
-        if store.kind().engine() == EngineKind::Lxc {
-            return Ok(store);
-        }
-        Err(invalid(format!(
-            "the pool {} holds virtual machines; an added image needs a pool of btrfs or ZFS",
-            quoted(pool)
-        )))
-    }
+fn open_iso(store: &dyn VolumeStore, image: ImageId) -> Result<File, Problem> {
+    let ((id, point), file) = (image.snapshot(), OnceCell::new());
+    store.read_snapshot(id, point, &|folder| {
+        file.get_or_init(|| records::open_regular_file(&folder.join(ISO)).doing("read the ISO"));
+        Ok(())
+    })?;
+    file.into_inner().unwrap_or_else(|| Err(missing("the pool does not have the ISO")))
 }
 
 fn has_image(store: &dyn VolumeStore, image: ImageId) -> Result<bool, Problem> {

@@ -8,7 +8,7 @@ use log_format::ids::VpsId;
 
 use super::Service;
 use super::session::{CUT_CHECK_INTERVAL, Session};
-use crate::lxc::console::ConsoleReader;
+use crate::console::ConsoleReader;
 use crate::problem::{IoContext, missing};
 
 impl Service {

@@ -1,6 +1,7 @@
 //! The handlers of the engine service's requests.
 
 use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use log_format::ids::{PointId, VpsId};
 use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
-use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, runs};
+use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, migration, runs};
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
@@ -90,6 +91,7 @@ impl Service {
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
             EngineRequest::Repository(access, request) => self.execute_in(&access, request, context),
+            EngineRequest::Migration(request) => self.execute_migration_request(request, context),
         }
     }
 
@@ -173,6 +175,7 @@ impl Service {
         let _lock = self.lock(fence, LockKind::Power, context)?;
         self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
         let place = self.places.of(fence.vps);
+        migration::take_back(&place, fence)?;
         if is_test_boot(&place) {
             end_test_boot(&place)?;
         }
@@ -188,7 +191,7 @@ impl Service {
     }
 
     /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
-    fn take_over_deadlines(&self, vps: VpsId) {
+    pub(super) fn take_over_deadlines(&self, vps: VpsId) {
         if self.leases.has_deadline(vps)
             && let Err(problem) = self.deadlines.follow()
         {
@@ -208,6 +211,7 @@ impl Service {
         let place = self.places.of(fence.vps);
         let guest = guest(&place).filter(|_| !is_test_boot(&place));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        migration::take_back(&place, fence)?;
         let limited = self.change_limits(&place, definition);
         self.repair(&place, guest.as_ref(), definition).and(limited)?;
         self.take_over_deadlines(fence.vps);
@@ -215,6 +219,19 @@ impl Service {
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
+        let place = self.places.of(fence.vps);
+        self.boot_with(fence, definition, |volume| {
+            engine(definition.engine).start(&place, definition, volume)
+        })
+    }
+
+    /// Prepares the host for a server, and calls `start` with the folder of its volume.
+    pub(super) fn boot_with(
+        &self,
+        fence: Fence,
+        definition: &RunConfig,
+        start: impl FnOnce(&Path) -> Result<Box<dyn Guest>, Problem>,
+    ) -> Result<Box<dyn Guest>, Problem> {
         let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
         // Record how the last run has ended, before the start removes its log.
         self.runs.record(&place);
@@ -238,12 +255,13 @@ impl Service {
         let _starting = self.filters.prepare(&place, definition)?;
         let began = since_boot();
         records::remove(&place.folder.join(lxc::log::FILE)).doing("remove the log of the last run")?;
-        let started = engine(definition.engine).start(&place, definition, &volume);
+        let started = start(&volume);
         if !is_test_boot(&place) {
             self.runs.record_start(&place, began);
         }
         let guest = started.map_err(|problem| PortFiles(&place.folder).explain(problem))?;
         limits::warn_of(&place, limits::apply(&place));
+        self.places.update_dhcp(&place);
         if let Err(problem) = health::record_bridges(&place, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }
@@ -253,6 +271,7 @@ impl Service {
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
+        migration::take_back(&self.places.of(fence.vps), fence)?;
         self.stop_locked(&self.places.of(fence.vps), grace).map(EngineResponse::Stopped)
     }
 
@@ -263,6 +282,7 @@ impl Service {
         let stop = guest(place).map(|guest| guest.stop(grace)).transpose()?;
         self.runs.forget(place);
         clean_up(place);
+        self.places.update_dhcp(place);
         Ok(stop)
     }
 
@@ -290,6 +310,7 @@ impl Service {
         kill()?;
         self.runs.forget(&place);
         clean_up(&place);
+        self.places.update_dhcp(&place);
         records::remove(&place.folder).doing("remove the server's definition")?;
         // Remove only the volume that this service has made or started: a pool from another host
         // may hold another volume of the same server.

@@ -26,10 +26,10 @@ use self::oom::OomKills;
 use super::test_boot::is_test_boot;
 use super::{InstanceDirs, guest};
 use crate::engine::{Guest, InstanceDir, MainProcess};
-use crate::lxc::{self, console};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::records::{self, held};
+use crate::{console, lxc};
 
 /// The file in a server's folder that holds the boot's id and the server's [`History`].
 const FILE: &str = "runs.json";

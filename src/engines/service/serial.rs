@@ -10,10 +10,9 @@ use engine_protocol::session::Frame;
 use log_format::event::Problem;
 
 use super::session::Session;
-use super::test_boot::is_test_boot;
+use crate::console;
 use crate::engine::InstanceDir;
-use crate::lxc::console;
-use crate::problem::{IoContext, invalid};
+use crate::problem::IoContext;
 use crate::qemu::serial::Line;
 
 /// Ctrl-], with which a user leaves.
@@ -25,9 +24,6 @@ const SILENCE: Duration = Duration::from_secs(2);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
-    if is_test_boot(place) {
-        return Err(invalid("the server runs only for a test boot, which has no console"));
-    }
     let line = Line::open(place)?;
     line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).doing("open the serial console")?;
     line.socket.set_read_timeout(Some(SILENCE)).doing("open the serial console")?;

@@ -53,6 +53,11 @@ fn run(service: &Arc<Service>, request: SessionRequest, session: &Session) -> Re
         SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
         SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
+        SessionRequest::Screen(vps) => super::screen::serve(&service.machine(vps)?, session).map(done),
+        SessionRequest::SetPassword(vps, word) => {
+            super::agent::set_password(&service.machine(vps)?, &word).map(done)
+        }
+        SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
         SessionRequest::Archive(request) => service.serve_archive(request, session).map(done),
         SessionRequest::Repository(access, request) => {
             service.serve_repository(&access, request, session).map(done)
@@ -90,6 +95,17 @@ impl Session {
 
     pub(crate) fn input(&self) -> Input<'_> {
         Input { session: self, unread: io::Cursor::default(), has_ended: false }
+    }
+
+    /// Whether a frame can be read, or comes within `limit`.
+    pub(super) fn has_input(&self, limit: Duration) -> bool {
+        poll(&mut [PollFd::new(&self.socket, PollFlags::IN)], Timespec::try_from(limit).ok().as_ref())
+            == Ok(1)
+    }
+
+    /// Makes a read or a write of an accepted session fail after this time.
+    pub(super) fn set_timeout(&self, limit: Duration) -> io::Result<()> {
+        self.socket.set_read_timeout(Some(limit)).and(self.socket.set_write_timeout(Some(limit)))
     }
 
     pub(crate) fn is_cut(&self) -> bool {

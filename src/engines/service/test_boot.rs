@@ -10,8 +10,8 @@ use log_format::ids::VpsId;
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
+use crate::console;
 use crate::engine::{Guest, InstanceDir};
-use crate::lxc::console;
 use crate::network::sip::Reply;
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;

@@ -1,14 +1,16 @@
 //! The store `qcow2`: a volume is a folder with a disk image, on any file system.
 //!
-//! A snapshot is a copy of that folder with the disk as a sparse raw file. So it depends on no
-//! other file, two of them are compared block by block, and no image from another host is ever
-//! parsed.
+//! A snapshot is a copy of that folder with the disk as a sparse raw file, or as [`layers`] of such
+//! files. So no image from another host is ever parsed.
 
+pub(crate) mod extents;
+pub(crate) mod layers;
+mod nbd;
 pub(super) mod stream;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Read, Write};
+use std::io::{BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use engine_protocol::bytes_in_words;
@@ -16,19 +18,22 @@ use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 
+use self::layers::Disk;
 use super::files::{self, failed};
 use super::inbox::Key;
 use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, Content, CopyDisk, DISK, Guid, Inbox, Incoming, RAW_DISK, ReadFolder, Snapshot,
-    StreamHeader, VolumeSize, VolumeStore,
+    CallContext, Capacity, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK,
+    ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
 
 /// The name of the folder in a snapshot that has the volume's files.
 const FILES_DIR: &str = "files";
 /// The name of the file with a snapshot's guid and its number among the server's snapshots.
 const LABEL_FILE: &str = "label";
+/// The name of the file that says why a snapshot had to read its whole disk.
+const REMARK_FILE: &str = "remark";
 /// A stream is passed on in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -62,24 +67,59 @@ impl Qcow2 {
     }
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
-    fn check_room(&self, disk: &Path, copies: u64, context: &CallContext) -> Result<(), Problem> {
-        // The file's size says little, since a disk may be compressed or preallocated.
-        let mut measure = command("qemu-img");
-        measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
-        let said = program::run(&mut measure, context).unwrap_or_default();
-        let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
+    /// `bytes` are those of the changes; `None`: it takes the whole disk.
+    fn check_room(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+        let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;
-        let copied = data.unwrap_or_else(|| files::allocated(disk)).saturating_mul(copies);
         let (need, free) = (copied.saturating_add(pool.reserve_bytes()), pool.free_bytes);
         if need <= free {
             return Ok(());
         }
         let (free, need) = (bytes_in_words(free), bytes_in_words(need));
         let detail = format!(
-            "the pool has {free} free, and a snapshot of this disk needs about {need} while it is taken; \
+            "the pool has {free} free, and a snapshot of this disk needs about {need}; \
              make room in the pool"
         );
         Err(Problem::new(ProblemCode::NoSpace, detail))
+    }
+
+    /// Has the engine copy the volume's disk into the snapshot that is being made in `folder`.
+    fn copy_disk(
+        &self,
+        (vps, guid): (VpsId, Guid),
+        (disk, folder): (&Path, &Path),
+        copy: CopyDisk<'_>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        let (target, files) = (folder.join(RAW_DISK), folder.join(FILES_DIR));
+        let admit = |bytes| self.check_room(disk, bytes, context);
+        let mut earlier = Vec::from_iter(self.snapshots(vps)?.into_iter().rev());
+        // Each further round follows the removal of one of the earlier snapshots.
+        loop {
+            let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
+            let (since, changes) =
+                match copy(&DiskOrder { target: &target, guid, earlier: &guids, admit: &admit })? {
+                    Copied::Changes(since, changes) => (since, changes),
+                    Copied::Whole(reason) => {
+                        reason.map_or(Ok(()), |text| {
+                            files::replace(&folder.join(REMARK_FILE), text.as_bytes())
+                        })?;
+                        return files::rename(&target, &files.join(RAW_DISK));
+                    }
+                };
+            let base = earlier.iter().find(|snapshot| snapshot.guid == since).map(|base| (vps, base.point));
+            let base = self.tree.point(base.ok_or_else(|| no_volume(vps))?);
+            let extend = || {
+                let length = fs::metadata(&target)?.len();
+                fs::rename(&target, layers::begin(&files)?)?;
+                Disk::open(&base.join(FILES_DIR))?.extend(&files, (&changes, length), context)
+            };
+            match extend() {
+                Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != since),
+                result => return result.map_err(failed("write the snapshot")),
+            }
+            files::remove(&files.join(layers::FOLDER))?;
+        }
     }
 
     fn commit(&self, folder: &Path, key: Key, guid: Guid) -> Result<(), Problem> {
@@ -126,8 +166,16 @@ impl VolumeStore for Qcow2 {
         files::make_folder(&draft)?;
         if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
             copy_small_files(&source, &draft, context)?;
-            if source.join(RAW_DISK).exists() {
+            if layers::is_layered(&source) {
+                nbd::write(&Disk::open(&source).map_err(failed("read the snapshot"))?, &draft, context)?;
+            } else if source.join(RAW_DISK).exists() {
                 convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
+            }
+            let mut own = self.snapshots(vps)?.into_iter().filter(|_| draft.join(DISK).exists());
+            if let Some(snapshot) = own.find(|own| Some((vps, own.point)) == from) {
+                let mut add = command("qemu-img");
+                add.args(["bitmap", "--add", "-f", "qcow2"]).arg(draft.join(DISK));
+                program::run(add.arg(bitmap_name(snapshot.guid)), context)?;
             }
             // Check that the snapshot still exists: if it was dropped meanwhile, files may be
             // missing.
@@ -148,7 +196,7 @@ impl VolumeStore for Qcow2 {
         &self,
         vps: VpsId,
         point: PointId,
-        running: Option<CopyDisk<'_>>,
+        copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _guard = self.inbox().reserve(vps, point, context)?;
@@ -157,20 +205,28 @@ impl VolumeStore for Qcow2 {
         }
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         self.tree.with_staging_path((vps, point), |folder| {
-            let (target, copy) = (folder.join(FILES_DIR), folder.join(DISK));
+            let (target, disk, guid) = (folder.join(FILES_DIR), volume.join(DISK), files::random()?);
             files::make_folder(&target)?;
-            copy_small_files(&volume, &target, context)?;
-            if volume.join(DISK).exists() {
-                self.check_room(&volume.join(DISK), if running.is_some() { 2 } else { 1 }, context)?;
-                let disk = match running {
-                    Some(copy_disk) => copy_disk(&copy).map(|()| copy.clone())?,
-                    None => volume.join(DISK),
-                };
-                convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
-                files::remove(&copy)?;
+            // An ISO never changes, so it is shared and not copied.
+            if fs::symlink_metadata(volume.join(ISO)).is_ok_and(|found| found.is_file()) {
+                layers::link_or_copy(&volume.join(ISO), &target.join(ISO), context)
+                    .map_err(failed("keep the ISO"))?;
             }
-            self.commit(folder, (vps, point), files::random()?)
+            copy_small_files(&volume, &target, context)?;
+            match copy {
+                _ if !disk.exists() => {}
+                Some(copy) => self.copy_disk((vps, guid), (&disk, folder), copy, context)?,
+                None => {
+                    self.check_room(&disk, None, context)?;
+                    convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
+                }
+            }
+            self.commit(folder, (vps, point), guid)
         })
+    }
+
+    fn remark(&self, vps: VpsId, point: PointId) -> Option<String> {
+        fs::read_to_string(self.tree.point((vps, point)).join(REMARK_FILE)).ok()
     }
 
     fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
@@ -193,16 +249,8 @@ impl VolumeStore for Qcow2 {
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        if header.base.is_none() {
-            return allocated(&self.files(header.vps, header.snapshot)?);
-        }
-        let mut scale = ByteCounter(0);
-        self.send(header, &mut scale, context).map(|()| scale.0)
-    }
-
-    /// An incremental snapshot starts as a copy of its base, so it needs the base's size too.
-    fn overhead(&self, header: &StreamHeader) -> Result<u64, Problem> {
-        self.base(header)?.map_or(Ok(0), |base| allocated(&base))
+        let (folder, base) = (self.files(header.vps, header.snapshot)?, self.base(header)?);
+        stream::estimate(&folder, base.as_deref(), context).map_err(failed("read the snapshot"))
     }
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
@@ -251,6 +299,30 @@ impl VolumeStore for Qcow2 {
     }
 }
 
+/// The name of the dirty bitmap that records what a disk has written since this snapshot.
+pub(crate) fn bitmap_name(guid: Guid) -> String {
+    format!("since-{}", data_encoding::HEXLOWER.encode(&guid))
+}
+
+/// The room that a copy of a qcow2 disk takes. The file's size says little, since a disk may be
+/// compressed or preallocated.
+pub(crate) fn data_bytes(disk: &Path, context: &CallContext) -> u64 {
+    let mut measure = command("qemu-img");
+    measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
+    let said = program::run(&mut measure, context).unwrap_or_default();
+    let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
+    data.unwrap_or_else(|| files::allocated(disk))
+}
+
+/// Copies the folder of a snapshot into an empty one, with the disk as one raw file.
+pub(crate) fn flatten(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
+    let disk = Disk::open(from).map_err(failed("read the snapshot"))?;
+    Capacity::of(to)?.admit("a copy of the disk", extents::bytes(&disk.extents))?;
+    copy_small_files(from, to, context)?;
+    let copied = File::create_new(to.join(RAW_DISK)).and_then(|file| disk.copy_to(&file, |_| true, context));
+    copied.map_err(failed("copy the disk"))
+}
+
 /// Converts a disk; each side is a format and a path.
 pub(crate) fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Result<(), Problem> {
     let total = files::allocated(from.1);
@@ -262,9 +334,10 @@ pub(crate) fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallCont
     .map(drop)
 }
 
-/// Copies the plain files beside the disk.
+/// Copies the plain files beside the disk that `to` lacks.
 fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
-    for name in files::names(from)?.iter().filter(|name| ![DISK, RAW_DISK].contains(&name.as_str())) {
+    let is_wanted = |name: &&String| ![DISK, RAW_DISK].contains(&name.as_str()) && !to.join(name).exists();
+    for name in files::names(from)?.iter().filter(is_wanted) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
             true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, context),
             false => Ok(()),
@@ -282,18 +355,4 @@ fn sync(folder: &Path) -> Result<(), Problem> {
 
 fn allocated(folder: &Path) -> Result<u64, Problem> {
     Ok(files::names(folder)?.iter().map(|name| files::allocated(&folder.join(name))).sum())
-}
-
-/// A writer that only counts bytes.
-struct ByteCounter(u64);
-
-impl Write for ByteCounter {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0 += bytes.len() as u64;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

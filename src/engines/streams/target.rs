@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use engine_protocol::bytes_in_words;
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::{Problem, ProblemCode, StoreKind};
 
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, CANCELLED_BY_TARGET};
@@ -24,6 +24,9 @@ const SAMPLE_BYTES: u64 = 32 << 20;
 /// Above this speed, a little over 1 Gbit/s, sending bytes again is as fast as resuming from a
 /// spool.
 const FAST_BYTES_A_SECOND: u64 = 150_000_000;
+/// Changes to a disk up to this size get no spool, which would double their writes. An interrupted
+/// transfer of them begins again.
+const MAX_UNSPOOLED_BYTES: u64 = 16 << 20;
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     let (vps, point) = (part.request.fence.vps, part.request.point);
@@ -74,7 +77,7 @@ fn receive_stream(
     path: &Path,
 ) -> io::Result<()> {
     let pool = part.store.capacity().map_err(io::Error::other)?;
-    let spare = spare_bytes(part, header, pool, plan.estimate).map_err(io::Error::other)?;
+    let spare = spare_bytes(pool, plan.estimate).map_err(io::Error::other)?;
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {
@@ -91,13 +94,16 @@ fn receive_stream(
         return Err(frame::out_of_turn());
     }
     spool.rewind()?;
+    let is_small_change = part.store.kind() == StoreKind::Qcow2
+        && header.base.is_some()
+        && plan.estimate <= MAX_UNSPOOLED_BYTES;
     let mut inflow = IncomingStream {
         part,
         spool,
         pool,
         to_replay: hasher.count(),
         // The spool gets half of the spare space; the rest stays for the running servers.
-        to_spool: spare / 2,
+        to_spool: if is_small_change { 0 } else { spare / 2 },
         fetched: (0, Duration::ZERO),
         hasher,
         piece: Vec::new(),
@@ -130,13 +136,7 @@ fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
 
 /// The bytes beyond the pool's reserve that stay free after the snapshot is received. Fails if it
 /// does not fit.
-fn spare_bytes(
-    part: &TransferContext<'_>,
-    header: &StreamHeader,
-    pool: Capacity,
-    estimate: u64,
-) -> Result<u64, Problem> {
-    let estimate = estimate.saturating_add(part.store.overhead(header)?);
+fn spare_bytes(pool: Capacity, estimate: u64) -> Result<u64, Problem> {
     let need = estimate.saturating_add(estimate / 5);
     pool.spare_bytes().checked_sub(need).ok_or_else(|| {
         let [free, need, reserve] = [pool.free_bytes, need, pool.reserve_bytes()].map(bytes_in_words);

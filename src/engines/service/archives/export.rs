@@ -9,7 +9,7 @@ use crate::problem::{failed, invalid, quoted};
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, engine};
-use crate::stores::CallContext;
+use crate::stores::{CallContext, flatten, layers};
 
 /// How the id of an export's temporary snapshot begins, so that no cluster adopts one.
 const TEMPORARY_PREFIX: [u8; 8] = *b"exported";
@@ -60,10 +60,17 @@ impl Service {
     ) -> Result<(), Problem> {
         let (store, vps) = (self.pools.get(pool)?, manifest.id);
         match store.kind() {
-            // A draft would be a second copy of the disk.
-            StoreKind::Qcow2 => {
-                store.read_snapshot(vps, point, &|folder| self.send_archive(folder, manifest, session))
-            }
+            StoreKind::Qcow2 => store.read_snapshot(vps, point, &|folder| {
+                if !layers::is_layered(folder) {
+                    return self.send_archive(folder, manifest, session);
+                }
+                let copy = session.cancelling(|context| {
+                    let copy =
+                        self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
+                    flatten(folder, copy.path(), context).map(|()| copy)
+                })?;
+                self.send_archive(copy.path(), manifest, session)
+            }),
             // The draft shares the snapshot's data, and stays whole if the snapshot is dropped.
             StoreKind::Btrfs | StoreKind::Zfs => {
                 let copy = session.cancelling(|context| self.open_snapshot(pool, (vps, point), context))?;

@@ -9,8 +9,8 @@ use log_format::event::Problem;
 
 use super::history::Run;
 use super::{Entry, Runs};
+use crate::console::{TAIL_BYTES, last_lines_of};
 use crate::engine::{Guest, InstanceDir, Pause};
-use crate::lxc::console::{TAIL_BYTES, last_lines_of};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::qemu::events::{Event, Events};
@@ -38,7 +38,7 @@ pub(super) fn follow(
                 Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
                 Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
-                    let _a_full_disk_costs_only_the_log = crate::lxc::console::append(&place.folder, &bytes);
+                    let _a_full_disk_costs_only_the_log = crate::console::append(&place.folder, &bytes);
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }

@@ -12,13 +12,17 @@ use std::path::Path;
 
 use rustix::fs::{FallocateFlags, SeekFrom};
 
+use super::extents::{self, Extent};
+use super::layers::{self, Disk};
 use crate::stores::tree::bad_stream;
-use crate::stores::{CallContext, files};
+use crate::stores::{CallContext, RAW_DISK, files};
 
 /// The unit of comparison: a cluster of qcow2.
 const BLOCK_BYTES: u64 = 64 << 10;
 /// A file is copied in pieces of this size, between which the call can be cancelled.
 const COPY_STEP_BYTES: u64 = 16 << 20;
+/// Up to so many bytes, what two disks have in different layers is sent without a look at the base.
+const MAX_UNCOMPARED_BYTES: u64 = 64 << 20;
 const MAX_FILES: usize = 32;
 const MAX_NAME: u64 = 64;
 /// Maximum length of a file: 64 TiB.
@@ -38,35 +42,68 @@ fn read_u64(input: &mut dyn BufRead) -> io::Result<u64> {
 }
 
 /// Opens all files of a snapshot, so that they stay readable if the snapshot is dropped.
-fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, File>> {
+fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, Disk>> {
     let Some(folder) = folder else { return Ok(BTreeMap::new()) };
-    let names = files::names(folder).map_err(io::Error::other)?;
-    let opened =
-        names.into_iter().map(|name| File::open(folder.join(&name)).map(|file| (name, file))).collect();
+    let open = |name: String| match name.as_str() {
+        layers::FOLDER => Ok((RAW_DISK.to_owned(), Disk::open(folder)?)),
+        _ => Disk::of_file(folder.join(&name)).map(|file| (name, file)),
+    };
+    let opened = files::names(folder).map_err(io::Error::other)?.into_iter().map(open).collect();
     // A snapshot is renamed before its files are removed. So if the folder is still there, the list
     // was complete.
     fs::metadata(folder).and(opened)
 }
 
 /// The first offset at or after `offset` that is not in a hole of the sparse file.
-fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
+pub(super) fn next_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
     match rustix::fs::seek(file, SeekFrom::Data(offset)) {
         Err(rustix::io::Errno::NXIO) => Ok(None),
         found => Ok(Some(found?)),
     }
 }
 
-/// Reads a block of a file, and fills the part beyond the file's end with zeros.
-fn read_block(file: Option<&File>, offset: u64, block: &mut [u8]) -> io::Result<()> {
-    let mut filled = 0;
-    while let (Some(file), Some(rest @ [_, ..])) = (file, block.get_mut(filled..)) {
-        match file.read_at(rest, offset + filled as u64)? {
-            0 => break,
-            count => filled += count,
-        }
+/// A file of a snapshot, beside the base's file of the same name.
+struct Pair<'a> {
+    new: &'a Disk,
+    /// The base's file, if its blocks are to be compared with those of the new one.
+    old: Option<&'a Disk>,
+    /// The ranges in which the two may differ.
+    ranges: Vec<Extent<()>>,
+    /// Whether all of these ranges are sent.
+    is_certain: bool,
+}
+
+impl<'a> Pair<'a> {
+    fn new(new: &'a Disk, old: Option<&'a Disk>) -> Self {
+        let ranges = new.differences(old);
+        let is_certain = old.is_some_and(|old| new.shares_layer_with(old))
+            && extents::bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
+        Self { new, old: old.filter(|_| !is_certain), ranges, is_certain }
     }
-    block.split_at_mut(filled).1.fill(0);
-    Ok(())
+
+    /// Calls `take` with the offset and the bytes of each block that the stream must carry.
+    fn for_each_block(
+        &self,
+        context: &CallContext,
+        mut take: impl FnMut(u64, &[u8]) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (mut new, mut old, mut offset) = (Vec::new(), Vec::new(), 0);
+        while let Some((range, ())) = extents::from(&self.ranges, offset).first() {
+            offset = offset.max(range.start - range.start % BLOCK_BYTES);
+            let count = BLOCK_BYTES.min(self.new.length - offset);
+            new.resize(count as usize, 0);
+            old.resize(count as usize, 0);
+            self.new.read(offset, &mut new)?;
+            self.old.map_or(Ok(()), |base| base.read(offset, &mut old))?;
+            if self.is_certain || new != old {
+                take(offset, &new)?;
+            }
+            offset += count;
+            context.check().map_err(io::Error::other)?;
+            context.report(offset, Some(self.new.length));
+        }
+        Ok(())
+    }
 }
 
 /// Writes the files of `folder` to `out` as a stream, leaving out the blocks that equal `base`.
@@ -76,35 +113,77 @@ pub(super) fn write(
     out: &mut dyn Write,
     context: &CallContext,
 ) -> io::Result<()> {
-    let (mut new, mut old) = (Vec::new(), Vec::new());
     let base = open_all(base)?;
     for (name, file) in open_all(Some(folder))? {
-        let before = base.get(&name);
-        let length = file.metadata()?.len();
-        write_record(out, b'F', length, name.len() as u64)?;
+        write_record(out, b'F', file.length, name.len() as u64)?;
         out.write_all(name.as_bytes())?;
-        let mut offset = 0;
-        loop {
-            let in_base = before.map(|before| next_data(before, offset)).transpose()?.flatten();
-            let next = next_data(&file, offset)?.into_iter().chain(in_base).min();
-            let Some(next) = next.filter(|next| *next < length) else { break };
-            offset = next - next % BLOCK_BYTES;
-            let count = BLOCK_BYTES.min(length - offset);
-            for (block, source) in [(&mut new, Some(&file)), (&mut old, before)] {
-                block.resize(count as usize, 0);
-                read_block(source, offset, block)?;
-            }
-            if new != old {
-                let has_data = new.iter().any(|byte| *byte != 0);
-                write_record(out, if has_data { b'D' } else { b'Z' }, offset, count)?;
-                out.write_all(if has_data { &new } else { &[] })?;
-            }
-            offset += count;
-            context.check().map_err(io::Error::other)?;
-            context.report(offset, Some(length));
-        }
+        Pair::new(&file, base.get(&name)).for_each_block(context, |offset, block| {
+            let has_data = block.iter().any(|byte| *byte != 0);
+            write_record(out, if has_data { b'D' } else { b'Z' }, offset, block.len() as u64)?;
+            out.write_all(if has_data { block } else { &[] })
+        })?;
     }
     out.flush()
+}
+
+/// The bytes of data in the stream that [`write()`] would make.
+pub(super) fn estimate(folder: &Path, base: Option<&Path>, context: &CallContext) -> io::Result<u64> {
+    let (base, mut bytes) = (open_all(base)?, 0);
+    for (name, file) in open_all(Some(folder))? {
+        let pair = Pair::new(&file, base.get(&name));
+        if pair.old.is_none() {
+            bytes += extents::bytes(&pair.ranges);
+            continue;
+        }
+        pair.for_each_block(context, |_, block| {
+            bytes += if block.iter().any(|byte| *byte != 0) { block.len() as u64 } else { 0 };
+            Ok(())
+        })?;
+    }
+    Ok(bytes)
+}
+
+/// A file that is being received.
+struct Arriving {
+    file: File,
+    length: u64,
+    /// For the machine's disk: that of the base, and the changes so far. The file is a new layer.
+    layered: Option<(Disk, Vec<Extent<bool>>)>,
+}
+
+impl Arriving {
+    fn begin(path: &Path, length: u64, base: Option<Disk>, context: &CallContext) -> io::Result<Self> {
+        let (file, layered) = match (base, path.parent().filter(|_| path.ends_with(RAW_DISK))) {
+            (Some(base), Some(folder)) => {
+                (File::create_new(layers::begin(folder)?)?, Some((base, Vec::new())))
+            }
+            (base, _) => {
+                let file = File::create_new(path)?;
+                base.map_or(Ok(()), |base| base.copy_to(&file, |_| true, context))?;
+                (file, None)
+            }
+        };
+        file.set_len(length).map(|()| Self { file, length, layered })
+    }
+
+    fn write(&mut self, offset: u64, block: &[u8], has_data: bool) -> io::Result<()> {
+        let count = block.len() as u64;
+        if let Some((_, changes)) = &mut self.layered {
+            if changes.last().is_some_and(|(last, _)| offset < last.end)
+                || extents::MAX_EXTENTS <= changes.len()
+            {
+                return Err(refuse("its records are out of order, or too many"));
+            }
+            extents::push(changes, (offset..offset + count, has_data));
+        }
+        let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+        if has_data
+            || (self.layered.is_none() && rustix::fs::fallocate(&self.file, hole, offset, count).is_err())
+        {
+            self.file.write_all_at(block, offset)?;
+        }
+        Ok(())
+    }
 }
 
 /// Fills an empty folder from a stream.
@@ -114,45 +193,41 @@ pub(super) fn read(
     base: Option<&Path>,
     context: &CallContext,
 ) -> io::Result<()> {
-    let (mut made, mut block) = (Vec::new(), Vec::new());
-    let base = open_all(base)?;
+    let (mut made, mut block, mut base) = (Vec::<Arriving>::new(), Vec::new(), open_all(base)?);
     while let Some(&letter) = input.fill_buf()?.first() {
         input.consume(1);
-        let (first, count) = (read_u64(input)?, read_u64(input)?);
-        match (letter, made.last()) {
-            (b'F', _) if made.len() < MAX_FILES && first <= MAX_LENGTH && count <= MAX_NAME => {
+        let (first, count, has_room) = (read_u64(input)?, read_u64(input)?, made.len() < MAX_FILES);
+        match (letter, made.last_mut()) {
+            (b'F', _) if has_room && first <= MAX_LENGTH && count <= MAX_NAME => {
                 let mut name = vec![0; count as usize];
                 input.read_exact(&mut name)?;
                 let name = String::from_utf8(name).ok().filter(|name| is_safe_file_name(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
-                let file = File::create_new(folder.join(&name))?;
-                if let Some(before) = base.get(&name) {
-                    copy(before, &file, context)?;
-                }
-                file.set_len(first)?;
-                made.push((file, first));
+                made.push(Arriving::begin(&folder.join(&name), first, base.remove(&name), context)?);
             }
-            (b'D' | b'Z', Some((file, length)))
-                if count <= BLOCK_BYTES && first.saturating_add(count) <= *length =>
+            (b'D' | b'Z', Some(file))
+                if count <= BLOCK_BYTES && first.saturating_add(count) <= file.length =>
             {
                 block.clear();
                 block.resize(count as usize, 0);
-                let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
                 if letter == b'D' {
                     input.read_exact(&mut block)?;
-                } else if rustix::fs::fallocate(file, hole, first, count).is_ok() {
-                    continue;
                 }
-                file.write_all_at(&block, first)?;
+                file.write(first, &block, letter == b'D')?;
             }
             _ => return Err(refuse("a record is unknown or out of bounds")),
         }
     }
-    Ok(())
+    if layers::is_layered(folder) && folder.join(RAW_DISK).exists() {
+        return Err(refuse("it holds two disks"));
+    }
+    let mut layered = made.into_iter().filter_map(|file| Some((file.layered?, file.length)));
+    layered.try_for_each(|((base, changes), length)| base.extend(folder, (&changes, length), context))
 }
 
 fn is_safe_file_name(name: &str) -> bool {
-    name.starts_with(|first: char| first.is_ascii_alphanumeric())
+    name != layers::FOLDER
+        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
 use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
 
@@ -183,6 +184,13 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     for part in ["pbx1\nonce\n", "10.9.0.53", "default via 10.9.0.254", " 2G\n1"] {
         assert!(told.contains(part), "{part}: {told}");
     }
+    crate::host::wait_until("the agent answers", || host.open(crate::session::script(1, "true")).is_ok());
+    let word = Password("another word".to_owned());
+    host.session(SessionRequest::SetPassword(vps(1), word), b"").bytes();
+    assert_eq!(over_ssh(&host, "10.9.0.1", &is_password.replace("a word for root", "another word")), "1");
+    let as_user =
+        Exec { command: vec!["whoami".to_owned()], user: Some("daemon".to_owned()), ..Exec::default() };
+    assert_eq!(host.session(SessionRequest::Exec(vps(1), as_user), b"").text(), "daemon\n");
     let unchanging = "cat ran /etc/ssh/ssh_host_ed25519_key.pub";
     let before = over_ssh(&host, "10.9.0.1", unchanging);
     assert!(host.stop(1, 300).unwrap().is_graceful);

@@ -68,7 +68,7 @@ fn host_with_small_pool() -> (Host, RunConfig) {
         password: None,
         setup: GuestSetup::default(),
     });
-    host.refuses_session(script(1, "true"), ProblemCode::Invalid, "only with containers");
+    host.refuses_session(script(1, "true"), ProblemCode::Invalid, "start it first");
     let definition = RunConfig { pool, ..host.definition(1) };
     (host, definition)
 }
@@ -105,8 +105,12 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
     host.ok(EngineRequest::Start(fence(1), definition.clone()));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     let restore = check(&host, |needs| needs.definition = definition);
-    leave(&host, 3 * DATA_BYTES);
-    host.refuses(EngineRequest::Snapshot(fence(1), point(2)), ProblemCode::NoSpace, "while it is taken");
+    leave(&host, 5 * DATA_BYTES / 2);
+    host.refuses(
+        EngineRequest::Snapshot(fence(1), point(2)),
+        ProblemCode::NoSpace,
+        "a snapshot of this disk",
+    );
     host.ok(restore.clone());
     leave(&host, 2 * DATA_BYTES);
     host.refuses(restore, ProblemCode::NoSpace, "make room");

@@ -255,8 +255,16 @@ impl Host {
 
     /// The process in a PID file of a server.
     pub(crate) fn process(&self, number: u8, file: &str) -> String {
-        let folder = self.client.directory().join("servers").join(vps(number).to_string());
-        fs::read_to_string(folder.join(file)).unwrap().trim().to_owned()
+        fs::read_to_string(self.folder(number).join(file)).unwrap().trim().to_owned()
+    }
+
+    /// The folder in which a server is defined.
+    pub(crate) fn folder(&self, number: u8) -> PathBuf {
+        self.client.directory().join("servers").join(vps(number).to_string())
+    }
+
+    pub(crate) fn service_id(&self) -> String {
+        self.service.as_ref().unwrap().id().to_string()
     }
 
     /// The output of a script among the cgroups, in which `$0` is a running container's name.

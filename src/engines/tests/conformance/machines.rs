@@ -33,7 +33,7 @@ printf flushed >/dev/vda; sync
 poweroff -f
 "#;
 /// Answers SIP over UDP, which busybox cannot.
-const ANSWER: &str = r#"#include <netinet/in.h>
+pub(crate) const ANSWER: &str = r#"#include <netinet/in.h>
 int main(void) {
     struct sockaddr_in6 peer = {AF_INET6, htons(5060)};
     int fd = socket(AF_INET6, SOCK_DGRAM, 0);
@@ -47,7 +47,7 @@ int main(void) {
 const ROUTER: &str = "ip link add name eth0 type veth peer name router netns $0
     nsenter --net --target $0 ip link set router master br9 up; ip link set eth0 up
     ip address add 10.9.0.254/24 dev eth0; ip address add fd09::fe/64 dev eth0 nodad; cat";
-const PACK: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
+pub(crate) const PACK: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
 cp "$0/vmlinuz" .; cp -r "$0/modules" root; printf %s "$1" >root/init; chmod +x root/init
 printf 'SIP/2.0 200 OK\r\n' >root/response; printf %s "$2" | cc -static -x c -o root/answer -
 (cd root; find . | cpio --quiet -o -H newc) >initrd; chmod a+r vmlinuz initrd"#;

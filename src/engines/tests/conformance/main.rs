@@ -4,6 +4,8 @@
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
 
+mod agent;
+mod bitmaps;
 mod bridges;
 mod capacity;
 mod cards;
@@ -25,6 +27,7 @@ mod layout;
 mod leases;
 mod limits;
 mod machines;
+mod migration;
 mod nat;
 #[path = "../../../../tests/not_run.rs"]
 mod not_run;
@@ -37,6 +40,8 @@ mod rollback;
 mod service;
 mod session;
 mod sip_reports;
+#[path = "../../../../tests/small_machine.rs"]
+mod small_machine;
 mod templates;
 mod versions;
 mod virtualization;

@@ -80,9 +80,9 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
         sh(&format!("cp {} /mnt/instant", host.volume().join(DISK).display()));
         host.write(&host.volume(), 0, b"later");
         let work = CallContext::default();
-        let mut copy = |path: &std::path::Path| {
-            sh(&format!("cp /mnt/instant {}", path.display()));
-            Ok(())
+        let mut copy = |order: &engines::stores::DiskOrder<'_>| {
+            sh(&format!("qemu-img convert -O raw /mnt/instant {}", order.target.display()));
+            Ok(engines::stores::Copied::Whole(None))
         };
         host.store.snapshot(VPS, point(1), Some(&mut copy), &work).unwrap();
         host.assert_holds(1, &data);

@@ -14,7 +14,7 @@ use crate::records;
 const FILE: &str = "console.log";
 const OLDER_FILE: &str = "console.log.1";
 /// The size at which a file is full: `lxc.console.size`.
-pub(super) const FILE_BYTES: u64 = 1 << 20;
+pub(crate) const FILE_BYTES: u64 = 1 << 20;
 /// The beginning of the line that marks a start.
 const START_MARK: &str = "--- the server starts at ";
 /// How many bytes from the end of a server's output are searched for its last lines.
@@ -35,10 +35,7 @@ pub(crate) fn mark_start(folder: &Path) {
     let time = Timestamp::from_seconds(seconds).to_string().replace(".000000", "");
     let line = format!("{START_MARK}{time} ---\r\n");
     let append = || {
-        // LXC stops writing to a file that it finds larger than the limit.
-        if fs::metadata(&path).is_ok_and(|found| found.len() + line.len() as u64 + 2 >= FILE_BYTES) {
-            fs::rename(&path, folder.join(OLDER_FILE))?;
-        }
+        rotate(folder, line.len() + 2)?;
         let mut file = File::options().read(true).append(true).create(true).open(&path)?;
         let mut last_byte = [b'\n'];
         file.read_at(&mut last_byte, file.metadata()?.len().saturating_sub(1))?;
@@ -51,13 +48,16 @@ pub(crate) fn mark_start(folder: &Path) {
     }
 }
 
-/// Adds what a virtual machine has printed, and renames a full file as LXC does.
+/// Adds what a virtual machine has printed.
 pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
-    let path = folder.join(FILE);
-    if fs::metadata(&path).is_ok_and(|found| FILE_BYTES <= found.len() + bytes.len() as u64) {
-        fs::rename(&path, folder.join(OLDER_FILE))?;
-    }
-    File::options().append(true).create(true).open(path)?.write_all(bytes)
+    rotate(folder, bytes.len())?;
+    File::options().append(true).create(true).open(folder.join(FILE))?.write_all(bytes)
+}
+
+/// Renames a file that has no room for so many bytes. LXC stops writing to one that is too large.
+fn rotate(folder: &Path, bytes: usize) -> io::Result<()> {
+    let is_full = fs::metadata(folder.join(FILE)).is_ok_and(|found| FILE_BYTES <= found.len() + bytes as u64);
+    if is_full { fs::rename(folder.join(FILE), folder.join(OLDER_FILE)) } else { Ok(()) }
 }
 
 /// The end of what the container has printed since its last start.

@@ -1,0 +1,117 @@
+//! Tells virtual machines their IPv4 addresses on Palisade's own bridges: one dnsmasq for each
+//! bridge, which answers only their MAC addresses. Any other bridge leads to a network that may
+//! have a DHCP server of its own.
+//!
+//! Leases never end, so a machine keeps its address whatever happens to dnsmasq.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use engine_protocol::{NicConfig, RunConfig};
+use log_format::event::Problem;
+
+use super::bridges;
+use crate::guest::name_servers;
+use crate::problem::{IoContext, first_missing_program, missing};
+use crate::process::{Process, wait_for};
+use crate::records::{self, held};
+use crate::stores::{CallContext, program};
+
+/// The folder in the service's folder that has a folder for each bridge.
+const FOLDER: &str = "dhcp";
+const SETTINGS: &str = "dnsmasq.conf";
+const PID_FILE: &str = "dnsmasq.pid";
+/// Root, and the user without rights that dnsmasq becomes.
+const OWNERS: [u32; 2] = [0, 65_534];
+const END_TIMEOUT: Duration = Duration::from_secs(10);
+const COMMON_SETTINGS: &str =
+    "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-authoritative\nleasefile-ro\nno-ping\nquiet-dhcp\n";
+
+/// The first IPv4 address of each card that is on a bridge of Palisade's own, or on one that it
+/// would make.
+fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
+    let first = |card: &NicConfig| {
+        definition.addresses().find(|own| own.number == card.number && own.gateway.is_ipv4())
+    };
+    let own = definition.cards().filter_map(first).filter(|own| !own.awaits_bridge && own.vlan.is_none());
+    own.filter_map(|own| Some((own.bridge.as_deref()?, own))).filter(|(bridge, own)| {
+        let view = bridges::inspect_bridge(bridge, own.address, own.gateway);
+        view.is_ok_and(|view| {
+            matches!(view.interface, bridges::Interface::OwnBridge | bridges::Interface::Missing)
+        })
+    })
+}
+
+fn need_dnsmasq() -> Result<(), Problem> {
+    let lack = first_missing_program(&[("dnsmasq", "dnsmasq-base")]);
+    lack.map_or(Ok(()), |lack| {
+        Err(missing(format!("a virtual machine gets its address by DHCP, but {lack}")))
+    })
+}
+
+/// Fails if this machine would be served, and the host cannot do that.
+pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
+    served(definition).next().map_or(Ok(()), |_| need_dnsmasq())
+}
+
+/// Serves exactly the machines that `running` returns. dnsmasq outlives the service, as they do.
+pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>) -> Result<(), Problem> {
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let (_turn, home) = (held(&ONE_AT_A_TIME), directory.join(FOLDER));
+    let present = fs::read_dir(&home).into_iter().flatten().flatten();
+    let mut wanted = BTreeMap::from_iter(
+        present.filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),
+    );
+    for definition in running() {
+        for (bridge, own) in served(&definition) {
+            *wanted.entry(bridge.to_owned()).or_default() += &settings_of(&definition, own);
+        }
+    }
+    let outcomes =
+        Vec::from_iter(wanted.iter().map(|(bridge, hosts)| serve(&home.join(bridge), bridge, hosts)));
+    outcomes.into_iter().collect()
+}
+
+/// The lines for one card. An option without a value keeps dnsmasq from naming itself there.
+fn settings_of(definition: &RunConfig, own: &NicConfig) -> String {
+    let (mac, tag) = (own.mac, own.mac.to_string().replace(':', ""));
+    let is_default = definition.default_routes().any(|route| route == own);
+    let router = if is_default { format!(",{}", own.gateway) } else { String::new() };
+    let servers =
+        name_servers::of_guest(&definition.name_servers).into_iter().filter(|server| server.is_ipv4());
+    let servers: String = servers.map(|server| format!(",{server}")).collect();
+    let (address, name) = (own.address, &definition.name);
+    format!(
+        "dhcp-range={},static,{}\ndhcp-host={mac},id:*,set:{tag},{},infinite\ndhcp-option=tag:{tag},12,\"{name}\"\n\
+         dhcp-option=tag:{tag},option:router{router}\ndhcp-option=tag:{tag},option:dns-server{servers}\n",
+        address.network(),
+        address.netmask(),
+        address.addr(),
+    )
+}
+
+/// Starts, replaces or ends the dnsmasq of one bridge.
+fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
+    let (file, text) = (folder.join(SETTINGS), format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}"));
+    if let Some(server) = Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), &OWNERS) {
+        if fs::read_to_string(&file).is_ok_and(|found| found == text) {
+            return Ok(());
+        }
+        server.kill();
+        wait_for(END_TIMEOUT, || server.has_ended());
+    }
+    if hosts.is_empty() {
+        return records::remove(folder).doing("remove the settings of DHCP");
+    }
+    need_dnsmasq()?;
+    fs::create_dir_all(folder).doing("make a folder for DHCP")?;
+    records::provide(&file, text.as_bytes())?;
+    let mut command = program::command("dnsmasq");
+    command
+        .arg(format!("--conf-file={}", file.display()))
+        .arg(format!("--pid-file={}", folder.join(PID_FILE).display()));
+    program::run(&mut command, &CallContext::default()).map(drop)
+}

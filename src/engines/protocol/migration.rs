@@ -1,0 +1,61 @@
+//! Requests for a live move. docs/internals/machines.md has the order of events.
+
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::{Fence, RunConfig};
+
+/// A request to the target of a live move.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum MigrationRequest {
+    /// Fails with the reason if this machine could not go on in the pool with this name. It changes
+    /// nothing.
+    Check(String, Box<Hardware>),
+    /// Waits for the end of a [`MigrationSession::Receive`] of this epoch or the one before, and
+    /// removes a machine that has not run here. Answered by [`crate::EngineResponse::Arrived`].
+    Conclude(Fence),
+}
+
+/// A session of a live move. The host hands the data frames of each side to the other, unread.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum MigrationSession {
+    /// Sends the [`Hardware`] of a running machine, as JSON in one frame.
+    Describe(VpsId),
+    /// Sends a running machine. Once it has let the target go on, the machine stays paused here
+    /// until a start in a later epoch.
+    Send(Fence),
+    /// Receives a machine, and gives it the filter and the limits of these settings.
+    Receive(Fence, Box<RunConfig>),
+}
+
+impl MigrationSession {
+    /// The machine that moves.
+    pub const fn vps(&self) -> VpsId {
+        match self {
+            Self::Describe(vps) | Self::Send(Fence { vps, .. }) | Self::Receive(Fence { vps, .. }, _) => *vps,
+        }
+    }
+}
+
+/// What a running machine consists of. Its target has to build the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hardware {
+    /// The settings of the machine's start. Later changes have not reached its devices.
+    pub definition: RunConfig,
+    /// QEMU's name for the chipset in its version, such as `pc-q35-7.2`.
+    pub machine_type: String,
+    /// The major and the minor version of QEMU.
+    pub version: (u64, u64),
+    /// Whether the processor is emulated.
+    pub is_emulated: bool,
+    /// The maker of the processor, such as `GenuineIntel`.
+    pub vendor: String,
+    /// The features of the processor that the guest may use.
+    pub features: Vec<String>,
+    /// The size of the disk, as the guest sees it.
+    pub disk_bytes: u64,
+    /// The room that disk and files take in a pool.
+    pub data_bytes: u64,
+}

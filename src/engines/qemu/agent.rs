@@ -1,0 +1,188 @@
+//! QEMU's guest agent: a program in the machine that takes JSON on a serial port. Its answers are
+//! the guest's, so each is bounded in size and in time.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::Machine;
+use super::qmp::{self, items};
+use crate::engine::{Guest, InstanceDir};
+use crate::problem::{IoContext, failed, invalid, quoted};
+
+const SOCKET: &str = "agent.sock";
+/// The file in a machine's folder that exists while its file systems may be frozen.
+const FROZEN_MARKER: &str = "frozen";
+/// How long the agent may take for one answer.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The same before a snapshot, which can do without the agent.
+const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The longest answer: 16 MiB of output and as much of errors, in base64.
+const MAX_ANSWER_BYTES: u64 = 48 << 20;
+/// No JSON has this byte. It ends a half-read command, and marks the answer to `guest-sync-delimited`.
+const DELIMITER: u8 = 0xff;
+
+pub(super) fn arguments() -> [String; 6] {
+    let socket = format!("socket,id=agent,path={SOCKET},server=on,wait=off");
+    let port = "virtserialport,chardev=agent,name=org.qemu.guest_agent.0";
+    ["-chardev", &socket, "-device", "virtio-serial-pci,addr=0x1d", "-device", port].map(str::to_owned)
+}
+
+/// The agent of one run of a machine.
+pub(crate) struct Agent(Machine);
+
+impl Agent {
+    pub(crate) fn find(place: &InstanceDir) -> Result<Self, Problem> {
+        let machine =
+            Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
+        match is_listening(&machine)? {
+            Some(true) => Ok(Self(machine)),
+            Some(false) => Err(invalid(
+                "no guest agent runs in the machine; install qemu-guest-agent there, or use SSH or the serial console",
+            )),
+            None => {
+                Err(invalid("an earlier version has started the machine, without a guest agent; restart it"))
+            }
+        }
+    }
+
+    /// Sends a command. The inner error is the agent's refusal. The port takes one connection at a
+    /// time, so each command has its own.
+    pub(crate) fn ask(&self, command: &str, arguments: Value) -> Result<Result<Value, String>, Problem> {
+        let answer = Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments));
+        answer.doing("reach the guest agent")
+    }
+
+    /// Like [`Self::ask`], where a refusal is a problem.
+    pub(crate) fn order(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
+        self.ask(command, arguments)?.map_err(|why| refusal(&why))
+    }
+}
+
+pub(crate) fn refusal(why: &str) -> Problem {
+    invalid(format!("the guest agent refuses: {}", quoted(why.escape_debug())))
+}
+
+/// Whether a program in the guest has opened the agent's port; `None`: there is no such port.
+fn is_listening(machine: &Machine) -> Result<Option<bool>, Problem> {
+    let all = machine.ask("query-chardev", json!({}))?;
+    let port = items(&all).find(|one| one.get("label") == Some(&json!("agent")));
+    Ok(port.map(|port| port.get("frontend-open") == Some(&json!(true))))
+}
+
+/// A socket whose reads fail from a given time on, however the bytes trickle in.
+struct Timed(UnixStream, Instant);
+
+impl Read for Timed {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let late = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
+        let left = self.1.checked_duration_since(Instant::now()).filter(|left| !left.is_zero());
+        self.0.set_read_timeout(Some(left.ok_or_else(late)?))?;
+        self.0
+            .read(buffer)
+            .map_err(|error| if error.kind() == io::ErrorKind::WouldBlock { late() } else { error })
+    }
+}
+
+struct Line {
+    stream: BufReader<Timed>,
+    patience: Duration,
+}
+
+impl Line {
+    /// Connects, and skips what the agent still had to say to an earlier connection.
+    fn open(machine: &Machine, patience: Duration) -> io::Result<Self> {
+        if machine.has_ended() {
+            return Err(io::Error::other("the machine has ended"));
+        }
+        let socket = qmp::open(&machine.place.folder.join(SOCKET), patience)?;
+        (&socket).write_all(&[DELIMITER])?;
+        let mut line = Self { stream: BufReader::new(Timed(socket, Instant::now())), patience };
+        let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
+        line.send("guest-sync-delimited", json!({"id": id}))?;
+        // The deadline of the reads ends this loop.
+        loop {
+            line.stream.skip_until(DELIMITER)?;
+            if line.read()?.get("return") == Some(&json!(id)) {
+                return Ok(line);
+            }
+        }
+    }
+
+    fn send(&mut self, command: &str, arguments: Value) -> io::Result<()> {
+        let Timed(socket, deadline) = self.stream.get_mut();
+        *deadline = Instant::now() + self.patience;
+        socket.write_all(format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes())
+    }
+
+    /// The next line; null if it is no JSON.
+    fn read(&mut self) -> io::Result<Value> {
+        let mut line = Vec::new();
+        (&mut self.stream).take(MAX_ANSWER_BYTES).read_until(b'\n', &mut line)?;
+        if line.last() != Some(&b'\n') {
+            return Err(io::Error::other("its answer is cut off"));
+        }
+        Ok(serde_json::from_slice(line.rsplit(|byte| *byte == DELIMITER).next().unwrap_or_default())
+            .unwrap_or_default())
+    }
+
+    fn ask(&mut self, command: &str, arguments: Value) -> io::Result<Result<Value, String>> {
+        self.send(command, arguments)?;
+        let mut answer = self.read()?;
+        let refusal = answer.pointer("/error/desc").and_then(Value::as_str).unwrap_or("no answer").to_owned();
+        Ok(answer.get_mut("return").map(Value::take).ok_or(refusal))
+    }
+}
+
+/// Does `work` while the guest's file systems are flushed and frozen. Without an agent that does
+/// so, the disk is as after a power cut, which is better than no snapshot.
+pub(super) fn while_frozen(
+    machine: &Machine,
+    work: impl FnOnce() -> Result<(), Problem>,
+) -> Result<(), Problem> {
+    if is_listening(machine) != Ok(Some(true)) || machine.state().pause.is_some() {
+        return work();
+    }
+    let (marker, vps) = (machine.place.folder.join(FROZEN_MARKER), machine.place.vps);
+    let freeze = || {
+        let mut line = Line::open(machine, FREEZE_TIMEOUT)?;
+        fs::write(&marker, "")?;
+        // An agent that refuses has frozen nothing.
+        line.ask("guest-fsfreeze-freeze", json!({}))?
+            .map(drop)
+            .or_else(|why| fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug())))))
+    };
+    if let Err(error) = freeze() {
+        tracing::warn!(%vps, "the guest agent does not freeze the file systems for a snapshot: {error}");
+    }
+    work().and(thaw(machine))
+}
+
+/// Thaws the guest's file systems, if they may be frozen.
+pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
+    let marker = machine.place.folder.join(FROZEN_MARKER);
+    if !marker.exists() {
+        return Ok(());
+    }
+    if is_listening(machine) != Ok(Some(false)) {
+        let answer =
+            Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({})));
+        answer
+            .and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug()))))
+            .map_err(|error| {
+                failed(format!(
+                    "the guest agent does not thaw the machine's file systems: {error}; restart the machine"
+                ))
+            })?;
+    }
+    fs::remove_file(marker).doing("note that the machine is thawed")
+}
+
+/// Forgets the freeze of an earlier run.
+pub(super) fn forget(place: &InstanceDir) {
+    let _there_may_be_none = fs::remove_file(place.folder.join(FROZEN_MARKER));
+}

@@ -1,0 +1,59 @@
+//! The dirty bitmaps of a machine's disk. Each records what was written since one snapshot. QEMU
+//! stores them in the disk when it ends, and marks them as unusable until then.
+
+use std::path::Path;
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::copy::DISK_NODE;
+use super::jobs;
+use super::qmp::{Qmp, items};
+use crate::problem::IoContext;
+use crate::stores::{CallContext, Guid, bitmap_name, program};
+
+/// The most bitmaps that stay beside a new one. Older ones serve when newer snapshots are removed.
+const MAX_KEPT: usize = 3;
+/// The bytes of the disk for one bit: a cluster of qcow2.
+const GRANULARITY: u64 = 64 << 10;
+
+/// Removes the bitmaps that are of no use. Returns the newest of these snapshots that has one, with
+/// the bytes that were written since.
+pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
+    let all =
+        jobs::node(qmp, DISK_NODE)?.and_then(|node| node.get("dirty-bitmaps").cloned()).unwrap_or_default();
+    let written_since = |guid: &Guid| {
+        let own = items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
+        let is_sound =
+            own.get("recording") == Some(&json!(true)) && own.get("inconsistent") != Some(&json!(true));
+        Some((*guid, own.get("count")?.as_u64()?)).filter(|_| is_sound)
+    };
+    let kept = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
+    for name in items(&all).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
+        if kept.iter().all(|(guid, _)| bitmap_name(*guid) != name) {
+            qmp.ask("block-dirty-bitmap-remove", json!({"node": DISK_NODE, "name": name}))?;
+        }
+    }
+    Ok(kept.first().copied())
+}
+
+/// The action of a transaction that begins the bitmap of a new snapshot.
+pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
+    let data = json!({"node": DISK_NODE, "name": bitmap_name(guid), "granularity": GRANULARITY, "persistent": is_stored});
+    json!({"type": "block-dirty-bitmap-add", "data": data})
+}
+
+/// Removes the bitmaps that a killed QEMU has left in a disk, with which it could not grow.
+pub(super) fn remove_spoilt(disk: &Path) -> Result<(), Problem> {
+    let run = |words: &[&str], name: Option<&str>| {
+        let mut command = program::command("qemu-img");
+        program::run(command.args(words).args(["-f", "qcow2"]).arg(disk).args(name), &CallContext::default())
+    };
+    let told: Value =
+        serde_json::from_str(&run(&["info", "--output=json"], None)?).doing("read what qemu-img says")?;
+    let is_spoilt =
+        |bitmap: &&Value| bitmap.get("flags").into_iter().flat_map(items).any(|flag| flag == "in-use");
+    let spoilt = told.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_spoilt);
+    let mut names = spoilt.filter_map(|bitmap| bitmap.get("name")?.as_str());
+    names.try_for_each(|name| run(&["bitmap", "--remove"], Some(name)).map(drop))
+}

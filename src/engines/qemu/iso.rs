@@ -1,0 +1,79 @@
+//! The ISO of an installer. A machine has its own copy in its volume until that is ejected, so it
+//! needs no image on any host.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use engine_protocol::RunConfig;
+use log_format::event::{Problem, VpsOption};
+use serde_json::json;
+
+use super::qmp::items;
+use super::{Machine, image, jobs, raw_file_arguments};
+use crate::problem::{IoContext, invalid};
+use crate::records;
+use crate::stores::{CallContext, Capacity, ISO};
+
+/// The id of the drive, and the name of the block node with its ISO.
+const DRIVE: &str = "cdrom";
+const NODE: &str = "iso";
+/// Where the first volume descriptor has its signature, that of ISO 9660 or of UDF.
+const SIGNATURE_OFFSET: u64 = 0x8001;
+const SIGNATURES: [[u8; 5]; 2] = [*b"CD001", *b"BEA01"];
+
+/// Copies a user's ISO into a draft, and returns its size.
+pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<u64, Problem> {
+    let (mut signature, bytes) = ([0; 5], file.metadata().doing("read the ISO")?.len());
+    if file.read_exact_at(&mut signature, SIGNATURE_OFFSET).is_err() || !SIGNATURES.contains(&signature) {
+        return Err(invalid("the file is no ISO; give the image of a CD or a DVD, unpacked"));
+    }
+    image::copy(file, &draft.join(ISO), context).map(|()| bytes)
+}
+
+/// Writes the ISO of another pool into a draft. It leaves the pool its reserve.
+pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem> {
+    let (pool, what) = (Capacity::of(draft)?, "receive the ISO");
+    let mut file = File::create_new(draft.join(ISO)).doing(what)?;
+    pool.admit("the ISO", io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).doing(what)?)
+}
+
+pub(super) fn is_inserted(definition: &RunConfig) -> bool {
+    VpsOption::iso(&definition.options).is_some()
+}
+
+/// QEMU's arguments for the drive. It comes second in the order of booting, so the installer
+/// starts only while the disk cannot.
+pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<String>, Problem> {
+    if !is_inserted(definition) {
+        return remove_if_ejected(volume, definition).map(|()| Vec::new());
+    }
+    let (mut device, mut arguments) = (format!("ide-cd,id={DRIVE},bus=ide.0,bootindex=2"), Vec::new());
+    // A machine that arrives by a live move has the drive of its start, which may be empty by now.
+    if records::open_regular_file(&volume.join(ISO)).is_ok() {
+        arguments.extend(raw_file_arguments(NODE, &volume.join(ISO), true)?);
+        device += &format!(",drive={NODE}");
+    }
+    arguments.extend(["-device", &device, "-boot", "menu=on"].map(str::to_owned));
+    Ok(arguments)
+}
+
+pub(crate) fn remove_if_ejected(volume: &Path, definition: &RunConfig) -> Result<(), Problem> {
+    if is_inserted(definition) { Ok(()) } else { records::remove(&volume.join(ISO)).doing("remove the ISO") }
+}
+
+/// Whether QEMU has the ISO open, in the drive or after the guest has ejected it.
+pub(super) fn is_open(machine: &Machine) -> bool {
+    machine.connect().and_then(|mut qmp| jobs::node(&mut qmp, NODE)).is_ok_and(|node| node.is_some())
+}
+
+/// Takes the ISO out of the drive, even if the guest has locked that.
+pub(super) fn eject(machine: &Machine) -> Result<(), Problem> {
+    let mut qmp = machine.connect()?;
+    let drives = qmp.ask("query-block", json!({}))?;
+    if items(&drives).any(|drive| drive.pointer("/inserted/node-name") == Some(&json!(NODE))) {
+        qmp.ask("eject", json!({"id": DRIVE, "force": true}))?;
+    }
+    qmp.ask("blockdev-del", json!({"node-name": NODE})).map(drop)
+}

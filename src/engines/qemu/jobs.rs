@@ -1,0 +1,62 @@
+//! QEMU's block jobs. Each of ours writes to a block node that has the job's name.
+
+use std::time::Duration;
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::qmp::{Qmp, items};
+use crate::problem::failed;
+use crate::process::wait_for;
+
+/// The timeout for QMP commands during a job. QEMU answers late while it flushes to a busy disk.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A job, as QEMU has last described it.
+pub(super) struct Job(Value);
+
+impl Job {
+    pub(super) fn find(qmp: &mut Qmp, name: &str) -> Result<Option<Self>, Problem> {
+        let all = qmp.ask("query-jobs", json!({}))?;
+        Ok(items(&all).find(|job| job.get("id") == Some(&json!(name))).cloned().map(Self))
+    }
+
+    /// A job that must be there, and must not have failed.
+    pub(super) fn sound(qmp: &mut Qmp, name: &str) -> Result<Self, Problem> {
+        let job = Self::find(qmp, name)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
+        match job.0.get("error") {
+            Some(error) => Err(failed(format!("QEMU cannot copy the disk: {error}"))),
+            None => Ok(job),
+        }
+    }
+
+    pub(super) fn is(&self, status: &str) -> bool {
+        self.0.get("status").is_some_and(|own| own == status)
+    }
+
+    /// The bytes that are done, and all that it knows of.
+    pub(super) fn progress(&self) -> (u64, u64) {
+        let figure = |name| self.0.get(name).and_then(Value::as_u64).unwrap_or(0);
+        (figure("current-progress"), figure("total-progress"))
+    }
+}
+
+/// Ends the job with this name if there is one, and closes its target.
+pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Result<(), Problem> {
+    let ask = |command, arguments| connect()?.ask(command, arguments);
+    if Job::find(&mut connect()?, name)?.is_some() {
+        let _concluded_already = ask("job-cancel", json!({"id": name}));
+        let found = || connect().and_then(|mut qmp| Job::find(&mut qmp, name)).ok().flatten();
+        wait_for(TIMEOUT, || found().is_none_or(|job| job.is("concluded")));
+        ask("job-dismiss", json!({"id": name}))?;
+    }
+    if node(&mut connect()?, name)?.is_some() {
+        ask("blockdev-del", json!({"node-name": name}))?;
+    }
+    connect()?.close_passed_files()
+}
+
+pub(super) fn node(qmp: &mut Qmp, name: &str) -> Result<Option<Value>, Problem> {
+    let nodes = qmp.ask("query-named-block-nodes", json!({"flat": true}))?;
+    Ok(items(&nodes).find(|node| node.get("node-name") == Some(&json!(name))).cloned())
+}

@@ -1,0 +1,260 @@
+//! Drives the two QEMUs of a live move. The disk is mirrored over NBD, and then the memory is
+//! migrated. Each QEMU gets its connections as sockets, so neither listens on a network.
+
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::copy::DISK_NODE;
+use super::jobs::{self, Job};
+use super::qmp::Qmp;
+use super::{Machine, status};
+use crate::engine::{Guest, InstanceDir};
+use crate::problem::{IoContext, failed, invalid};
+use crate::process::{millis, wait_for};
+use crate::records;
+use crate::wire::ShortPath;
+
+/// The QMP socket that a move keeps to itself, so that it never waits for another connection.
+pub(super) const SOCKET: &str = "migration.sock";
+const DISK_SOCKET: &str = "mirror.sock";
+const JOB: &str = "mirror";
+/// How long QEMU is left alone while it sends no event.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause that QEMU aims at first, in milliseconds, and the longest that it may aim at. The aim
+/// doubles with every few passes over the memory that do not reach it.
+const PAUSE_MILLIS: (u64, u64) = (10, 2_000);
+const PASSES_PER_DOUBLING: u64 = 3;
+const MAX_PASSES: u64 = 40;
+/// A move is given up when its machine has stood still for so long.
+const MAX_PAUSE: Duration = Duration::from_secs(20);
+/// A mirror is given up when it has copied this many times the disk's size, and a gigabyte more.
+const MAX_DISK_COPIES: u64 = 3;
+/// In bytes a second: more than any link carries.
+const NO_LIMIT: u64 = 1 << 40;
+
+/// A file in a machine's folder that says how far a live move has come. It holds the move's epoch.
+#[derive(Clone, Copy)]
+pub(crate) enum Mark {
+    /// At the source: the target may run the machine.
+    HandedOver,
+    /// At the target: the machine has not been seen to run here.
+    Arriving,
+    /// At the target: it has run here.
+    Arrived,
+}
+
+impl Mark {
+    pub(crate) fn path(self, place: &InstanceDir) -> PathBuf {
+        place.folder.join(match self {
+            Self::HandedOver => "handed-over.json",
+            Self::Arriving => "arriving.json",
+            Self::Arrived => "arrived.json",
+        })
+    }
+}
+
+/// Whether a paused machine must stay so, since the other host of its move may run it.
+pub(super) fn is_held(place: &InstanceDir) -> bool {
+    [Mark::HandedOver, Mark::Arriving].iter().any(|mark| mark.path(place).exists())
+}
+
+/// One of the two QEMUs.
+pub(crate) struct Side {
+    machine: Machine,
+    qmp: Qmp,
+}
+
+/// Is called again and again while a side waits, and fails if the move is to be given up.
+pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
+
+impl Side {
+    fn open(place: &InstanceDir, capabilities: &[&str]) -> Result<Self, Problem> {
+        let machine = Machine::find(place).ok_or_else(|| invalid("the machine does not run"))?;
+        let mut qmp = Qmp::connect_to(&place.folder.join(SOCKET), jobs::TIMEOUT)?;
+        let all = Vec::from_iter(capabilities.iter().map(|name| json!({"capability": name, "state": true})));
+        qmp.ask("migrate-set-capabilities", json!({"capabilities": all}))?;
+        Ok(Self { machine, qmp })
+    }
+
+    pub(crate) fn source(place: &InstanceDir) -> Result<Self, Problem> {
+        if is_held(place) {
+            return Err(invalid("an earlier attempt has handed the machine over"));
+        }
+        let mut side = Self::open(place, &["events", "pause-before-switchover"])?;
+        match status(&mut side.qmp)?.as_str() {
+            "running" => Ok(side),
+            other => Err(invalid(format!("the machine is paused ({other})"))),
+        }
+    }
+
+    /// The QEMU that waits for a machine, with the connection to its disk. It reads the machine's
+    /// memory from `memory`.
+    pub(crate) fn target(place: &InstanceDir, memory: &UnixStream) -> Result<(Self, UnixStream), Problem> {
+        let (mut side, what) = (Self::open(place, &["events"])?, "open the disk for the mirror");
+        let path = ShortPath::to(&place.folder.join(DISK_SOCKET)).doing(what)?;
+        let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).doing(what)?;
+        side.qmp.name_file(JOB, &listener)?;
+        side.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
+        side.qmp.ask(
+            "block-export-add",
+            json!({"type": "nbd", "id": JOB, "node-name": DISK_NODE, "writable": true}),
+        )?;
+        side.qmp.name_file("memory", memory)?;
+        side.qmp.ask("migrate-incoming", json!({"uri": "fd:memory"}))?;
+        Ok((side, UnixStream::connect(&path).doing(what)?))
+    }
+
+    /// Copies the disk, and returns when the target has it. The mirror then follows the guest.
+    pub(crate) fn mirror_disk(
+        &mut self,
+        socket: UnixStream,
+        disk_bytes: u64,
+        check: Check<'_>,
+    ) -> Result<(), Problem> {
+        self.qmp.name_file(JOB, &socket)?;
+        drop(socket);
+        let server = json!({"type": "fd", "str": JOB});
+        self.qmp.ask(
+            "blockdev-add",
+            json!({"driver": "nbd", "node-name": JOB, "server": server, "export": DISK_NODE}),
+        )?;
+        let job =
+            json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
+        self.qmp.ask("blockdev-mirror", job)?;
+        self.until(check, |qmp| {
+            let job = Job::sound(qmp, JOB)?;
+            if MAX_DISK_COPIES * disk_bytes + (1 << 30) < job.progress().0 {
+                return Err(failed("the machine writes to its disk faster than that can be copied"));
+            }
+            Ok(job.is("ready"))
+        })
+    }
+
+    /// Copies the memory. When it returns, the machine has been paused since the returned time, and
+    /// all of it is on its way.
+    pub(crate) fn send_memory(&mut self, socket: UnixStream, check: Check<'_>) -> Result<Instant, Problem> {
+        self.qmp.name_file("memory", &socket)?;
+        drop(socket);
+        let mut aim = PAUSE_MILLIS.0;
+        self.qmp.ask("migrate-set-parameters", json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}))?;
+        self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
+        self.until(check, |qmp| {
+            let told = progress(qmp)?;
+            let passes = told.pointer("/ram/dirty-sync-count").and_then(Value::as_u64).unwrap_or(0);
+            let wanted = PAUSE_MILLIS.1.min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
+            if has_status(&told, "pre-switchover") {
+                return Ok(true);
+            } else if MAX_PASSES < passes {
+                return Err(failed("the machine changes its memory faster than that can be copied"));
+            } else if std::mem::replace(&mut aim, wanted) != wanted {
+                qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
+            }
+            Job::sound(qmp, JOB).map(|_| false)
+        })?;
+        let paused = Instant::now();
+        let check = || check().and(check_pause(paused));
+        // A mirror that is ready ends on this command with all writes at its target.
+        self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
+        self.until(&check, |qmp| Ok(Job::sound(qmp, JOB)?.is("concluded")))?;
+        self.qmp.ask("migrate-continue", json!({"state": "pre-switchover"}))?;
+        self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed"))).map(|()| paused)
+    }
+
+    /// Waits until the target has the whole machine, which is paused.
+    pub(crate) fn await_machine(&mut self, check: Check<'_>) -> Result<(), Problem> {
+        self.until(check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+    }
+
+    pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {
+        self.qmp.ask("nbd-server-stop", json!({})).map(drop)
+    }
+
+    /// Lets the machine that has arrived run.
+    pub(crate) fn go_on(&mut self) -> Result<(), Problem> {
+        self.qmp.ask("cont", json!({}))?;
+        let _done_again_by_the_start = self.machine.announce();
+        Ok(())
+    }
+
+    fn until(
+        &mut self,
+        check: Check<'_>,
+        mut is_reached: impl FnMut(&mut Qmp) -> Result<bool, Problem>,
+    ) -> Result<(), Problem> {
+        // QEMU closes its socket a moment before it ends.
+        let explained = |problem| match wait_for(POLL_INTERVAL, || self.machine.has_ended()) {
+            true => failed("QEMU has ended during the move"),
+            false => problem,
+        };
+        while !is_reached(&mut self.qmp).map_err(explained)? {
+            check()?;
+            self.qmp.wait_for_event(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+}
+
+/// Fails once a machine has stood still for too long.
+pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
+    let is_long = MAX_PAUSE < since.elapsed();
+    if is_long {
+        Err(failed(format!("the machine stood still for {} ms", millis(since.elapsed()))))
+    } else {
+        Ok(())
+    }
+}
+
+/// What QEMU says of a migration that has not failed.
+fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
+    let told = qmp.ask("query-migrate", json!({}))?;
+    if has_status(&told, "failed") || has_status(&told, "cancelled") {
+        let why = told.get("error-desc").and_then(Value::as_str).unwrap_or("it names no cause");
+        return Err(failed(format!("QEMU cannot copy the memory: {why}")));
+    }
+    Ok(told)
+}
+
+fn has_status(told: &Value, status: &str) -> bool {
+    told.get("status").is_some_and(|own| own == status)
+}
+
+/// Whether the QEMU of an arriving machine is there, and has let the machine run.
+pub(crate) fn has_run(place: &InstanceDir) -> Result<bool, Problem> {
+    let Some(machine) = Machine::find(place) else { return Ok(false) };
+    match Qmp::connect(&place.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
+        Ok(status) => Ok(!matches!(status.as_str(), "inmigrate" | "paused" | "prelaunch")),
+        // QEMU ends by itself when its migration fails.
+        Err(_) if wait_for(MAX_PAUSE, || machine.has_ended()) => Ok(false),
+        Err(problem) => Err(problem),
+    }
+}
+
+/// Ends what is left of a move at its source. The machine goes on unless it was handed over.
+pub(crate) fn give_up(place: &InstanceDir) -> Result<(), Problem> {
+    let Some(machine) = Machine::find(place) else { return Ok(()) };
+    let connect = || Qmp::connect(&place.folder, jobs::TIMEOUT);
+    connect()?.ask("migrate_cancel", json!({}))?;
+    let told = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
+    wait_for(jobs::TIMEOUT, || !told().is_ok_and(|told| has_status(&told, "cancelling")));
+    let ended = jobs::end(&connect, JOB);
+    if !is_held(place) {
+        // QEMU continues the machine by itself a moment later, unless all of it was sent.
+        wait_for(MAX_PAUSE, || {
+            !connect().and_then(|mut qmp| status(&mut qmp)).is_ok_and(|now| now == "finish-migrate")
+        });
+        machine.resume()?;
+        machine.announce()?;
+    }
+    ended
+}
+
+/// Gives up the move of a killed service.
+pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
+    let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
+    let is_stuck = status(&mut machine.connect()?)? == "postmigrate" && !is_held(&machine.place);
+    if has_mirror || is_stuck { give_up(&machine.place) } else { Ok(()) }
+}

@@ -1,0 +1,60 @@
+//! A QEMU without a guest, which opens the disk of a stopped machine for a snapshot. It gives way
+//! when the machine starts.
+
+use std::fs::{self, File};
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use super::{Machine, PROGRAM, basic_arguments, disk_arguments, image};
+use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT};
+use crate::problem::{IoContext, failed};
+use crate::stores::{CallContext, program};
+
+const FOLDER: &str = "reader";
+const LOCK_FILE: &str = "disk.lock";
+
+fn place_beside(machine: &InstanceDir) -> InstanceDir {
+    InstanceDir {
+        vps: machine.vps,
+        folder: machine.folder.join(FOLDER),
+        name: format!("reader-of-{}", machine.vps),
+    }
+}
+
+/// The lock that is held while a QEMU opens the machine's disk or a reader closes it.
+fn lock(place: &InstanceDir) -> Result<File, Problem> {
+    let file = fs::create_dir_all(&place.folder).and_then(|()| File::create(place.folder.join(LOCK_FILE)));
+    file.and_then(|file| file.lock().map(|()| file)).doing("lock the machine's disk")
+}
+
+/// The QEMU that has the disk: the machine, or else a new reader.
+pub(super) fn find_or_start(place: &InstanceDir, disk: &Path) -> Result<Machine, Problem> {
+    let (_lock, own) = (end(place)?, place_beside(place));
+    if let Some(machine) = Machine::find(place) {
+        return Ok(machine);
+    }
+    image::disk_bytes(disk)?;
+    fs::create_dir_all(&own.folder).doing("make a folder for QEMU")?;
+    let mut command = program::command(PROGRAM);
+    command.current_dir(&own.folder).args(basic_arguments(&own)?).args(["-machine", "none"]);
+    program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
+    Machine::find(&own).ok_or_else(|| failed("QEMU ended at once"))
+}
+
+/// Ends the reader if there is one. No other starts until the result is dropped.
+pub(super) fn end(place: &InstanceDir) -> Result<File, Problem> {
+    let lock = lock(place)?;
+    if let Some(reader) = Machine::find(&place_beside(place)) {
+        reader.terminate(KILL_TIMEOUT);
+        reader.kill()?;
+    }
+    Ok(lock)
+}
+
+/// Ends the reader that a killed service has left.
+pub(crate) fn recover(place: &InstanceDir) {
+    if Machine::find(&place_beside(place)).is_some() {
+        let _ended_by_the_next_start = end(place);
+    }
+}

@@ -1,0 +1,147 @@
+//! Commands in a virtual machine, through its guest agent. The agent takes a command's input before
+//! its start, and gives its output after its end.
+
+pub(super) mod files;
+
+use std::io::Write;
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use engine_protocol::Password;
+use engine_protocol::session::{Exec, Frame, MAX_BODY};
+use log_format::event::Problem;
+use serde_json::{Value, json};
+
+use super::session::Session;
+use crate::engine::InstanceDir;
+use crate::images::password;
+use crate::problem::{IoContext, failed, invalid};
+use crate::qemu::agent::{Agent, refusal};
+
+/// The most input of a command. The agent keeps as much of its output.
+const MAX_INPUT_BYTES: usize = 16 << 20;
+/// A command gets no input if none has come within this time.
+const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The exit code of a shell for a program that it cannot find.
+const NOT_FOUND: u8 = 127;
+
+/// How a command has ended.
+#[derive(Default)]
+struct Ending {
+    code: u8,
+    output: Vec<u8>,
+    errors: Vec<u8>,
+    is_cut: bool,
+}
+
+pub(super) fn exec(place: &InstanceDir, exec: &Exec, mut session: &Session) -> Result<u8, Problem> {
+    let agent = Agent::find(place)?;
+    session.accept()?;
+    let input = if exec.terminal.is_none() && session.has_input(INPUT_TIMEOUT) {
+        Some(read_input(session)?)
+    } else {
+        None
+    };
+    let mut words = Vec::new();
+    words.extend(exec.user.iter().flat_map(|user| ["runuser", "-u", user, "--"]));
+    words.extend(
+        (!exec.env.is_empty()).then_some("env").into_iter().chain(exec.env.iter().map(String::as_str)),
+    );
+    words.extend(exec.command.iter().map(String::as_str));
+    let Ending { code, output, errors, is_cut } =
+        run(&agent, &words, input.as_deref().unwrap_or_default(), session)?;
+    let what = "send the command's output";
+    if exec.terminal.is_some() {
+        let lines = [output, errors].concat();
+        session
+            .write_all(&Vec::from_iter(lines.split(|byte| *byte == b'\n')).join(&b"\r\n"[..]))
+            .doing(what)?;
+    } else {
+        session.write_all(&output).doing(what)?;
+        errors
+            .chunks(MAX_BODY)
+            .try_for_each(|part| session.send(Frame::Errors(part.to_vec())))
+            .doing(what)?;
+        if input.is_none()
+            && session.has_input(Duration::ZERO)
+            && matches!(session.receive(), Ok(Frame::Data(_)))
+        {
+            return Err(invalid(
+                "the command ran without its input, which came after a second; give it from a file",
+            ));
+        }
+    }
+    if is_cut {
+        return Err(invalid(
+            "the guest agent has kept only 16 MiB of the output; write it to a file, and copy that",
+        ));
+    }
+    Ok(code)
+}
+
+fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
+    let mut input = Vec::new();
+    loop {
+        match session.receive().doing("read the command's input")? {
+            Frame::Data(bytes) if input.len() + bytes.len() <= MAX_INPUT_BYTES => input.extend(bytes),
+            Frame::Data(_) => {
+                return Err(invalid("a virtual machine takes 16 MiB of input; copy a file in first"));
+            }
+            Frame::End | Frame::Errors(_) | Frame::Resize(_) | Frame::Exit(_) | Frame::Failed(_) => {
+                return Ok(input);
+            }
+        }
+    }
+}
+
+/// Runs a program to its end. It is told to end if the session is cut.
+fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<Ending, Problem> {
+    let (program, arguments) = words.split_first().ok_or_else(|| invalid("no program is named"))?;
+    let mut command = json!({"path": program, "arg": arguments, "capture-output": true});
+    if let Some(members) = command.as_object_mut().filter(|_| !input.is_empty()) {
+        members.insert("input-data".to_owned(), BASE64.encode(input).into());
+    }
+    let process = match agent.ask("guest-exec", command)? {
+        Ok(started) => started.get("pid").and_then(Value::as_u64).unwrap_or_default(),
+        Err(why) if why.contains("No such file") => {
+            let errors = format!("palisade: {program} is not found in the machine\n").into();
+            return Ok(Ending { code: NOT_FOUND, errors, ..Ending::default() });
+        }
+        Err(why) => return Err(refusal(&why)),
+    };
+    loop {
+        if session.wait_for_cut(POLL_INTERVAL) {
+            let kill = json!({"path": "sh", "arg": ["-c", format!("kill {process}")]});
+            return agent.order("guest-exec", kill).and(Err(failed("the session was cut")));
+        }
+        // The agent refuses this command while a snapshot has frozen the file systems.
+        let told = match agent.ask("guest-exec-status", json!({"pid": process}))? {
+            Err(why) if why.contains("disabled") => continue,
+            told => told.map_err(|why| refusal(&why))?,
+        };
+        let is_set = |name| told.get(name) == Some(&json!(true));
+        if is_set("exited") {
+            let number = |name| told.get(name).and_then(Value::as_u64);
+            let code = number("exitcode").or(number("signal").map(|signal| signal.saturating_add(128)));
+            return Ok(Ending {
+                code: code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX),
+                output: decoded(&told, "out-data")?,
+                errors: decoded(&told, "err-data")?,
+                is_cut: is_set("out-truncated") || is_set("err-truncated"),
+            });
+        }
+    }
+}
+
+fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
+    let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
+    BASE64.decode(text.as_bytes()).map_err(|_| failed("the guest agent sends no base64"))
+}
+
+pub(super) fn set_password(place: &InstanceDir, word: &Password) -> Result<(), Problem> {
+    password::check(word)?;
+    let arguments =
+        json!({"username": "root", "password": BASE64.encode(word.0.as_bytes()), "crypted": false});
+    Agent::find(place)?.order("guest-set-user-password", arguments).map(drop)
+}

@@ -1,0 +1,63 @@
+//! A live move: what the engine services of source and target do, and say to each other.
+//!
+//! ```text
+//! source   Hardware, files ─>    mirror ─>  Mirrored ─>      memory, pause ─>       Go ─>
+//! target                <─ Ready                  <─ Ready               <─ Loaded     runs
+//! ```
+//! The target runs the machine only after `Go`, and the source never continues it after `Go`. Which
+//! of them has it in the end is decided in the log.
+
+mod link;
+mod source;
+mod target;
+
+use std::io::Write;
+
+use engine_protocol::{EngineResponse, Hardware, MigrationRequest, MigrationSession};
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+pub(super) use self::source::take_back;
+use super::Service;
+use super::session::Session;
+use crate::problem::{IoContext, missing};
+use crate::qemu::hardware;
+use crate::stores::CallContext;
+
+impl Service {
+    pub(super) fn execute_migration_request(
+        &self,
+        request: MigrationRequest,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        match request {
+            MigrationRequest::Check(pool, hardware) => {
+                self.admit_machine(&pool, *hardware, context).map(|_| EngineResponse::Done)
+            }
+            MigrationRequest::Conclude(fence) => self.conclude(fence, context).map(EngineResponse::Arrived),
+        }
+    }
+
+    pub(super) fn serve_migration(
+        &self,
+        request: MigrationSession,
+        mut session: &Session,
+    ) -> Result<(), Problem> {
+        match request {
+            MigrationSession::Describe(vps) => {
+                let json =
+                    serde_json::to_vec(&self.describe_machine(vps)?.0).doing("describe the machine")?;
+                session.accept().and_then(|()| session.write_all(&json).doing("describe the machine"))
+            }
+            MigrationSession::Send(fence) => self.send_machine(fence, session),
+            MigrationSession::Receive(fence, definition) => self.receive_machine(fence, &definition, session),
+        }
+    }
+
+    /// A running machine, and the folder of its volume.
+    fn describe_machine(&self, vps: VpsId) -> Result<(Hardware, std::path::PathBuf), Problem> {
+        let (_, volume) =
+            self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
+        Ok((hardware::describe(&self.places.of(vps), &volume)?, volume))
+    }
+}

@@ -1,0 +1,192 @@
+//! Carries the messages of a live move, and the two connections of QEMU, in one session. The first
+//! byte of each data frame says which of them it belongs to.
+
+use std::io::{self, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::Hardware;
+use engine_protocol::session::{Frame, MAX_BODY};
+use log_format::event::{Problem, ProblemCode};
+use serde::{Deserialize, Serialize};
+
+use crate::problem::{IoContext, failed};
+use crate::records::held;
+use crate::service::session::Session;
+
+/// A move is given up when nothing has come from the other side for so long.
+const SILENCE_LIMIT: Duration = Duration::from_secs(15);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a side that waits for a message looks whether it should give up.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The most messages and parts of files that wait to be read.
+const QUEUE_LENGTH: usize = 8;
+const MESSAGE: u8 = 0;
+const FILE: u8 = 1;
+const DISK: u8 = 2;
+const MEMORY: u8 = 3;
+const HEARTBEAT: u8 = 4;
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Message {
+    Hardware(Box<Hardware>),
+    /// The file of the volume with this name begins.
+    File(String),
+    #[serde(skip)]
+    Part(Vec<u8>),
+    FilesSent,
+    Ready,
+    Mirrored,
+    Loaded,
+    /// The machine, which has stood still for so many milliseconds, may run at the target.
+    Go(u32),
+}
+
+pub(super) struct Link<'a> {
+    session: &'a Session,
+    messages: Mutex<mpsc::Receiver<Message>>,
+    /// The service's ends of QEMU's connections, with their first bytes.
+    sockets: Mutex<Vec<(u8, UnixStream)>>,
+    is_lost: AtomicBool,
+}
+
+/// Starts the threads that read from QEMU.
+pub(super) struct Pumps<'scope, 'env>(&'scope thread::Scope<'scope, 'env>, &'env Link<'env>);
+
+fn lost() -> Problem {
+    Problem::new(ProblemCode::TargetUnreachable, "the connection between the two hosts has ended or stalled")
+}
+
+pub(super) fn out_of_turn() -> Problem {
+    failed("the other host has sent a message out of turn")
+}
+
+/// Accepts the session, and runs `work` with its link. QEMU's connections end with it.
+pub(super) fn with_link<T>(
+    session: &Session,
+    work: impl FnOnce(&Link<'_>, &Pumps<'_, '_>) -> Result<T, Problem>,
+) -> Result<T, Problem> {
+    session.accept()?;
+    session.set_timeout(SILENCE_LIMIT).doing("set up the connection")?;
+    let ((arrivals, messages), (beats, is_over)) = (mpsc::sync_channel(QUEUE_LENGTH), mpsc::channel::<()>());
+    let link = &Link {
+        session,
+        messages: Mutex::new(messages),
+        sockets: Mutex::default(),
+        is_lost: AtomicBool::new(false),
+    };
+    let beat = move || {
+        while is_over.recv_timeout(HEARTBEAT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let _noticed_by_the_reader = session.send(Frame::Data(vec![HEARTBEAT]));
+        }
+    };
+    let read = move || {
+        let _lost = link.read_frames(&arrivals);
+        link.is_lost.store(true, Ordering::SeqCst);
+        // QEMU must not wait for a connection that carries nothing more.
+        link.close_sockets();
+    };
+    thread::scope(|scope| {
+        let started = thread::Builder::new().spawn_scoped(scope, beat);
+        let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
+        let result = started.doing("start a thread").and_then(|_| work(link, &Pumps(scope, link)));
+        // QEMU only sees that its connection has ended. The lost link is the cause.
+        let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
+        drop(beats);
+        session.shut_down(Shutdown::Read);
+        link.close_sockets();
+        held(&link.messages).iter().for_each(drop);
+        result
+    })
+}
+
+impl Link<'_> {
+    pub(super) fn send(&self, message: &Message) -> Result<(), Problem> {
+        let body = if let Message::Part(bytes) = message {
+            [&[FILE], &bytes[..]].concat()
+        } else {
+            [vec![MESSAGE], serde_json::to_vec(message).doing("write a message")?].concat()
+        };
+        self.session.send(Frame::Data(body)).map_err(|_| lost())
+    }
+
+    /// Waits for the next message, for as long as `check` allows.
+    pub(super) fn receive(&self, check: &dyn Fn() -> Result<(), Problem>) -> Result<Message, Problem> {
+        loop {
+            match held(&self.messages).recv_timeout(CHECK_INTERVAL) {
+                Ok(message) => return Ok(message),
+                Err(RecvTimeoutError::Timeout) => check()?,
+                Err(RecvTimeoutError::Disconnected) => return Err(lost()),
+            }
+        }
+    }
+
+    pub(super) fn expect(
+        &self,
+        wanted: &Message,
+        check: &dyn Fn() -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        if self.receive(check)? == *wanted { Ok(()) } else { Err(out_of_turn()) }
+    }
+
+    /// Fails if the link is lost.
+    pub(super) fn check(&self) -> Result<(), Problem> {
+        if self.is_lost.load(Ordering::SeqCst) { Err(lost()) } else { Ok(()) }
+    }
+
+    fn read_frames(&self, arrivals: &mpsc::SyncSender<Message>) -> io::Result<()> {
+        while let Frame::Data(body) = self.session.receive()? {
+            let message = match body.split_first() {
+                Some((&MESSAGE, json)) => serde_json::from_slice(json)?,
+                Some((&FILE, bytes)) => Message::Part(bytes.to_vec()),
+                Some((&HEARTBEAT, _)) | None => continue,
+                Some((channel, bytes)) => {
+                    self.pass_to_qemu(*channel, bytes)?;
+                    continue;
+                }
+            };
+            arrivals.send(message).map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
+    /// A QEMU that has closed its connection says why when it is asked, so that is no error here.
+    fn pass_to_qemu(&self, channel: u8, bytes: &[u8]) -> io::Result<()> {
+        let socket =
+            held(&self.sockets).iter().find(|(own, _)| *own == channel).map(|(_, socket)| socket.try_clone());
+        match socket.ok_or(io::ErrorKind::InvalidData)??.write_all(bytes) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(error),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    fn close_sockets(&self) {
+        held(&self.sockets).iter().for_each(|(_, socket)| drop(socket.shutdown(Shutdown::Both)));
+    }
+}
+
+impl Pumps<'_, '_> {
+    /// Carries the connections for the disk and for the memory to the other side, and back.
+    pub(super) fn start(&self, disk: UnixStream, memory: UnixStream) -> Result<(), Problem> {
+        let Self(scope, link) = *self;
+        for (channel, mut socket) in [(DISK, disk), (MEMORY, memory)] {
+            socket.set_write_timeout(Some(SILENCE_LIMIT)).doing("set up a socket")?;
+            held(&link.sockets).push((channel, socket.try_clone().doing("set up a socket")?));
+            let pump = move || {
+                let mut bytes = vec![0; MAX_BODY - 1];
+                while let Ok(count @ 1..) = socket.read(&mut bytes)
+                    && link.session.send(Frame::Data([&[channel], bytes.split_at(count).0].concat())).is_ok()
+                {
+                }
+                drop(socket.shutdown(Shutdown::Both));
+            };
+            thread::Builder::new().spawn_scoped(scope, pump).doing("start a thread")?;
+        }
+        Ok(())
+    }
+}

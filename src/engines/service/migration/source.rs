@@ -1,0 +1,83 @@
+//! The source of a live move.
+
+use std::io::{self, Read};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+
+use engine_protocol::Fence;
+use engine_protocol::session::MAX_BODY;
+use log_format::event::Problem;
+use log_format::ids::Epoch;
+
+use super::link::{Link, Message, with_link};
+use crate::engine::InstanceDir;
+use crate::problem::IoContext;
+use crate::process::millis;
+use crate::qemu::hardware;
+use crate::qemu::migration::{self, Mark, Side};
+use crate::records;
+use crate::service::Service;
+use crate::service::locks::LockKind;
+use crate::service::session::Session;
+
+impl Service {
+    pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
+        let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
+        let (_volume, _power, place) =
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
+        let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&place)?);
+        let pair = || UnixStream::pair().doing("make a socket");
+        let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
+        let sent = with_link(session, |link, pumps| {
+            let (check, patiently) = (|| link.check(), || Ok(()));
+            pumps.start(disk, memory)?;
+            link.send(&Message::Hardware(Box::new(hardware)))?;
+            send_files(link, &volume)?;
+            link.expect(&Message::Ready, &patiently)?;
+            side.mirror_disk(its_disk, disk_bytes, &check)?;
+            link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &patiently))?;
+            let paused = side.send_memory(its_memory, &check)?;
+            link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
+            self.fences.admit(fence)?;
+            // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
+            records::replace_without_sync(&Mark::HandedOver.path(&place), &fence.epoch)?;
+            link.send(&Message::Go(millis(paused.elapsed()).try_into().unwrap_or(u32::MAX)))
+        });
+        drop(side);
+        if let Err(problem) = migration::give_up(&place) {
+            tracing::warn!(vps = %fence.vps, "cannot clean up after a live move: {problem}");
+        }
+        sent
+    }
+}
+
+fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
+    for name in hardware::FILES {
+        let file = match records::open_regular_file(&volume.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            opened => opened.doing(format_args!("read the machine's {name}"))?,
+        };
+        link.send(&Message::File(name.to_owned()))?;
+        loop {
+            let mut part = Vec::new();
+            if (&file).take(MAX_BODY as u64 - 1).read_to_end(&mut part).doing(format_args!("read {name}"))?
+                == 0
+            {
+                break;
+            }
+            link.send(&Message::Part(part))?;
+        }
+    }
+    link.send(&Message::FilesSent)
+}
+
+/// Lets a machine that was handed over run again. A later epoch at the source proves that the log
+/// has undone the move. The caller holds the lock `Power`.
+pub(in crate::service) fn take_back(place: &InstanceDir, fence: Fence) -> Result<(), Problem> {
+    let path = Mark::HandedOver.path(place);
+    // A power cut may have left the file empty.
+    if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < fence.epoch) {
+        records::remove(&path).doing("take the machine back")?;
+    }
+    Ok(())
+}

@@ -1,0 +1,166 @@
+//! The target of a live move.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+
+use engine_protocol::{Fence, Hardware, RunConfig};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::Epoch;
+
+use super::link::{Link, Message, Pumps, out_of_turn, with_link};
+use crate::engine::InstanceDir;
+use crate::problem::{IoContext, invalid};
+use crate::qemu::migration::{self, Mark, Side};
+use crate::qemu::{self, hardware, image};
+use crate::records;
+use crate::service::locks::LockKind;
+use crate::service::session::Session;
+use crate::service::{Service, checks, guest, limits};
+use crate::stores::{CallContext, DISK};
+
+/// What a mark at the target holds: the move's epoch, and the milliseconds of the machine's pause.
+type Arrival = (Epoch, u32);
+
+impl Service {
+    /// Refuses a machine that could not go on in this pool. Returns it with that pool.
+    pub(super) fn admit_machine(
+        &self,
+        pool: &str,
+        mut machine: Hardware,
+        context: &CallContext,
+    ) -> Result<Hardware, Problem> {
+        pool.clone_into(&mut machine.definition.pool);
+        checks::check_definition(&machine.definition)?;
+        if machine.definition.engine != EngineKind::Qemu {
+            return Err(invalid("only a virtual machine can move live"));
+        }
+        self.store_for(&machine.definition)?.capacity()?.admit("the machine's disk", machine.data_bytes)?;
+        hardware::admit(&machine, context).map(|()| machine)
+    }
+
+    pub(super) fn receive_machine(
+        &self,
+        fence: Fence,
+        definition: &RunConfig,
+        session: &Session,
+    ) -> Result<(), Problem> {
+        checks::check_definition(definition)?;
+        let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
+        let (_volume, _power, place) =
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
+        self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
+        self.settle_arrival(&place)?;
+        if let Some((_, folder)) = self.pools.find_volume(fence.vps)? {
+            let folder = folder.display();
+            return Err(invalid(format!(
+                "{} has a volume here already; remove {folder} if it is not needed",
+                fence.vps
+            )));
+        }
+        fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+        records::write(&Mark::Arriving.path(&place), &(fence.epoch, 0))?;
+        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (fence, definition)));
+        received.and(self.settle_arrival(&place))
+    }
+
+    fn receive_over(
+        &self,
+        link: &Link<'_>,
+        pumps: &Pumps<'_, '_>,
+        (fence, definition): (Fence, &RunConfig),
+    ) -> Result<(), Problem> {
+        let (place, context, patiently) = (self.places.of(fence.vps), CallContext::default(), || Ok(()));
+        let Message::Hardware(machine) = link.receive(&patiently)? else { return Err(out_of_turn()) };
+        let machine = self.admit_machine(&definition.pool, *machine, &context)?;
+        let store = self.pools.get(&definition.pool)?;
+        self.fences.record_volume(fence, Some(&definition.pool))?;
+        let draft = store.draft(fence.vps, None, &context)?;
+        receive_files(link, &draft, machine.data_bytes)?;
+        image::make_disk(&draft.join(DISK), machine.disk_bytes, &context)?;
+        let disk = store.finish(fence.vps)?.join(DISK);
+        let launch =
+            |volume: &Path| qemu::launch(&place, &machine.definition, volume, Some(&machine.machine_type));
+        self.boot_with(fence, &machine.definition, launch)?;
+        self.take_over_deadlines(fence.vps);
+        self.filters.follow(&place, definition)?;
+        limits::warn_of(&place, self.change_limits(&place, definition));
+        let (memory, its_memory) = UnixStream::pair().doing("make a socket")?;
+        let (mut side, mirror) = Side::target(&place, &its_memory)?;
+        drop(its_memory);
+        pumps.start(mirror, memory)?;
+        link.send(&Message::Ready)?;
+        let is_there = || guest(&place).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
+        link.expect(&Message::Mirrored, &is_there)?;
+        // What is written out now does not lengthen the machine's pause.
+        File::open(disk).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
+        link.send(&Message::Ready)?;
+        side.await_machine(&|| link.check())?;
+        // Once the source has this message, only the log can give the machine back to it.
+        self.fences.admit(fence).and(self.leases.allow_start(fence.vps))?;
+        link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
+        let Message::Go(millis) = link.receive(&is_there)? else { return Err(out_of_turn()) };
+        side.go_on()?;
+        note_arrival(&place, (fence.epoch, millis))
+    }
+
+    pub(super) fn conclude(&self, fence: Fence, context: &CallContext) -> Result<Option<u32>, Problem> {
+        let _volume = self.lock(fence, LockKind::Volume, context)?;
+        let (_power, place) = (self.lock(fence, LockKind::Power, context)?, self.places.of(fence.vps));
+        self.settle_arrival(&place)?;
+        let arrival = records::read::<Arrival>(&Mark::Arrived.path(&place))?;
+        Ok(arrival
+            .filter(|(epoch, _)| [*epoch, epoch.next()].contains(&fence.epoch))
+            .map(|(_, millis)| millis))
+    }
+
+    /// Settles the moves to this host that a killed service has left. Call it before any request is
+    /// served.
+    pub(in crate::service) fn settle_arrivals(&self) {
+        for place in self.places.all() {
+            if let Err(problem) = self.settle_arrival(&place) {
+                tracing::warn!(vps = %place.vps, "cannot clean up after a live move: {problem}");
+            }
+        }
+    }
+
+    /// Keeps an arriving machine that runs, and removes any other with its unfinished volume. The
+    /// source still has all of that one. The caller holds both locks.
+    fn settle_arrival(&self, place: &InstanceDir) -> Result<(), Problem> {
+        let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(place))? else { return Ok(()) };
+        let noted =
+            records::read(&Mark::Arrived.path(place))?.filter(|(epoch, _): &Arrival| *epoch == arrival.0);
+        if noted.is_some() || migration::has_run(place)? {
+            return note_arrival(place, noted.unwrap_or(arrival));
+        }
+        self.stop_locked(place, std::time::Duration::ZERO)?;
+        if let Some(pool) = self.fences.pool_of(place.vps) {
+            self.pools.get(&pool)?.wipe(place.vps)?;
+        }
+        records::remove(&place.folder).doing("remove the server's definition")
+    }
+}
+
+fn note_arrival(place: &InstanceDir, arrival: Arrival) -> Result<(), Problem> {
+    records::write(&Mark::Arrived.path(place), &arrival)?;
+    records::remove(&Mark::Arriving.path(place)).doing("note that the machine has arrived")
+}
+
+/// Receives the files beside the disk, which have at most so many bytes together.
+fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Problem> {
+    let (mut file, what) = (None, "write the machine's files");
+    loop {
+        match (link.receive(&|| Ok(()))?, &mut file) {
+            (Message::File(name), _) if hardware::FILES.contains(&name.as_str()) => {
+                file = Some(File::create_new(draft.join(name)).doing(what)?);
+            }
+            (Message::Part(bytes), Some(file)) => {
+                room = room.checked_sub(bytes.len() as u64).ok_or_else(out_of_turn)?;
+                file.write_all(&bytes).doing(what)?;
+            }
+            (Message::FilesSent, _) => return Ok(()),
+            _ => return Err(out_of_turn()),
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! The session at the screen of a virtual machine.
+
+use std::io::{self, Write};
+use std::net::Shutdown;
+use std::thread;
+
+use engine_protocol::session::Frame;
+use log_format::event::Problem;
+
+use super::session::Session;
+use crate::engine::InstanceDir;
+use crate::problem::IoContext;
+use crate::qemu::screen;
+
+pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
+    let socket = screen::open(place)?;
+    session.accept()?;
+    let pass_input = || {
+        while let Ok(Frame::Data(bytes)) = session.receive()
+            && (&socket).write_all(&bytes).is_ok()
+        {}
+        drop(socket.shutdown(Shutdown::Both));
+    };
+    thread::scope(|scope| {
+        thread::Builder::new().spawn_scoped(scope, pass_input).doing("start a thread")?;
+        let _one_side_has_left = io::copy(&mut &socket, &mut { session });
+        session.shut_down(Shutdown::Read);
+        Ok(())
+    })
+}

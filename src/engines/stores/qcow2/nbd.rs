@@ -1,0 +1,84 @@
+//! Writes a disk of layers into a new qcow2 file through `qemu-nbd`. `qemu-img` could read it only
+//! from a raw copy, which would double the time and the room that a takeover needs.
+
+use std::io::{self, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+
+use log_format::event::Problem;
+
+use super::extents;
+use super::layers::Disk;
+use crate::process::wait_for;
+use crate::stores::program::{self, command};
+use crate::stores::{CallContext, DISK};
+use crate::wire::ShortPath;
+
+const SOCKET: &str = "nbd.sock";
+const PIECE_BYTES: u64 = 2 << 20;
+/// How long `qemu-nbd` may take to listen.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// The flags of a client of the fixed new style that wants no padding, and the option that chooses
+/// the export without a name.
+const GREETING: &[u8] = b"\0\0\0\x03IHAVEOPT\0\0\0\x01\0\0\0\0";
+const REQUEST_MAGIC: u32 = 0x2560_9513;
+const WRITE: u32 = 1;
+const DISCONNECT: u32 = 2;
+const FLUSH: u32 = 3;
+
+/// Makes the file [`DISK`] in `folder`.
+pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+    let size = disk.length.to_string();
+    program::run(
+        command("qemu-img").current_dir(folder).args(["create", "-q", "-f", "qcow2", DISK, &size]),
+        context,
+    )?;
+    let mut server = command("qemu-nbd");
+    server.current_dir(folder).args(["--format=qcow2", &format!("--socket=/proc/self/cwd/{SOCKET}"), DISK]);
+    program::read_from(&mut server, context, |_| {
+        let mut socket = connect(&folder.join(SOCKET))?;
+        let (total, mut done, mut piece) = (extents::bytes(&disk.extents), 0, Vec::new());
+        for (range, _) in &disk.extents {
+            for offset in range.clone().step_by(PIECE_BYTES as usize) {
+                piece.resize(PIECE_BYTES.min(range.end - offset) as usize, 0);
+                disk.read(offset, &mut piece)?;
+                send(&mut socket, WRITE, offset, &piece).and_then(|()| read_reply(&mut socket))?;
+                done += piece.len() as u64;
+                context.check().map_err(io::Error::other)?;
+                context.report(done, Some(total));
+            }
+        }
+        send(&mut socket, FLUSH, 0, &[]).and_then(|()| read_reply(&mut socket))?;
+        send(&mut socket, DISCONNECT, 0, &[])
+    })
+}
+
+fn connect(path: &Path) -> io::Result<UnixStream> {
+    let (path, mut socket) = (ShortPath::to(path)?, Err(io::ErrorKind::TimedOut.into()));
+    wait_for(START_TIMEOUT, || {
+        socket = UnixStream::connect(&path);
+        socket.is_ok()
+    });
+    let mut socket = socket?;
+    // The server sends two magic numbers and its flags, and then the export's size and flags.
+    socket.read_exact(&mut [0; 18])?;
+    socket.write_all(GREETING)?;
+    socket.read_exact(&mut [0; 10]).map(|()| socket)
+}
+
+fn send(socket: &mut UnixStream, kind: u32, offset: u64, data: &[u8]) -> io::Result<()> {
+    let (cookie, length) = ([0; 8], (data.len() as u32).to_be_bytes());
+    let head =
+        [&REQUEST_MAGIC.to_be_bytes()[..], &kind.to_be_bytes(), &cookie, &offset.to_be_bytes(), &length];
+    socket.write_all(&head.concat()).and_then(|()| socket.write_all(data))
+}
+
+fn read_reply(socket: &mut UnixStream) -> io::Result<()> {
+    let mut reply = [[0; 4]; 4];
+    socket.read_exact(reply.as_flattened_mut())?;
+    match i32::from_be_bytes(reply[1]) {
+        0 => Ok(()),
+        number => Err(io::Error::from_raw_os_error(number)),
+    }
+}

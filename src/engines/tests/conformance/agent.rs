@@ -1,0 +1,130 @@
+//! A small Linux that gets its address by DHCP, and is entered through QEMU's guest agent.
+
+use std::path::Path;
+use std::process::Command;
+
+use engine_protocol::EngineRequest;
+use engine_protocol::session::{Exec, Frame, GuestPath, SessionRequest, TerminalSize};
+use log_format::event::{AddressFilter, ProblemCode, StoreKind};
+
+use crate::host::{
+    Host, WORKSPACE, fence, image, make, need_root, not_run, output_of, point, vps, wait_until,
+};
+use crate::machines::{ANSWER, PACK, empty_disk};
+use crate::ports::in_mode;
+use crate::session::script;
+
+/// The agent calls `/hook` before it freezes the file systems, and after it has thawed them.
+const INIT: &str = r#"#!/bin/busybox sh
+/bin/busybox --install -s /bin
+mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev
+for module in virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk \
+    failover net_failover virtio_net virtio_console; do insmod /modules/$module.ko; done
+printf '#!/bin/sh\necho "$1" $ip $mask $router $dns $hostname >>/said' >/hook; chmod +x /hook
+mkdir /disk; mke2fs /dev/vda; mount -t ext4 /dev/vda /disk
+ip link set eth0 up; udhcpc -q -T 1 -t 100 -s /hook
+unset ip; qemu-ga -p /dev/vport*p1 -t / -f /pid -F/hook
+"#;
+const ADD_AGENT: &str =
+    r#"mkdir -p root/bin; cp "$0" root/bin; cp --parents $(ldd "$0" | grep -o '/[^ ]*') root"#;
+
+fn file(path: &str, is_archive: bool) -> GuestPath {
+    GuestPath { vps: vps(1), path: path.to_owned(), is_archive }
+}
+
+fn run(host: &Host, text: &str) -> String {
+    host.session(script(1, text), b"").text()
+}
+
+#[test]
+fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
+    need_root!();
+    let tools = Path::new(WORKSPACE).join("target/tools");
+    let (kernel, agent) = (tools.join("guest-kernel"), tools.join("guest-agent/usr/sbin/qemu-ga"));
+    if !kernel.join("vmlinuz").exists() || !agent.exists() {
+        return not_run("`make setup-test` on Debian fetches the kernel and the guest agent");
+    }
+    let mut host = Host::new(StoreKind::Qcow2);
+    output_of(Command::new("sh").args(["-ec", ADD_AGENT]).arg(agent).current_dir(&host.scratch.0));
+    output_of(
+        Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
+    );
+    empty_disk(&host.scratch.0, "disk.qcow2", &[]);
+    host.ok(make(fence(1), image(&host.scratch.0), None));
+    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    definition.name_servers = vec!["10.9.0.53".parse().unwrap()];
+    host.ok(EngineRequest::Start(fence(1), definition));
+    wait_until("the agent answers", || host.open(script(1, "true")).is_ok());
+    assert!(run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n"));
+    commands_pass_through(&host);
+    files_are_copied(&host);
+
+    run(&host, "echo unsynced >/disk/last");
+    host.ok(EngineRequest::Snapshot(fence(1), point(1)));
+    assert_eq!(run(&host, "echo more >/disk/later; cat /said"), "freeze\nthaw\n");
+    assert_eq!(
+        host.beside_service("/usr/sbin/debugfs -R 'cat last' pools/*/*/points/*/files/disk.raw"),
+        "unsynced\n"
+    );
+
+    let server = host.beside_service("cat dhcp/br9/dnsmasq.pid");
+    host.start_engine_service(&[]);
+    host.stop(1, 0);
+    let state = std::fs::read_to_string(format!("/proc/{}/cmdline", server.trim())).unwrap_or_default();
+    assert_eq!(state, "", "dnsmasq ends with the last machine");
+}
+
+fn commands_pass_through(host: &Host) {
+    let outcome = host.session(script(1, "tr a b; echo wrong >&2; exit 3"), b"a\0a");
+    assert_eq!((&outcome.data[..], &outcome.errors[..], outcome.end), (&b"b\0b"[..], &b"wrong\n"[..], Ok(3)));
+    let exec = |words: &[&str], more: Exec| {
+        SessionRequest::Exec(
+            vps(1),
+            Exec { command: words.iter().map(|word| (*word).to_owned()).collect(), ..more },
+        )
+    };
+    assert_eq!(host.session(exec(&["none-such"], Exec::default()), b"").end, Ok(127));
+    let (env, terminal) = (vec!["A=b c".to_owned()], Some(TerminalSize { columns: 80, rows: 24 }));
+    assert_eq!(
+        host.session(exec(&["sh", "-c", "echo $A"], Exec { env, terminal, ..Exec::default() }), b"").text(),
+        "b c\r\n"
+    );
+
+    let late = host.open(script(1, "touch /begun; until [ -e /go ]; do sleep 0.1; done")).unwrap();
+    let cut = host.open(script(1, "echo $$ >/cut; while :; do sleep 0.1; done")).unwrap();
+    wait_until("both run without input", || run(host, "ls /begun /cut | wc -l") == "2\n");
+    late.send(Frame::Data(b"late".to_vec()));
+    run(host, "touch /go");
+    late.finish().assert_failed(ProblemCode::Invalid, "without its input");
+    drop(cut);
+    wait_until("a cut command ends", || {
+        run(host, "grep -s ^State /proc/$(cat /cut)/status | grep -v zombie | wc -l") == "0\n"
+    });
+}
+
+fn files_are_copied(host: &Host) {
+    let bytes = Vec::from_iter((0..600_000_u32).map(|at| (at % 251) as u8));
+    run(host, "mkdir '/a b'; echo old >'/a b/one'; chmod 640 '/a b/one'; ln -s one '/a b/link'");
+    host.session(SessionRequest::Upload(file("/a b/one", false)), &bytes).bytes();
+    assert!(host.session(SessionRequest::Download(file("/a b/one", false), None), b"").bytes() == bytes);
+    run(host, "echo new >'/a b/one'");
+    let archive = host.session(SessionRequest::Download(file("/a b", true), None), b"").bytes();
+    for target in ["/disk", "/disk/other"] {
+        host.session(SessionRequest::Upload(file(target, true)), &archive).bytes();
+    }
+    assert_eq!(
+        run(host, "cd /disk; cat 'a b/link'; readlink other/link; stat -c %a other/one"),
+        "new\none\n640\n"
+    );
+    host.session(SessionRequest::Upload(file("/disk", true)), b"no archive")
+        .assert_failed(ProblemCode::EngineFailed, "tar");
+    for (path, code, words) in [
+        ("/none/$(reboot)", ProblemCode::Missing, "'/none/$(reboot)'"),
+        ("/disk", ProblemCode::Invalid, "is a folder"),
+        ("/dev/zero", ProblemCode::Invalid, "is a device"),
+    ] {
+        host.refuses_session(SessionRequest::Download(file(path, false), None), code, words);
+        host.refuses_session(SessionRequest::Upload(file(path, false)), code, words);
+    }
+    wait_until("no folder of a copy is left", || run(host, "ls /var/tmp").is_empty());
+}

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Unpacks the root of the reference guest into a folder: tests/guest/unpack.sh FOLDER. Needs the layout of build.sh.
+set -euo pipefail
+layout=$(dirname "$0")/../../target/tools/reference-guest
+
+# The files of the layout that a file of it names.
+blobs_of() { grep -o 'sha256:[0-9a-f]*' "$1" | sed "s,sha256:,$layout/blobs/sha256/,"; }
+
+# A manifest names its configuration first, and then its layers.
+for layer in $(blobs_of "$(blobs_of "$layout/index.json")" | tail -n +2); do
+    tar -C "$1" --numeric-owner -xf "$layer"
+done
