@@ -9,6 +9,7 @@ mod images;
 pub(crate) mod isolation;
 mod leaving;
 pub(crate) mod manifests;
+mod migration;
 pub(crate) mod points;
 pub(crate) mod reconciler;
 mod remotes;

@@ -266,7 +266,7 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         #[cfg(bug = "start_before_renewal")]
         Action::StartLeased(_) if log_format::planted::is_on("start_before_renewal") => false,
         // Another host could take the server over, so it must not run without a lease.
-        Action::StartLeased(_) => true,
+        Action::StartLeased(_) | Action::Migrate(_) => true,
         // The lease has to exist before the first recovery point does.
         Action::Transfer(transfer) => transfer.to_host != host,
         // A server that was taken over is unplugged before it gets time to stop.
@@ -275,6 +275,7 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         | Action::Probed(..)
         | Action::AwaitIdle(_)
         | Action::Report(_)
+        | Action::CheckHardware(_)
         | Action::Remote(_) => false,
     }
 }

@@ -12,8 +12,8 @@ use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
 use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, Needs, NicConfig, RunConfig,
-    Running, TransferRequest,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    NicConfig, RunConfig, Running, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -55,6 +55,21 @@ pub enum Action {
     Report(Report),
     /// Carry out this job's step with a repository or a site, which needs their secrets.
     Remote(JobId),
+    /// Fetch the description of a running machine, and ask whether this host could continue it.
+    CheckHardware(LiveMove),
+    /// Bring a running machine to this host, once its lease here is renewed.
+    Migrate(LiveMove),
+}
+
+/// What the target of a live move needs to know.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LiveMove {
+    /// The host that runs the machine.
+    pub from: HostId,
+    /// The machine, and the epoch of its move.
+    pub fence: Fence,
+    /// The machine's settings, with its pool at the target.
+    pub definition: RunConfig,
 }
 
 /// Something that a host has to do.
@@ -87,6 +102,8 @@ impl PlannedAction {
                     Output::Tried(answers_sip)
                 } else if let EngineResponse::Bytes(bytes) = answer {
                     Output::Unpacked(bytes)
+                } else if let EngineResponse::Arrived(Some(millis)) = answer {
+                    Output::Arrived(millis)
                 } else {
                     Output::Done
                 }
@@ -212,6 +229,16 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
         let lapsed = Report::Step { job: job.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
     }
+    if job.host() != host && compute.may_outwait_target(job) {
+        // The machine runs at the target under a lease there, which is not renewed from now on.
+        let mut there = compute.vps(job.vps()?)?.clone();
+        (there.place, there.is_on) = (job.work.target()?.clone(), true);
+        let lapsed = Report::Step { job: job.id, step, failures: job.failures, result: Ok(Output::Lapsed) };
+        return Some(PlannedAction {
+            after: takeover_wait(compute, &there),
+            ..PlannedAction::new(name, Action::Report(lapsed))
+        });
+    }
     let action = (job.host() == host).then(|| action_for_step(compute, job, step))??;
     let is_scheduled =
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
@@ -260,6 +287,9 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             let result = Ok(Output::Done);
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }
+        (Step::CheckHardware, _) => return live_move(compute, job).map(Action::CheckHardware),
+        (Step::Migrate, _) => return live_move(compute, job).map(Action::Migrate),
+        (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(own()?)),
         (Step::Wipe, _) => EngineRequest::Wipe(own()?),
         (Step::MakeVolume, _) if job.repository.is_none() => return make_volume(compute, job),
         (
@@ -286,6 +316,13 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _) => return None,
     };
     Some(Action::Request(order, None))
+}
+
+/// What a live move brings to its target. The source sends a machine only for such a move.
+pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
+    let (vps, to) = (compute.vps(job.vps()?)?, job.work.target()?);
+    let fence = Fence { vps: vps.id, epoch: job.epoch };
+    Some(LiveMove { from: job.at.host, fence, definition: run_config(compute, &vps.profile, &to.pool) })
 }
 
 /// What the target of a move or a takeover must have. A takeover goes on with too little memory,
@@ -344,7 +381,8 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
         | JobKind::Restart => return None,
     };
     let pool = job.work.target().unwrap_or(&job.at).pool.clone();
-    let is_about_disk = |option: &&VpsOption| matches!(option, VpsOption::Disk(_) | VpsOption::Uefi(_));
+    let is_about_disk =
+        |option: &&VpsOption| matches!(option, VpsOption::Disk(_) | VpsOption::Uefi(_) | VpsOption::Iso(_));
     let machine = compute.vps(fence.vps).filter(|vps| vps.profile.engine == EngineKind::Qemu);
     let options =
         machine.iter().flat_map(|vps| &vps.profile.options).filter(is_about_disk).cloned().collect();

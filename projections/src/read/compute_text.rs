@@ -372,6 +372,8 @@ fn describe_access(VpsEntered { subject, access }: &VpsEntered) -> String {
         }
         GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", named(user)),
         GuestAccess::Console => format!("The serial console of {name} was opened."),
+        GuestAccess::Screen => format!("The screen of {name} was opened."),
+        GuestAccess::Password => format!("A new password for root was sent to {name}."),
         GuestAccess::Output => format!("The output of {name} was read."),
         GuestAccess::Download { path, point: None } => format!("{} was copied out of {name}.", named(path)),
         GuestAccess::Download { path, point: Some(point) } => {

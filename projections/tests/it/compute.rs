@@ -13,6 +13,7 @@ mod idle;
 mod images;
 mod jobs;
 mod lapses;
+mod live;
 mod moves;
 mod neighbours;
 mod newcomers;

@@ -152,7 +152,9 @@ impl Checks {
         // start fails, the move turns back without what the server wrote in between.
         let is_unnoticed = job.is_some_and(|job| job.cause.is_some())
             && former.is_some_and(|engine| engine.crashed.contains(&id));
-        holds((made == brought || is_unnoticed) && !runs_on, || {
+        // A machine that has moved live writes at its target before the log knows.
+        let has_gone_on = job.is_some_and(Job::is_live) && made < brought;
+        holds((made == brought || has_gone_on || is_unnoticed) && !runs_on, || {
             format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
         })
     }

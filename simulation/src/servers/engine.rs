@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, Running};
+use engine_protocol::{
+    Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig, Running,
+};
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
 };
@@ -15,6 +17,8 @@ use super::flight::Flight;
 
 /// The pool that every host has from the start.
 pub(super) const POOL: &str = "main";
+/// The pool of a host that has virtual machines.
+const MACHINE_POOL: &str = "disks";
 pub(super) const TEMPLATE: &str = "busybox";
 
 /// A snapshot in a pool.
@@ -60,6 +64,11 @@ pub(super) struct Engine {
     pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
     /// The servers that have ended by themselves since their volume was made.
     pub(super) crashed: BTreeSet<VpsId>,
+    pub(super) has_machines: bool,
+    /// The machines that a live move of this epoch has paused for good.
+    handed_over: BTreeMap<VpsId, Epoch>,
+    /// The machines that a live move of this epoch has brought.
+    arrived: BTreeMap<VpsId, Epoch>,
 }
 
 pub(super) fn problem(code: ProblemCode) -> Problem {
@@ -83,6 +92,7 @@ impl Engine {
 
     pub(super) fn lose_power(&mut self) {
         self.kill(Duration::MAX);
+        self.handed_over.clear();
         self.guests.clear();
         (self.sequence, self.is_shutting_down) = (0, false);
         self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
@@ -142,23 +152,22 @@ impl Engine {
     }
 
     pub(super) fn running(&self) -> Option<Vec<Running>> {
-        self.is_up().then(|| {
-            self.guests
-                .iter()
-                .map(|(vps, mac)| Running { vps: *vps, mac: *mac, is_impaired: false })
-                .collect()
-        })
+        let running =
+            self.guests.iter().map(|(vps, mac)| Running { vps: *vps, mac: *mac, is_impaired: false });
+        let paused = self.handed_over.keys().map(|vps| Running { vps: *vps, mac: None, is_impaired: true });
+        self.is_up().then(|| running.chain(paused).collect())
     }
 
     pub(super) fn survey(&self) -> Option<HostCapabilities> {
         let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
         let pool = |name: &String| Pool { name: name.clone(), kind, location: String::new(), lack: None };
+        let disks = Pool { kind: StoreKind::Qcow2, ..pool(&MACHINE_POOL.to_owned()) };
         self.is_up().then(|| HostCapabilities {
             engines: vec![(engine, None)],
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
             templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
-            pools: self.pools.iter().map(pool).collect(),
+            pools: self.pools.iter().map(pool).chain(self.has_machines.then_some(disks)).collect(),
         })
     }
 
@@ -187,12 +196,24 @@ impl Engine {
                 self.remove_replaced_volume(*fence, pool, *point)
             }
             EngineRequest::Wipe(fence) => {
-                self.pass_fence(*fence, true).map(|()| _ = self.guests.remove(&fence.vps))
+                self.pass_fence(*fence, true)?;
+                self.guests.remove(&fence.vps);
+                self.handed_over.remove(&fence.vps);
+                self.arrived.remove(&fence.vps);
+                Ok(())
             }
-            EngineRequest::Start(fence, _)
-            | EngineRequest::Reconfigure(fence, _)
+            EngineRequest::Start(fence, _) | EngineRequest::Stop(fence, _) => {
+                self.admit(*fence)?;
+                self.handed_over.retain(|vps, epoch| *vps != fence.vps || fence.epoch <= *epoch);
+                if self.handed_over.contains_key(&fence.vps) {
+                    Err(problem(ProblemCode::EngineFailed))
+                } else {
+                    Ok(())
+                }
+            }
+            EngineRequest::Reconfigure(fence, _)
             | EngineRequest::TestBoot(fence, _)
-            | EngineRequest::Stop(fence, _)
+            | EngineRequest::Migration(MigrationRequest::Conclude(fence))
             | EngineRequest::SetMac(fence, _)
             | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
             EngineRequest::Version
@@ -218,6 +239,7 @@ impl Engine {
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)
+            | EngineRequest::Migration(MigrationRequest::Check(..))
             | EngineRequest::Lease { .. } => Ok(()),
         }
     }
@@ -247,7 +269,12 @@ impl Engine {
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)
+            | EngineRequest::Migration(MigrationRequest::Check(..))
             | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
+            EngineRequest::Migration(MigrationRequest::Conclude(fence)) => {
+                let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&fence.epoch);
+                return Ok(EngineResponse::Arrived(self.arrived.get(&fence.vps).filter(is_own).map(|_| 1)));
+            }
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
             EngineRequest::Check(needs) => {
@@ -310,6 +337,28 @@ impl Engine {
             }
         }
         Ok(EngineResponse::Done)
+    }
+
+    /// Pauses a machine for its target. Returns its writes.
+    pub(super) fn hand_over(&mut self, fence: Fence) -> Result<u64, Problem> {
+        self.admit(fence)?;
+        self.guests.remove(&fence.vps).ok_or_else(|| problem(ProblemCode::Invalid))?;
+        self.handed_over.insert(fence.vps, fence.epoch);
+        self.volumes.get(&fence.vps).map(|volume| volume.writes).ok_or_else(|| problem(ProblemCode::Missing))
+    }
+
+    /// Runs a machine that its source has handed over. Its lease may have ended on the way.
+    pub(super) fn take_in(
+        &mut self,
+        fence: Fence,
+        definition: &RunConfig,
+        writes: u64,
+    ) -> Result<(), Problem> {
+        self.admit(fence)?;
+        self.volumes.insert(fence.vps, Volume { pool: definition.pool.clone(), epoch: fence.epoch, writes });
+        self.guests.insert(fence.vps, definition.card.as_ref().map(|card| card.mac));
+        self.arrived.insert(fence.vps, fence.epoch);
+        Ok(())
     }
 
     /// The first half of a replacement, after which the server has no volume.

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use engine_protocol::{EngineResponse, TransferRequest};
+use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Step, Transfer};
 use log_format::ids::HostId;
 use projections::decide::Report;
-use projections::plan::servers::{Action, ActionKey, PlannedAction, transfer_request};
+use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, transfer_request};
 
 use super::engine::problem;
 use super::{Around, STEP, Site};
@@ -28,6 +28,8 @@ pub(super) struct Flight {
     /// Which run of the engine service took the request. A restarted service does not answer it.
     life: u32,
     pub(super) has_begun: bool,
+    /// The writes of the machine that the source of a live move has handed over.
+    handed_over: Option<u64>,
 }
 
 /// Whether a request is still in flight, or has ended with this report.
@@ -45,7 +47,7 @@ impl Flight {
 impl Site {
     pub(super) fn launch(&mut self, host: HostId, planned: PlannedAction, now: Duration) -> Flight {
         let life = self.engines.get(&host).map_or(0, |engine| engine.life);
-        Flight { planned, since: now, due: now + self.delay(), life, has_begun: false }
+        Flight { planned, since: now, due: now + self.delay(), life, has_begun: false, handed_over: None }
     }
 
     fn delay(&mut self) -> Duration {
@@ -55,7 +57,9 @@ impl Site {
 
     /// Abandons a request whose host process has ended. The service may still carry it out, late.
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
-        if !matches!(flight.planned.action, Action::AwaitIdle(_)) && self.prng.chance(500) {
+        // A live move needs the host process, except for its last message.
+        let needs_process = matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
+        if !matches!(flight.planned.action, Action::AwaitIdle(_)) && !needs_process && self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
             self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
         }
@@ -81,7 +85,7 @@ impl Site {
         }
         let is_served =
             self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.life == flight.life);
-        let planned = &flight.planned;
+        let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
             Action::AwaitIdle(vps) => {
@@ -105,6 +109,10 @@ impl Site {
                     self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
                 }
             },
+            Action::CheckHardware(_) => flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done))),
+            Action::Migrate(machine) => {
+                self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
+            }
             Action::Request(..)
             | Action::StartLeased(_)
             | Action::Both(..)
@@ -131,7 +139,12 @@ impl Site {
                 second
             }
             Action::Request(request, _) | Action::StartLeased(request) => request,
-            Action::Transfer(_) | Action::AwaitIdle(_) | Action::Report(_) | Action::Remote(_) => {
+            Action::Transfer(_)
+            | Action::AwaitIdle(_)
+            | Action::Report(_)
+            | Action::Remote(_)
+            | Action::CheckHardware(_)
+            | Action::Migrate(_) => {
                 return Err(problem(ProblemCode::Invalid));
             }
         };
@@ -140,6 +153,35 @@ impl Site {
         } else {
             engine.begin(request).map(|()| None)
         }
+    }
+
+    /// A live move begins with its hand-over, so that faults fall between that and the arrival.
+    /// `None`: it has only begun.
+    fn migrate(
+        &mut self,
+        host: HostId,
+        machine: &LiveMove,
+        flight: &mut Flight,
+        around: &Around<'_>,
+    ) -> Option<Result<EngineResponse, Problem>> {
+        let LiveMove { from, fence, definition } = machine;
+        let is_connected = around.states.contains_key(from) && !around.cut.contains(&(*from, host));
+        if !flight.has_begun {
+            let source = self.engines.get_mut(from).filter(|source| is_connected && source.is_up());
+            flight.handed_over = source.and_then(|source| source.hand_over(*fence).ok());
+            return None;
+        }
+        let target = self.engines.get_mut(&host)?;
+        if let Some(writes) = flight.handed_over.filter(|_| is_connected) {
+            let _fenced = target.take_in(*fence, definition, writes);
+        }
+        let answer = target.finish(&EngineRequest::Migration(MigrationRequest::Conclude(*fence)), around.now);
+        Some(
+            answer
+                .ok()
+                .filter(|answer| *answer != EngineResponse::Arrived(None))
+                .ok_or_else(|| problem(ProblemCode::TargetUnreachable)),
+        )
     }
 
     /// Whether the target accepts a transfer; `None`: a majority has not confirmed its state yet.

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, FailoverMode, JobOutcome, Output, SnapshotPurpose, Step,
+    BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, SnapshotPurpose, Source, Step,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{ComputeCommand, IdleWork, Job, NicRequest};
+use projections::decide::{ComputeCommand, IdleWork, Job, NewVps, NicRequest};
 use projections::plan::servers::ActionKey;
 
 use super::plain::{BLOWS, Blow, Plain};
@@ -34,6 +34,9 @@ enum Kind {
     Replicate,
     Backup,
     Move,
+    LiveMove,
+    /// Back to the host that has released its lease, of a machine that is replicated.
+    LiveMoveBack,
     Failback,
     Takeover,
     /// The source is cut off, and its server runs.
@@ -52,7 +55,7 @@ enum Kind {
     Replace,
 }
 
-const KINDS: [Kind; 19] = [
+const KINDS: [Kind; 21] = [
     Kind::Pool,
     Kind::Create,
     Kind::Clone,
@@ -61,6 +64,8 @@ const KINDS: [Kind; 19] = [
     Kind::Replicate,
     Kind::Backup,
     Kind::Move,
+    Kind::LiveMove,
+    Kind::LiveMoveBack,
     Kind::Failback,
     Kind::Takeover,
     Kind::TakeoverAfterLease,
@@ -183,6 +188,8 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),
         Kind::Move => ComputeCommand::Move(vps, Some(VAULT)),
+        Kind::LiveMove => ComputeCommand::MoveLive(machine(plain)?, VAULT),
+        Kind::LiveMoveBack => ComputeCommand::MoveLive(moved_machine(plain)?, HOME),
         Kind::Failback => {
             submit(plain, takeover(false))?;
             until(plain, |plain| plain.state().open_jobs().next().is_none().then_some(()))?;
@@ -215,6 +222,30 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
     };
     submit(plain, command)?;
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
+}
+
+/// Gives all hosts a pool of qcow2, and the first a virtual machine.
+fn machine(plain: &mut Plain) -> Result<VpsId, Violation> {
+    plain.site.engines.values_mut().for_each(|engine| engine.has_machines = true);
+    let has_pool =
+        |plain: &Plain, host| plain.state().host(host).is_some_and(|known| 1 < known.survey.pools.len());
+    until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
+    let new = NewVps::named("machine", Source::Image("/disk".to_owned()));
+    submit(
+        plain,
+        ComputeCommand::Create(NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, ..new }),
+    )?;
+    plain.settle()?;
+    plain.state().named("machine").map(|vps| vps.id).ok_or_else(|| absent("the machine"))
+}
+
+fn moved_machine(plain: &mut Plain) -> Result<VpsId, Violation> {
+    let id = machine(plain)?;
+    for command in [ComputeCommand::MoveLive(id, VAULT), ComputeCommand::Run("geo".to_owned())] {
+        submit(plain, command)?;
+        plain.settle()?;
+    }
+    Ok(id)
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.

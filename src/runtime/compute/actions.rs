@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use api::ports::{GUEST_SETUP, ROOT_PASSWORD};
-use engine_protocol::{Contents, EngineRequest, EngineResponse, Password};
+use engine_protocol::{Contents, EngineRequest, EngineResponse, Password, Progress};
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use log_format::ids::VpsId;
@@ -52,6 +52,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
         }
         Action::Remote(job) => planned.report_step(engines.run_remote_step(*job).await),
+        Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
+        Action::Migrate(machine) => planned
+            .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
         Action::AwaitIdle(vps) => {
             await_idle(engines, *vps).await;
             planned.report_step(Ok(Output::Done))
@@ -67,6 +70,12 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
     }
     Some(report)
+}
+
+fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progress) {
+    if let ActionKey::Step(job, ..) = planned.name {
+        engines.progress().insert(job, progress);
+    }
 }
 
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
@@ -169,11 +178,7 @@ async fn send_engine_request(
         let (vps, turn) = (fence.vps, planned.generation);
         drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
     }
-    let report = |progress| {
-        if let ActionKey::Step(job, ..) = planned.name {
-            engines.progress().insert(job, progress);
-        }
-    };
+    let report = |progress| note_progress(engines, planned, progress);
     let is_check = matches!(order, EngineRequest::Check(_));
     let mut answer = engines.client.order_with_progress(order.clone(), report).await;
     if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, .. }, Err(problem)) =

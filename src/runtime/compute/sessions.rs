@@ -112,6 +112,10 @@ impl EngineHost {
                 "only the engine service's own host may ask for that",
             ));
         }
+        if let SessionRequest::Migration(session) = &request {
+            self.admit_migration(from, session).await?;
+            return Ok((self.client.open_session(request).await?, None));
+        }
         // The request does not name its caller, so it counts for the server's partition.
         let place = self.customer_place(&request)?;
         Ok((self.client.open_session(request).await?, place))

@@ -413,6 +413,8 @@ pub enum ComputeCommand {
     Partition(String, PartitionCommand),
     /// Choose the partitions that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
+    /// Move a virtual machine to this host while it runs.
+    MoveLive(VpsId, HostId),
 }
 
 impl ComputeCommand {
@@ -487,6 +489,9 @@ impl ComputeCommand {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each level")]
     pub fn level(&self) -> Level {
         match self {
+            Self::MoveLive(..) | Self::Enter(_, GuestAccess::Screen | GuestAccess::Password) => {
+                Level::new(14)
+            }
             Self::Partition(..) | Self::OfferNetwork(_) | Self::Report(Report::Usage(_)) => Level::new(13),
             Self::Remote(_)
             | Self::RemoteReport(_)

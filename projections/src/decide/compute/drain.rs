@@ -197,7 +197,7 @@ impl Rules<'_> {
     fn drain_events(&self, set: DrainSet) -> Vec<Event> {
         let (host, is_draining, seconds) = (set.host, set.is_draining, set.deadline_seconds);
         let mut events = vec![set.into()];
-        let is_waiting = |job: &&Job| job.deadline.is_some() && job.is_before(Step::Stop);
+        let is_waiting = |job: &&Job| job.deadline.is_some() && job.is_before_interruption();
         for job in self.compute.open_jobs().filter(is_waiting).take(MAX_CHANGED_MOVES) {
             if is_move_of_drain(job, host, !is_draining) {
                 events.extend(self.end(job, JobOutcome::Cancelled(self.actor())));
@@ -213,15 +213,13 @@ impl Rules<'_> {
         self.compute.drains.iter().find_map(|(host, drain)| {
             let progress = self.compute.drain_progress(*host);
             let is_copying =
-                |state: &DrainState<'_>| matches!(state, DrainState::Moving(job) if job.is_before(Step::AwaitIdle));
+                |state: &DrainState<'_>| matches!(state, DrainState::Moving(job) if job.is_live() || job.is_before(Step::AwaitIdle));
             if MAX_COPYING_MOVES <= progress.iter().filter(|(_, state)| is_copying(state)).count() {
                 return None;
             }
             let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
-            let events = queued
-                .find_map(|(vps, _)| self.move_vps(vps.id, Some(self.compute.drain_target(*host, vps)?)).ok())?;
-            let seconds = drain.deadline.since(self.now.log).as_secs();
-            Some(self.with_wait_for_idle(events, u32::try_from(seconds).unwrap_or(MAX_DEADLINE_SECONDS)))
+            let seconds = u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
+            queued.find_map(|(vps, _)| self.move_for_drain(vps, self.compute.drain_target(*host, vps)?, seconds).ok())
         })
     }
 }

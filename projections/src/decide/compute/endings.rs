@@ -70,6 +70,7 @@ impl Rules<'_> {
             None if job.is_replacing_volume() => {
                 refuse("is replacing the data already; roll back again afterwards")
             }
+            None if job.may_have_arrived() => Ok(self.cancel_live_move(job)),
             None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
             Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
@@ -244,7 +245,12 @@ impl Rules<'_> {
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
                 if self.compute.host_with_blocking_leftover(job).is_none() {
-                    leftovers.push(leftover_in(to, vps.id, LeftoverKind::Volume(job.epoch)));
+                    // The machine may have run on a target that was outwaited.
+                    let remains = match job.output_of(Step::CheckArrival) == Some(&Output::Lapsed) {
+                        true => LeftoverKind::Diverged(job.epoch, job.point()),
+                        false => LeftoverKind::Volume(job.epoch),
+                    };
+                    leftovers.push(leftover_in(to, vps.id, remains));
                 }
             }
         }
@@ -328,6 +334,7 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Copy { .. } if job.repository.is_some() => {
             vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.snapshot_point()))]
         }
+        JobKind::Move { .. } if job.is_live() => Vec::new(),
         JobKind::Move { to } => {
             let second = job.planned.as_ref().map(|_| job.second_point());
             let points = [job.point(), job.last_point()].into_iter().chain(second);

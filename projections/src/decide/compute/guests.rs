@@ -29,20 +29,29 @@ impl Rules<'_> {
         // What a shell is for a container, the serial console is for a machine.
         let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
         let access = if is_console { GuestAccess::Console } else { access };
-        let is_serial =
-            matches!(access, GuestAccess::Console | GuestAccess::Output) && self.compute.has_level_13();
-        if engine != EngineKind::Lxc && !is_serial && !matches!(access, GuestAccess::Export(_)) {
-            let name = subject.name;
-            let detail = match self.compute.has_level_13() {
-                true => format!("{name} is a virtual machine; use SSH, or `palisade vps console {name}`"),
-                false => {
-                    format!("{name} is a virtual machine, whose console needs all hosts upgraded; use SSH")
-                }
-            };
-            return Err(Refused::Conflict("not_a_container", detail));
-        }
+        self.check_engine(&subject.name, engine, &access)?;
         check_access(&access)?;
         Ok(vec![VpsEntered { subject, access }.into()])
+    }
+
+    /// Refuses a kind of access that this kind of server does not have.
+    fn check_engine(&self, name: &str, engine: EngineKind, access: &GuestAccess) -> Result<(), Refused> {
+        let advice = match (engine, access) {
+            (EngineKind::Lxc, GuestAccess::Screen) => {
+                return Err(Refused::Conflict(
+                    "not_a_machine",
+                    format!("{name} is a container, which has no screen; use its terminal"),
+                ));
+            }
+            (EngineKind::Lxc, _) | (_, GuestAccess::Export(_)) => return Ok(()),
+            (_, GuestAccess::Download { point: Some(_), .. }) => {
+                "restore this copy as another server, and take the files from there"
+            }
+            (_, GuestAccess::Console | GuestAccess::Output) if self.compute.has_level_13() => return Ok(()),
+            _ if self.compute.has_level_14() => return Ok(()),
+            _ => "use SSH until all hosts are upgraded",
+        };
+        Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
     }
 }
 
@@ -58,7 +67,11 @@ fn check_access(access: &GuestAccess) -> Result<(), Refused> {
             check("command", program, "", "a program, such as ls").and_then(|()| check_user(user))
         }
         GuestAccess::Shell { user } => check_user(user),
-        GuestAccess::Output | GuestAccess::Console | GuestAccess::Export(_) => Ok(()),
+        GuestAccess::Output
+        | GuestAccess::Console
+        | GuestAccess::Screen
+        | GuestAccess::Password
+        | GuestAccess::Export(_) => Ok(()),
         GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
             check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
         }

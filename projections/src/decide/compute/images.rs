@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{
     EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
-    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step,
+    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::ImageId;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,7 @@ use crate::decide::{Refused, SYSTEM};
 const MAX_IMAGES: usize = 512;
 /// The most partitions that an image is offered to by name.
 const MAX_PARTITIONS_PER_IMAGE: usize = 1_000;
+const ISO_TOO_EARLY: &str = "is an ISO, which can be used once all hosts are upgraded";
 
 /// An image of the cluster, with the pools that hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +61,15 @@ impl Compute {
         self.images().find(|added| added.image.id == id)
     }
 
+    /// Whether a new server's source is the ISO of an installer.
+    pub fn is_iso(&self, source: &Source) -> bool {
+        match source {
+            Source::Template(_) => false,
+            Source::Image(path) => Image::is_iso(path),
+            Source::Added(id) => self.image(*id).is_some_and(|added| Image::is_iso(&added.image.source)),
+        }
+    }
+
     pub(super) fn apply_image_defined(&mut self, image: &Image) {
         let places = self.images.remove(&image.name).map(|added| added.places).unwrap_or_default();
         self.images.insert(image.name.clone(), AddedImage { image: image.clone(), places });
@@ -95,7 +105,18 @@ impl<'a> Rules<'a> {
         if MAX_IMAGES <= names.len() {
             return Err(Refused::Full("images", MAX_IMAGES));
         }
-        let place = self.place_on(host, Needs { pool: pool.as_deref(), ..Needs::CONTAINER })?;
+        if Image::is_iso(&source) && !self.compute.has_level_14() {
+            return Err(Refused::invalid("source", &source, ISO_TOO_EARLY));
+        }
+        let place = self.place_on(
+            host,
+            Needs {
+                pool: pool.as_deref(),
+                engine: engine_for(&source),
+                may_emulate: true,
+                ..Needs::CONTAINER
+            },
+        )?;
         self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })
     }
 
@@ -105,17 +126,16 @@ impl<'a> Rules<'a> {
         Ok(Vec::from_iter((image != *before).then(|| ImageDefined { image }.into())))
     }
 
-    /// Removes an image. All pools for containers are told to drop it, since a pool may have
+    /// Removes an image. All pools of its kind are told to drop it, since a pool may have
     /// fetched it for a creation that failed, which the log does not record.
     pub(super) fn remove_image(&self, name: &str) -> Decided {
-        let id = self.image_to_change(name)?.image.id;
+        let Image { id, source, .. } = self.image_to_change(name)?.image.clone();
         if self.compute.open_jobs().any(|job| job.source_image() == Some(id)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
-            let for_containers =
-                known.survey.pools.iter().filter(|pool| pool.kind.engine() == EngineKind::Lxc);
-            for_containers.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
+            let suitable = known.survey.pools.iter().filter(|pool| pool.kind.engine() == engine_for(&source));
+            suitable.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
         });
         let removed = ImageRemoved { name: name.to_owned() }.into();
         Ok([vec![removed], self.mark_for_removal(None, pools.collect())].concat())
@@ -146,6 +166,24 @@ impl<'a> Rules<'a> {
         let may_use = |added: &&AddedImage| added.is_offered_to(partition) || self.rights.reaches(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
         added.map(|added| &added.image).ok_or_else(|| Refused::NotFound("image", id.to_string()))
+    }
+
+    /// The option that puts a new server's source into its drive, if that is an ISO.
+    pub(super) fn iso_option(
+        &self,
+        source: &Source,
+        profile: &VpsSpec,
+        options: &[VpsOption],
+    ) -> Result<Option<VpsOption>, Refused> {
+        let advice = match VpsOption::disk_bytes(options) {
+            _ if !self.compute.is_iso(source) => return Ok(None),
+            _ if !self.compute.has_level_14() => ISO_TOO_EARLY,
+            None if profile.engine == EngineKind::Qemu => {
+                "needs an empty disk to install on; add its size, such as --disk 20G"
+            }
+            Some(_) | None => return Ok(Some(VpsOption::Iso(profile.origin.clone()))),
+        };
+        Err(Refused::invalid("iso", &profile.origin, advice))
     }
 
     /// Refuses a new server whose added image is only on hosts that do not answer.
@@ -189,6 +227,11 @@ impl<'a> Rules<'a> {
             events.push(ImageUnpacked { image: added.image.id, place }.into());
         }
     }
+}
+
+/// The engine whose pools hold the image from this source.
+fn engine_for(source: &str) -> EngineKind {
+    if Image::is_iso(source) { EngineKind::Qemu } else { EngineKind::Lxc }
 }
 
 fn image_leftover(place: &PoolRef, image: ImageId) -> Leftover {

@@ -103,17 +103,25 @@ impl Job {
     pub fn has_switched(&self) -> bool {
         matches!(self.work, JobKind::Move { .. })
             && self.planned.is_some()
-            && self.output_of(Step::MakeVolume).is_some()
+            && (self.output_of(Step::MakeVolume).is_some() || self.arrival().is_some())
     }
 
     /// The host that performs the current step.
     pub fn host(&self) -> HostId {
-        use Step::{CheckTarget, MakeVolume, RecheckTarget, Start, StopAtTarget};
+        use Step::{
+            CheckArrival, CheckHardware, CheckTarget, MakeVolume, Migrate, RecheckTarget, Start, StopAtTarget,
+        };
         if let (JobKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
             return from.host;
         }
         match (self.work.target(), self.step()) {
-            (Some(to), Some(CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget)) => to.host,
+            (
+                Some(to),
+                Some(
+                    CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget | CheckHardware | Migrate
+                    | CheckArrival,
+                ),
+            ) => to.host,
             _ => self.at.host,
         }
     }
@@ -189,11 +197,16 @@ impl Job {
         matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
     }
 
+    /// Whether the job has yet to reach the step that stops its server, or that moves it live.
+    pub fn is_before_interruption(&self) -> bool {
+        self.is_before(Step::Stop) || self.is_before(Step::Migrate)
+    }
+
     /// Whether only this job may start or stop its virtual server now.
     pub fn controls_start_and_stop(&self) -> bool {
         let is_before_stop =
             matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. } | JobKind::Restart)
-                && self.is_before(Step::Stop);
+                && self.is_before_interruption();
         self.creates_server()
             || self.work == JobKind::Delete
             || ((self.has_own_epoch() || self.work == JobKind::Restart) && !is_before_stop)

@@ -17,6 +17,7 @@ mod images;
 mod isolation;
 mod job;
 mod leases;
+mod live;
 mod moves;
 mod networks;
 mod newcomers;

@@ -37,7 +37,7 @@ impl Rules<'_> {
             return self.mark_for_removal(Some(job.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
-        Vec::from_iter((done == Step::MakeVolume).then(|| vps_moved_event(vps, to)))
+        Vec::from_iter((done != Step::StopAtTarget && job.has_switched()).then(|| vps_moved_event(vps, to)))
     }
 
     /// The reason to roll a move back although the step `done` succeeded, if there is one.
@@ -66,7 +66,7 @@ impl Rules<'_> {
     /// rolls back only if the engine itself refused the start: after any other failure the server
     /// may be running there, and starting it at the source would run it twice.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        if job.step() != Some(Step::Start) || is_transient(problem.code) {
+        if job.step() != Some(Step::Start) || job.is_live() || is_transient(problem.code) {
             return self.end(job, JobOutcome::Completed);
         }
         let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
@@ -76,7 +76,7 @@ impl Rules<'_> {
     /// The data that a completed move leaves on its source host. Until the target has confirmed the
     /// start, the source's volume may be the only one that works, so it stays as a snapshot.
     pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
-        if job.has_switched() && job.output_of(Step::Start).is_none() {
+        if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
             LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
         } else {
             LeftoverKind::Volume(job.epoch)

@@ -21,6 +21,8 @@ const MAX_SWAP_BYTES: u64 = 16 << 40;
 /// The highest limit for disk I/O and for bandwidth, far above what a disk or a card does.
 const MAX_MBPS: u32 = 1_000_000;
 const MAX_PRIORITY: u32 = 1_000;
+/// The longest name or path of an ISO.
+const MAX_ISO_BYTES: usize = 4_096;
 
 impl Rules<'_> {
     /// Sets options, if the server can have them and the caller may set them.
@@ -57,7 +59,9 @@ impl Rules<'_> {
             Some(had) if wanted < had => {
                 format!("would shrink the disk; use {} or more", bytes_in_words(*had))
             }
-            None if !self.is_provider() => "is first set by the provider for a virtual machine".to_owned(),
+            None if !self.is_provider() && VpsOption::iso(&spec.options).is_none() => {
+                "is first set by the provider for a virtual machine".to_owned()
+            }
             Some(_) | None => return Ok(()),
         };
         Err(Refused::invalid(option.name(), &value_in_words(option), advice))
@@ -99,7 +103,10 @@ impl Rules<'_> {
         let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
         match option {
             VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
-            VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Uefi(_) => false,
+            VpsOption::Check(_)
+            | VpsOption::RestartWhenSilent(_)
+            | VpsOption::Uefi(_)
+            | VpsOption::Iso(_) => false,
             VpsOption::Priority(priority) => spec.priority() < *priority,
             VpsOption::Processes(count) => {
                 VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
@@ -135,6 +142,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::Check(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
+            | VpsOption::Iso(_)
     )
 }
 
@@ -167,6 +175,10 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             Some("cannot be set for a virtual machine; set it inside")
         }
         (VpsOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
+        (VpsOption::Iso(_), EngineKind::Lxc) => Some("is for virtual machines; add --engine qemu"),
+        (VpsOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
+            || name.contains(char::is_control))
+        .then_some("is no name of an ISO, such as debian"),
         (VpsOption::Disk(bytes), _) => {
             (!DISK_BYTES.contains(bytes)).then_some("is no size for a disk; use 16M or more, as in 10G")
         }

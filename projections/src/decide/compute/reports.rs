@@ -91,6 +91,9 @@ impl Rules<'_> {
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
         let reporter = self.command.origin.host;
+        if job.may_have_arrived() {
+            return self.record_live_step(job, step, result);
+        }
         if result == Ok(Output::Lapsed) {
             return self
                 .record_lapse(job)
@@ -110,6 +113,7 @@ impl Rules<'_> {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
+                    false if step == Step::CheckHardware => self.after_misfit(job, &problem),
                     false if job.has_switched() => self.after_failed_start(job, problem),
                     false => self.after_failed_step(job, problem),
                 }
@@ -149,6 +153,7 @@ impl Rules<'_> {
         problem
             .map(JobOutcome::Failed)
             .or_else(|| failed_rollback(job, Ok(())))
+            .or_else(|| self.outcome_without_arrival(job))
             .or(job.step().is_none().then_some(JobOutcome::Completed))
     }
 
@@ -220,6 +225,9 @@ impl Rules<'_> {
             return None;
         }
         let problem = self.reason_job_is_stuck(job)?;
+        if job.may_have_arrived() {
+            return self.after_silent_target(job, problem);
+        }
         // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
         // later epoch, they would refuse that removal.
         let is_clean = |host| {

@@ -127,6 +127,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Stop(vps, grace) => rules.set_power(vps, false, grace),
         ComputeCommand::Delete(vps) => rules.delete(vps),
         ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
+        ComputeCommand::MoveLive(vps, to) => rules.move_live(vps, to),
         ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
             rules.take_over(vps, (to, point), is_forced, reason)
         }

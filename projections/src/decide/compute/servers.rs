@@ -31,7 +31,9 @@ impl<'a> Rules<'a> {
         self.check_partition(&partition)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine, &partition)?;
-        check_root_access(&new, &origin, setup.as_ref())?;
+        if !self.compute.is_iso(&new.source) {
+            check_root_access(&new, &origin, setup.as_ref())?;
+        }
         if engine == EngineKind::Qemu && setup.is_some() && !self.compute.has_level_13() {
             let advice = "takes SSH keys and user data once all hosts are upgraded";
             return Err(Refused::invalid("engine", "qemu", advice));
@@ -51,7 +53,8 @@ impl<'a> Rules<'a> {
         };
         self.give_first_address(&mut profile, &new.card)?;
         self.switch_filter_on(&mut profile);
-        self.set_options(&mut profile, options)?;
+        let iso = self.iso_option(&new.source, &profile, &options)?;
+        self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         let needs =
             Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::with_capacity(&profile) };
         // An image file exists on one host only, so only a server from a template may go to
@@ -85,8 +88,8 @@ impl<'a> Rules<'a> {
             }
             Source::Added(id) => {
                 let name = &self.offered_image(*id, partition)?.name;
-                let advice = "is for containers; give a virtual machine the path of a disk";
-                (engine == EngineKind::Lxc)
+                let advice = "is for containers; give a virtual machine an ISO, or the path of a disk";
+                (engine == EngineKind::Lxc || self.compute.is_iso(&new.source))
                     .then(|| name.clone())
                     .ok_or_else(|| Refused::invalid("image", name, advice))
             }

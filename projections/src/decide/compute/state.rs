@@ -307,6 +307,11 @@ impl Compute {
         Level::new(13) <= self.level
     }
 
+    /// Whether all hosts can read the events of log format level 14: ISOs, screens and live moves.
+    pub fn has_level_14(&self) -> bool {
+        Level::new(14) <= self.level
+    }
+
     /// The hosts that have, or had, an engine service.
     pub fn engine_hosts(&self) -> impl Iterator<Item = HostId> {
         self.hosts.keys().copied()

@@ -68,7 +68,8 @@ impl<'a> Rules<'a> {
             JobKind::Rollback { .. } => {
                 !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
             }
-            JobKind::Copy { .. } | JobKind::Move { .. } | JobKind::Snapshot { .. } => true,
+            JobKind::Move { .. } => !job.may_have_arrived(),
+            JobKind::Copy { .. } | JobKind::Snapshot { .. } => true,
             JobKind::Restart | JobKind::Stop { .. } => true,
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)

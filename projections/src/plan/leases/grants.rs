@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::LeaseGrant;
-use log_format::event::{Leftover, LeftoverKind};
+use log_format::event::{Leftover, LeftoverKind, Step};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -52,6 +52,15 @@ impl Lists {
                 lists.add_replicated(compute, vps, spent.get(&vps.id));
             }
         }
+        // A machine that arrives live has a lease here before this host owns it.
+        let arriving = || compute.open_jobs().filter(|job| job.may_have_arrived() && job.host() == host);
+        for (job, vps) in arriving().filter_map(|job| Some((job, compute.vps(job.vps()?)?))) {
+            match job.step() {
+                _ if seconds == 0 => lists.free.push(vps.id),
+                Some(Step::Migrate) => lists.renewed.push((vps.id, vps.profile.grace_seconds)),
+                _ => lists.revoked.push(vps.id),
+            }
+        }
         let left = || compute.leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
         let is_taken = |left: &&Leftover| matches!(left.remains, LeftoverKind::Diverged(..));
         lists.revoked.extend(left().filter(is_taken).map(|left| left.vps));
@@ -59,6 +68,7 @@ impl Lists {
         let has_left = |vps: &&Vps| {
             vps.former_place.as_ref().is_some_and(|place| place.host == host)
                 && left().all(|left| left.vps != vps.id)
+                && arriving().all(|job| job.vps() != Some(vps.id))
         };
         lists.free.extend(compute.servers().filter(has_left).map(|vps| vps.id));
         lists

@@ -319,6 +319,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
             partition_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
+            ComputeCommand::MoveLive(VPS, HostId::new(2)),
         ],
     ]
     .concat()

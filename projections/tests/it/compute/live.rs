@@ -1,0 +1,97 @@
+//! Virtual machines from an ISO, and their live moves.
+
+use super::*;
+
+/// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
+fn with_machine() -> (Cluster, VpsId) {
+    let mut cluster = Cluster::new();
+    let mut survey = survey();
+    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
+    for host in [ONE, TWO, THREE] {
+        cluster.report(host, Report::Survey(Some(survey.clone()), 20));
+    }
+    let vps = cluster.create(machine("vm", "/srv/disk.qcow2"));
+    let turn = cluster.vps("vm").generation;
+    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Running(None) });
+    (cluster, vps)
+}
+
+fn machine(name: &str, path: &str) -> NewVps {
+    let new = NewVps::named(name, Source::Image(path.to_owned()));
+    NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, host: Some(ONE), ..new }
+}
+
+fn migrating() -> (Cluster, VpsId) {
+    let (mut cluster, vps) = with_machine();
+    cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+    cluster.work_until(Some(Step::Migrate));
+    (cluster, vps)
+}
+
+fn misfit() -> Result<Output, Problem> {
+    Err(Problem::new(ProblemCode::Invalid, "its processor lacks avx2"))
+}
+
+#[test]
+fn an_iso_needs_a_machine_and_a_disk() {
+    let (mut cluster, _) = with_machine();
+    let (new, disk) = (machine("new", "/srv/pbx.ISO"), vec![VpsOption::Disk(1 << 30)]);
+    cluster.refuse(ComputeCommand::Create(new.clone()), "invalid_value", "--disk 20G");
+    let container = ComputeCommand::CreateWith(NewVps { engine: None, ..new.clone() }, disk.clone());
+    cluster.refuse(container, "invalid_value", "--engine qemu");
+    cluster.grant(ComputeCommand::CreateWith(new, disk));
+    assert_eq!(VpsOption::iso(&cluster.vps("new").profile.options).unwrap(), "/srv/pbx.ISO");
+}
+
+#[test]
+fn what_cannot_move_live_is_refused_with_the_way_that_works() {
+    let (mut cluster, vps) = with_machine();
+    cluster.refuse(ComputeCommand::MoveLive(cluster.pbx, TWO), "cannot_move_live", "is a container");
+    cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+    cluster.work_until(Some(Step::CheckHardware));
+    cluster.answer(misfit());
+    let Some((_, JobOutcome::Failed(problem))) = cluster.job().end else { panic!("it goes on") };
+    assert!(problem.detail.contains("without --live") && problem.detail.contains("avx2"), "{problem}");
+}
+
+#[test]
+fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
+    let (mut cluster, vps) = with_machine();
+    cluster.grant(ComputeCommand::Drain(ONE, 600));
+    let job = cluster.start_due().into_iter().find(|job| job.vps() == Some(vps)).unwrap().id;
+    cluster.work_on(job, Some(Step::CheckHardware));
+    cluster.answer_for(job, misfit());
+    cluster.work_on(job, Some(Step::AwaitIdle));
+    assert!(cluster.state().job(job).unwrap().awaits_idle());
+    cluster.work_on(job, None);
+    assert_ne!(cluster.vps("vm").place.host, ONE);
+}
+
+#[test]
+fn a_cancelled_move_ends_as_its_target_says() {
+    for (answer, host, outcome) in [(Output::Done, ONE, "cancelled"), (Output::Arrived(30), TWO, "completed")]
+    {
+        let (mut cluster, _) = migrating();
+        cluster.grant(ComputeCommand::Cancel(cluster.job().id));
+        assert_eq!(cluster.job().step(), Some(Step::CheckArrival));
+        cluster.answer(Ok(answer));
+        cluster.work_until(None);
+        assert_eq!((cluster.vps("vm").place.host, cluster.job().end.unwrap().1.name()), (host, outcome));
+    }
+}
+
+#[test]
+fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
+    let (mut cluster, vps) = migrating();
+    cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone")));
+    assert_eq!(cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone"))), []);
+    let planned = planned_actions(cluster.state(), THREE, Some(&[])).remove(0);
+    let Action::Report(lapsed) = planned.action else { panic!("{planned:?}") };
+    assert!(20 < planned.after.as_secs());
+    cluster.report(THREE, lapsed);
+    let left = Vec::from_iter(
+        cluster.state().leftovers().map(|(left, _)| (left.vps, left.place.host, left.remains)),
+    );
+    assert!(matches!(left[..], [(id, TWO, LeftoverKind::Diverged(..))] if id == vps), "{left:?}");
+    assert_eq!(cluster.vps("vm").place.host, ONE);
+}

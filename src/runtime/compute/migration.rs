@@ -1,0 +1,128 @@
+//! The target's part in a live move: it connects the source's engine service with its own.
+
+use std::future::pending;
+use std::time::Duration;
+
+use api::ports::GuestSession;
+use engine_protocol::session::{Frame, SessionRequest};
+use engine_protocol::{
+    EngineRequest, EngineResponse, Fence, Hardware, MigrationRequest, MigrationSession, Progress,
+};
+use log_format::event::{Problem, ProblemCode, Step};
+use log_format::ids::HostId;
+use projections::plan::servers::LiveMove;
+use tokio::sync::mpsc::{Receiver, Sender};
+use tokio::time::timeout;
+
+use super::host::EngineHost;
+
+/// How long the source may take to describe its machine.
+const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the target's service has for its last frames once the source has ended.
+const LAST_FRAMES_TIMEOUT: Duration = Duration::from_secs(30);
+
+fn broken() -> Problem {
+    Problem::new(ProblemCode::TargetUnreachable, "the connection to the machine's host has ended")
+}
+
+impl EngineHost {
+    async fn open_migration(&self, host: HostId, session: MigrationSession) -> Result<GuestSession, Problem> {
+        self.open_session_at(host, SessionRequest::Migration(session)).await
+    }
+
+    async fn hardware_of(&self, machine: &LiveMove) -> Result<Hardware, Problem> {
+        let mut session =
+            self.open_migration(machine.from, MigrationSession::Describe(machine.fence.vps)).await?;
+        match timeout(DESCRIPTION_TIMEOUT, session.output.recv()).await {
+            Ok(Some(Frame::Data(json))) => serde_json::from_slice(&json).map_err(|_| {
+                Problem::new(ProblemCode::Invalid, "the machine's host runs a later version of Palisade")
+            }),
+            Ok(Some(Frame::Failed(problem))) => Err(problem),
+            Ok(_) | Err(_) => Err(broken()),
+        }
+    }
+
+    pub(super) async fn check_hardware(&self, machine: &LiveMove) -> Result<EngineResponse, Problem> {
+        let check =
+            MigrationRequest::Check(machine.definition.pool.clone(), self.hardware_of(machine).await?.into());
+        self.client.order(EngineRequest::Migration(check)).await
+    }
+
+    /// Brings the machine. Whether it has arrived is what the own engine service says afterwards,
+    /// also if an earlier process of this host has brought it.
+    pub(super) async fn migrate(
+        &self,
+        machine: &LiveMove,
+        report: impl Fn(Progress),
+    ) -> Result<EngineResponse, Problem> {
+        let relayed = self.relay_machine(machine, report).await;
+        let answer =
+            self.client.order(EngineRequest::Migration(MigrationRequest::Conclude(machine.fence))).await?;
+        if matches!(answer, EngineResponse::Arrived(Some(_))) {
+            Ok(answer)
+        } else {
+            Err(relayed.err().unwrap_or_else(broken))
+        }
+    }
+
+    async fn relay_machine(&self, machine: &LiveMove, report: impl Fn(Progress)) -> Result<(), Problem> {
+        let hardware = self.hardware_of(machine).await?;
+        let total = hardware.data_bytes.saturating_add(hardware.definition.memory_bytes);
+        let receive = MigrationSession::Receive(machine.fence, machine.definition.clone().into());
+        let mut source = self.open_migration(machine.from, MigrationSession::Send(machine.fence)).await?;
+        let mut target = self.open_migration(self.local_host_id(), receive).await?;
+        let mut done_bytes = 0;
+        let count = |bytes| {
+            done_bytes += bytes;
+            report(Progress { done_bytes, total_bytes: Some(total.max(done_bytes)), ..Progress::default() });
+        };
+        let from_source = async {
+            forward(&mut source.output, &target.input, count).await?;
+            timeout(LAST_FRAMES_TIMEOUT, pending()).await.map_err(|_| broken())
+        };
+        tokio::select! {
+            result = from_source => result,
+            result = forward(&mut target.output, &source.input, drop) => result,
+        }
+    }
+
+    /// Refuses to send a machine unless the log has a live move of it to that host, in that epoch.
+    pub(super) async fn admit_migration(
+        &self,
+        to: HostId,
+        session: &MigrationSession,
+    ) -> Result<(), Problem> {
+        let refused = || Problem::new(ProblemCode::Fenced, "the source's log has no such move");
+        let fence = match session {
+            MigrationSession::Describe(_) => return Ok(()),
+            MigrationSession::Send(fence) => *fence,
+            MigrationSession::Receive(..) => return Err(refused()),
+        };
+        let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "the source hears no majority");
+        self.host.confirm().await.ok_or_else(unconfirmed)?;
+        let views = self.host.views();
+        let mut moves =
+            views.compute.open_jobs().filter(|job| job.step() == Some(Step::Migrate) && job.host() == to);
+        let is_wanted = moves.any(|job| job.vps().map(|vps| Fence { vps, epoch: job.epoch }) == Some(fence));
+        is_wanted.then_some(()).ok_or_else(refused)
+    }
+}
+
+/// Hands the data of one service to the other, and returns how the first has ended.
+async fn forward(
+    from: &mut Receiver<Frame>,
+    to: &Sender<Frame>,
+    mut count: impl FnMut(u64),
+) -> Result<(), Problem> {
+    loop {
+        match from.recv().await {
+            Some(Frame::Data(bytes)) => {
+                count(bytes.len() as u64);
+                let _its_last_frame_says_why = to.send(Frame::Data(bytes)).await;
+            }
+            Some(Frame::Exit(_)) => return Ok(()),
+            Some(Frame::Failed(problem)) => return Err(problem),
+            Some(_) | None => return Err(broken()),
+        }
+    }
+}
