@@ -15,9 +15,12 @@ mod kills;
 mod lab;
 mod life;
 mod limits;
+mod machines;
 mod restic;
 mod safety;
 mod sites;
+#[path = "../small_machine.rs"]
+mod small_machine;
 mod telephone;
 mod usage;
 

@@ -8,8 +8,8 @@ import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 const FIRST_PAGE_BYTES = 80 * 1024;
 /** What any other page adds to that. */
 const OTHER_PAGE_BYTES = 25 * 1024;
-/** The terminal brings xterm.js, which no other page loads. */
-const OWN_BUDGETS = { 'src/pages/guest/Terminal.svelte': 100 * 1024 };
+/** The terminal brings xterm.js and the screen noVNC, which no other page loads. */
+const OWN_BUDGETS = { 'src/pages/guest/Terminal.svelte': 100 * 1024, 'src/pages/guest/Screen.svelte': 70 * 1024 };
 const FIRST_PAGE = 'src/pages/Dashboard.svelte';
 const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */

@@ -21,7 +21,9 @@ pub(super) mod partition_protection;
 pub(super) mod phones;
 pub(super) mod quotas;
 pub(super) mod repositories;
+pub(super) mod root_password;
 pub(super) mod schedules;
+pub(super) mod screen;
 mod setup;
 pub(super) mod sites;
 pub(super) mod snapshots;
@@ -30,6 +32,7 @@ pub(super) mod switch;
 pub(super) mod tasks;
 pub(super) mod usage;
 pub(super) mod vps;
+mod websocket;
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
@@ -59,6 +62,7 @@ pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema]
     SchemaGenerator::subschema_for::<vps::PostVps>,
     SchemaGenerator::subschema_for::<vps::PatchVps>,
     SchemaGenerator::subschema_for::<vps::PutMac>,
+    SchemaGenerator::subschema_for::<root_password::PutPassword>,
     SchemaGenerator::subschema_for::<vps::PostStop>,
     SchemaGenerator::subschema_for::<vps::PostClone>,
     SchemaGenerator::subschema_for::<addresses::PostVpsAddress>,

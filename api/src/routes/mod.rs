@@ -77,7 +77,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 62] = [
+const RESOURCES: [&[Route]; 64] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -107,6 +107,8 @@ const RESOURCES: [&[Route]; 62] = [
     compute::phones::ROUTES,
     compute::figures::ROUTES,
     compute::exec::ROUTES,
+    compute::screen::ROUTES,
+    compute::root_password::ROUTES,
     compute::files::ROUTES,
     compute::snapshots::ROUTES,
     compute::images::ROUTES,

@@ -73,7 +73,14 @@ fn is_of_protection(route: &Route) -> bool {
 }
 
 fn enters_a_server(route: &Route) -> bool {
-    ["/vps/{vps}/exec", "/vps/{vps}/logs", "/vps/{vps}/files"].contains(&route.path)
+    [
+        "/vps/{vps}/exec",
+        "/vps/{vps}/screen",
+        "/vps/{vps}/root-password",
+        "/vps/{vps}/logs",
+        "/vps/{vps}/files",
+    ]
+    .contains(&route.path)
         || route.path.ends_with("/export")
 }
 

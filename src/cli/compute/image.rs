@@ -1,4 +1,4 @@
-//! `palisade image`: the images from which containers are made.
+//! `palisade image`: the images from which servers are made.
 
 use std::path::Path;
 
@@ -36,7 +36,8 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         image: NameArguments,
         /// A root file system as a folder or a tar archive, an OCI layout or archive, or a Docker
-        /// archive, on the host that reads it, with :TAG if it holds several; or docker://…
+        /// archive, on the host that reads it, with :TAG if it holds several; or docker://…; or for
+        /// virtual machines an installer whose name ends in .iso
         source: String,
         /// The host that reads the image [default: the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
@@ -85,9 +86,11 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
             (form["name"], form["source"]) = (json!(name), json!(full_source(source)?));
             (form["host"], form["pool"]) = (json!(on), json!(pool));
             if wait.wait_for_task(host, &send(host, "POST", "/images", form)?)?.is_some() {
-                println!(
-                    "added the image {name}; `palisade vps create NAME --image {name} --ssh-key FILE` uses it"
-                );
+                let usage = match log_format::event::Image::is_iso(&full_source(source)?) {
+                    true => format!("--iso {name} --disk 20G"),
+                    false => format!("--image {name} --ssh-key FILE"),
+                };
+                println!("added the image {name}; `palisade vps create NAME {usage}` uses it");
             }
         }
         Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/images", "")?, *format)?,

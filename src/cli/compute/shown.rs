@@ -214,6 +214,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
     ];
     let last = vec![
         ("firmware", vps.firmware.as_deref().map(plain).unwrap_or_default()),
+        ("ISO", vps.iso.as_deref().map(plain).unwrap_or_default()),
         ("time zone", text_or_empty(vps.time_zone.as_ref())),
         ("grace period", format!("{} s", vps.grace_seconds)),
         ("priority", if vps.priority == 0 { String::new() } else { vps.priority.to_string() }),

@@ -37,6 +37,9 @@ pub(in crate::cli) enum Command {
         /// The host to move the server to
         #[arg(long, value_name = "HOST")]
         to: String,
+        /// Move a virtual machine while it runs, so that its calls go on
+        #[arg(long, conflicts_with = "when_idle")]
+        live: bool,
         #[command(flatten)]
         idle: WhenIdle,
     },
@@ -117,8 +120,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Move { target: VpsWaitArguments { vps, wait }, to, idle } => {
-            move_to_other_host(&vps.host, &vps.name, "move", idle.add_to(json!({ "to": to })), *wait)
+        Command::Move { target: VpsWaitArguments { vps, wait }, to, live, idle } => {
+            let form = idle.add_to(json!({ "to": to, "live": live.then_some(true) }));
+            move_to_other_host(&vps.host, &vps.name, "move", form, *wait)
         }
         Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
             whole_host::run(host, of, "failback", idle.add_to(json!({})), *wait)
@@ -152,7 +156,11 @@ fn move_to_other_host(host: &Host, name: &str, verb: &str, form: Value, wait: Wa
     let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
     shown::wait_and_print_location(host, &task)?;
-    println!("copied: {}", tasks::format_task_detail(&task));
+    match task.pause_ms {
+        Some(millis) => println!("it ran on, and stood still for {millis} ms"),
+        None if task.live => println!("it ran on"),
+        None => println!("copied: {}", tasks::format_task_detail(&task)),
+    }
     idle::print_outcome(&task);
     Ok(())
 }

@@ -64,7 +64,8 @@ pub(in crate::cli) enum Command {
         #[command(flatten)]
         target: VpsWaitArguments,
     },
-    /// Run a command in a container. Its input, output and exit code pass through
+    /// Run a command in a container, or in a virtual machine with a guest agent. Its input, output
+    /// and exit code pass through
     Exec {
         #[command(flatten)]
         target: exec::Arguments,
@@ -77,6 +78,11 @@ pub(in crate::cli) enum Command {
     /// Open the serial console of a virtual machine, or a shell in a container. Ctrl-] leaves the
     /// console
     Console(NameArguments),
+    /// Give root of a running server a new password, from standard input. A virtual machine needs a
+    /// guest agent
+    Password(NameArguments),
+    /// Take the ISO out of a virtual machine's drive
+    Eject(NameArguments),
     /// Show what a server has printed, also before its last restarts
     Logs {
         #[command(flatten)]
@@ -95,7 +101,7 @@ pub(in crate::cli) enum Command {
     },
     /// Show processor, memory, disk, traffic, phones and calls of a server over time
     History(figures::History),
-    /// Copy a file or a folder into a container, or out of it or of one of its snapshots or backups
+    /// Copy a file or a folder into a server, out of it, or out of a container's snapshot or backup
     Cp(copy::Arguments),
     #[command(flatten)]
     Snapshots(snapshots::Command),
@@ -171,6 +177,10 @@ pub(in crate::cli) struct Create {
     /// several images; or docker://…. For qemu, the path of a disk: qcow2, raw, VMDK, VHDX or OVA
     #[arg(long, value_name = "NAME|PATH")]
     image: Option<String>,
+    /// Install a virtual machine on an empty disk of --disk: from an ISO of `palisade image list`,
+    /// or a path on the server's host
+    #[arg(long, value_name = "NAME|PATH", conflicts_with_all = ["template", "image"])]
+    iso: Option<String>,
     /// Read the root password from standard input. An image needs this or --ssh-key
     #[arg(long)]
     root_password_stdin: bool,
@@ -379,6 +389,13 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
         Command::Exec { target, command } => exec::run(target, command),
         Command::Shell(target) => exec::run(target, &[]),
         Command::Console(vps) => exec::open(vps, Default::default()),
+        Command::Password(NameArguments { name, host }) => {
+            let path = format!("{}/root-password", resource_path("vps", name));
+            send(host, "PUT", &path, json!({ "root_password": secret::password()? }))?;
+            println!("root of {name} has the new password");
+            Ok(())
+        }
+        Command::Eject(vps) => eject(vps),
         Command::Logs { vps, follow } => logs::run(vps, *follow),
         Command::Phones { vps, format } => service::list_phones(vps, *format),
         Command::History(arguments) => figures::history(arguments),
@@ -413,6 +430,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         "name": name,
         "template": arguments.template,
         "image": arguments.image.as_deref().map(image::name_or_source).transpose()?,
+        "iso": arguments.iso.as_deref().map(image::name_or_source).transpose()?,
         "ssh_keys": (!keys.is_empty()).then(|| keys.concat()),
         "env": (!arguments.env.is_empty()).then_some(&arguments.env),
         "user_data": arguments.user_data.as_deref().map(read_user_data).transpose()?,
@@ -440,7 +458,24 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.
     print_accounts(&parse_response(&answer)?);
+    if arguments.iso.is_some() && started.is_ok() {
+        println!(
+            "its installer shows in the console's tab Screen; afterwards run `palisade vps eject {name}`"
+        );
+    }
     started
+}
+
+fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+    let path = resource_path("vps", name);
+    let Some(iso) = get::<Vps>(host, &format!("{path}?usage=false"))?.iso else {
+        println!("{name} has no ISO");
+        return Ok(());
+    };
+    ask(host, "POST", &format!("{path}/eject"), None)?;
+    shown::wait_until_settled(host, name)?;
+    println!("ejected {} from {name}", plain(&iso));
+    Ok(())
 }
 
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.

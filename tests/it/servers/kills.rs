@@ -102,7 +102,7 @@ fn prepare(lab: &Lab, job: &str, owner: Place, other: Place) -> String {
 
 /// Waits until the new job has done so many steps, and returns how many it has. Steps take
 /// milliseconds, so this asks the API without a command in between.
-fn watch(lab: &Lab, known: Vec<Value>, steps: u64) -> u64 {
+pub(super) fn watch(lab: &Lab, known: Vec<Value>, steps: u64) -> u64 {
     let api = lab.cluster.api(Host3);
     let watching = thread_in(&lab.cluster.network, Host3, move || {
         let mut done = None;

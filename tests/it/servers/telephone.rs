@@ -10,6 +10,7 @@
 mod call;
 mod customer;
 mod database;
+mod live;
 mod lost;
 mod neighbour;
 

@@ -1,4 +1,4 @@
-//! API responses about the images from which containers are made.
+//! API responses about the images from which servers are made.
 
 use log_format::event::{ImageOffer, PoolRef};
 use projections::decide::{AddedImage, Rights, SYSTEM};
@@ -13,6 +13,8 @@ use super::{ComputeView, HostName, escape_for_display};
 pub struct Image {
     pub id: String,
     pub name: String,
+    /// Whether it is the ISO of an installer for virtual machines. Otherwise it is for containers.
+    pub iso: bool,
     /// The path or the registry's address from which the image was read. Null outside the partition
     /// system.
     pub source: Option<String>,
@@ -43,6 +45,7 @@ impl ComputeView<'_> {
         Image {
             id: image.id.to_string(),
             name: image.name.clone(),
+            iso: log_format::event::Image::is_iso(&image.source),
             source: is_provider.then(|| escape_for_display(&image.source)),
             size_bytes: image.bytes,
             offered_to_all: image.offer == ImageOffer::All,

@@ -75,6 +75,10 @@ pub struct VpsTask {
     pub fallback_reason: Option<String>,
     pub resumed_from: u64,
     pub stop: Option<VpsStop>,
+    /// Whether the task moves a virtual machine while it runs.
+    pub live: bool,
+    /// How long a live move has paused its machine, as the hosts have measured it.
+    pub pause_ms: Option<u32>,
     /// For a test boot (drill): whether the booted copy answered SIP.
     pub answers_sip: Option<bool>,
     /// For a replication or backup task: the test boot of the recovery point or backup that it
@@ -239,6 +243,8 @@ impl ComputeView<'_> {
                 .and_then(|transfer| transfer.fallback.as_deref().map(escape_for_display)),
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
             stop: job.done.iter().find_map(|done| stop_result(&done.output)),
+            live: job.is_live(),
+            pause_ms: job.arrival().filter(|millis| *millis != 0),
             answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
             check: made.and_then(|point| self.point_check(point)),
             mac_held_by: job.mac_held_by.clone(),
@@ -287,6 +293,7 @@ pub(super) fn is_overdue(job: &Job) -> bool {
 fn can_cancel(job: &Job) -> bool {
     job.end.is_none()
         && !job.has_switched()
+        && job.step() != Some(Step::CheckArrival)
         && !job.is_replacing_volume()
         && (job.awaits_idle()
             || !matches!(

@@ -46,6 +46,8 @@ pub struct Vps {
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.
     pub firmware: Option<String>,
+    /// The name or the path of the ISO in a virtual machine's drive.
+    pub iso: Option<String>,
     /// Set while the server's host is down, its failover is automatic, and no takeover is at work.
     pub failover: Option<VpsFailover>,
     /// The site that has taken the server over. It cannot start here until its failback.
@@ -249,6 +251,7 @@ impl ComputeView<'_> {
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             priority: profile.priority(),
+            iso: VpsOption::iso(options).map(|name| escape_for_display(name)),
             firmware: (!is_container)
                 .then(|| if VpsOption::uefi(options).is_some() { "uefi" } else { "bios" }.to_owned()),
             failover: self.failover(vps),

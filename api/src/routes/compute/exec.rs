@@ -3,30 +3,21 @@
 //! The client's first message is an [`Exec`] in JSON. Every later message, in both directions, is
 //! a [`Frame`]: its kind in one byte, and then its body.
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each WebSocket")]
-
 use std::future::pending;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use engine_protocol::session::{Exec, Frame, MAX_BODY, SessionRequest};
+use engine_protocol::session::{Exec, Frame, SessionRequest};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
-use http::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, UPGRADE};
-use http::{HeaderValue, StatusCode};
-use hyper::upgrade::Upgraded;
-use hyper_util::rt::TokioIo;
 use log_format::event::{GuestAccess, Privilege};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::Message;
 use warp::reply::Response;
 
 use super::entering::{ServerAccess, api_error};
 use super::setup::check_variables;
+use super::websocket::{self, Socket};
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
@@ -35,51 +26,12 @@ use crate::routes::route::Route;
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call))).may(Privilege::VpsEnter)];
 
-/// The text that RFC 6455, section 4.2.2, appends to the client's key.
-const WEBSOCKET_KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// The most bytes of the client's first message, which holds the command.
 const MAX_COMMAND_BYTES: usize = 128 << 10;
-/// How long a client has to take the last message and close the WebSocket.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-
-type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
-    let request = &mut call.request;
-    let is_websocket = request.header("upgrade").is_some_and(|name| name.eq_ignore_ascii_case("websocket"))
-        && request.header("sec-websocket-version") == Some("13");
-    let accept =
-        request.header("sec-websocket-key").filter(|_| is_websocket).and_then(websocket_accept_header);
-    let (Some(accept), Some(upgrade)) = (accept, request.upgrade.take()) else {
-        return Err(ApiError::invalid_parameter(
-            "Upgrade",
-            "open this path as a WebSocket, or use `palisade vps exec`",
-        ));
-    };
-    tokio::spawn(async move {
-        let Ok(connection) = upgrade.await else { return };
-        let limits = WebSocketConfig::default()
-            .max_message_size(Some(1 + MAX_BODY))
-            .max_frame_size(Some(1 + MAX_BODY));
-        serve(&visit, Socket::from_raw_socket(TokioIo::new(connection), Role::Server, Some(limits)).await)
-            .await;
-    });
-    let mut response = Response::default();
-    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    response.headers_mut().extend([
-        (CONNECTION, HeaderValue::from_static("upgrade")),
-        (UPGRADE, HeaderValue::from_static("websocket")),
-        (SEC_WEBSOCKET_ACCEPT, accept),
-    ]);
-    Ok(response)
-}
-
-fn websocket_accept_header(key: &str) -> Option<HeaderValue> {
-    STANDARD
-        .encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, [key, WEBSOCKET_KEY_SUFFIX].concat().as_bytes()))
-        .parse()
-        .ok()
+    websocket::accept(call, "use `palisade vps exec`", async move |socket| serve(&visit, socket).await)
 }
 
 async fn serve(visit: &ServerAccess, socket: Socket) {
@@ -97,18 +49,11 @@ async fn serve(visit: &ServerAccess, socket: Socket) {
         error = visit.ended() => Err(error),
         result = session => result,
     };
-    let closing = async {
-        if let Err(error) = result {
-            // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
-            let text = format!("{} {}", error.code(), error.detail());
-            to_client.send(Message::binary([&[Frame::FAILED], text.as_bytes()].concat())).await?;
-        }
-        to_client.send(Message::Close(None)).await?;
-        // Closing with unread input would reset the connection, and could discard the last message.
-        while from_client.next().await.transpose()?.is_some() {}
-        Ok::<_, tokio_tungstenite::tungstenite::Error>(())
-    };
-    drop(timeout(CLOSE_TIMEOUT, closing).await);
+    // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
+    let text = result.err().map(|error| format!("{} {}", error.code(), error.detail()));
+    let failure = text.map(|text| Message::binary([&[Frame::FAILED], text.as_bytes()].concat()));
+    websocket::close(to_client, from_client, failure.into_iter().chain([Message::Close(None)]).collect())
+        .await;
 }
 
 async fn start_command(
@@ -171,16 +116,5 @@ async fn forward_output(
         if to_client.send(message).await.is_err() {
             return Ok(());
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_handshake_answers_the_example_of_its_standard() {
-        assert_eq!(
-            super::websocket_accept_header("dGhlIHNhbXBsZSBub25jZQ==").unwrap(),
-            "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
-        );
     }
 }

@@ -1,4 +1,4 @@
-//! Routes that list, add, offer and remove the images from which containers are made.
+//! Routes that list, add, offer and remove the images from which servers are made.
 
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
@@ -56,7 +56,8 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PostImage {
     /// Up to 31 of a-z, 0-9 and hyphens.
     name: String,
-    /// A full path on the host, with :TAG if it holds several images, or docker://… .
+    /// A full path on the host, with :TAG if it holds several images, or docker://… . A path
+    /// that ends in .iso is an installer for virtual machines.
     source: String,
     /// The host that reads the image. Defaults to the host that handles the request.
     host: Option<String>,

@@ -22,11 +22,7 @@ const USER_DATA_STARTS: [&str; 7] =
 /// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
 const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
-pub(super) async fn seal_root_password(
-    call: &mut Call,
-    typed: Option<String>,
-) -> Result<Option<Sealed>, ApiError> {
-    let Some(typed) = typed else { return Ok(None) };
+pub(super) fn check_root_password(typed: &str) -> Result<(), ApiError> {
     let (least, most) = ROOT_PASSWORD_LENGTH_RANGE;
     if !(least..=most).contains(&typed.len()) || typed.contains(char::is_control) {
         return Err(ApiError::invalid_field(
@@ -34,6 +30,15 @@ pub(super) async fn seal_root_password(
             format!("use one line of {least} to {most} bytes"),
         ));
     }
+    Ok(())
+}
+
+pub(super) async fn seal_root_password(
+    call: &mut Call,
+    typed: Option<String>,
+) -> Result<Option<Sealed>, ApiError> {
+    let Some(typed) = typed else { return Ok(None) };
+    check_root_password(&typed)?;
     call.hide_body()?;
     let secrets = call.app.ports.secrets.clone();
     Ok(Some(secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?))

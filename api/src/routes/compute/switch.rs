@@ -41,6 +41,9 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 pub(super) struct PostMove {
     /// The target host, by name or id.
     to: String,
+    /// Whether a virtual machine runs on while it moves, so that its calls go on.
+    #[serde(default)]
+    live: bool,
     /// Whether the server stops only at a moment without a call, or at the deadline.
     #[serde(default)]
     when_idle: bool,
@@ -50,10 +53,17 @@ pub(super) struct PostMove {
 
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostMove { to, when_idle, deadline_seconds } = call.json().await?;
+    let PostMove { to, live, when_idle, deadline_seconds } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
     let deadline = PostWhenIdle { when_idle, deadline_seconds }.deadline()?;
-    call.submit_task(command_for(vps, IdleWork::Move(Some(to)), deadline)).await
+    let command = match (live, deadline) {
+        (false, _) => command_for(vps, IdleWork::Move(Some(to)), deadline),
+        (true, None) => ComputeCommand::MoveLive(vps, to),
+        (true, Some(_)) => {
+            return Err(ApiError::invalid_field("when_idle", "a live move cuts no call; leave it out"));
+        }
+    };
+    call.submit_task(command).await
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use engine_protocol::GuestSetup;
 use http::StatusCode;
-use log_format::event::{BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source};
+use log_format::event::{
+    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
+};
 use log_format::ids::LogIndex;
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name,
+    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name, quoted,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -38,6 +40,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps/{vps}/stop", |call| Box::pin(stop_vps(call))).may(Privilege::VpsOperate).waits(),
     Route::post("/vps/{vps}/restart", |call| Box::pin(restart_vps(call))).may(Privilege::VpsOperate).waits(),
     Route::post("/vps/{vps}/clone", |call| Box::pin(clone_vps(call))).may(Privilege::VpsEdit).waits(),
+    Route::post("/vps/{vps}/eject", |call| Box::pin(eject_iso(call))).may(Privilege::VpsEdit),
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::VpsEdit),
 ];
 
@@ -105,6 +108,9 @@ pub(super) struct PostVps {
     /// The name of an added image. With storage.edit also a path on the server's host, with :TAG if
     /// it holds several images, or docker://… .
     image: Option<String>,
+    /// The name of an added ISO, for a virtual machine with an empty disk of disk_bytes. With
+    /// storage.edit also a path on the server's host that ends in .iso.
+    iso: Option<String>,
     /// The root password, 8 to 256 bytes. A container from an image needs this or an SSH key.
     root_password: Option<String>,
     /// Public keys with which root may sign in, each one line of authorized_keys.
@@ -190,18 +196,38 @@ fn parse_backup_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>
         .transpose()
 }
 
-async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
-    let form: PostVps = call.json().await?;
-    let source = match (form.template, form.image) {
-        (template, None) => Source::Template(template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned())),
-        (None, Some(typed)) => {
-            call.catch_up_with_log().await;
-            find_source(&call.app.ports.reads.views(), call.rights()?, typed)?
+async fn chosen_source(
+    call: &mut Call,
+    template: Option<String>,
+    image: Option<String>,
+    iso: Option<String>,
+) -> Result<Source, ApiError> {
+    let (typed, wants_iso) = match (template, image, iso) {
+        (template, None, None) => {
+            return Ok(Source::Template(template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned())));
         }
-        (Some(_), Some(_)) => {
-            return Err(ApiError::invalid_field("image", "give a template or an image, not both"));
+        (None, Some(typed), None) => (typed, false),
+        (None, None, Some(typed)) => (typed, true),
+        (.., None) => return Err(ApiError::invalid_field("image", "give a template or an image, not both")),
+        (.., Some(_)) => {
+            return Err(ApiError::invalid_field("iso", "give an ISO without a template or an image"));
         }
     };
+    call.catch_up_with_log().await;
+    let views = call.app.ports.reads.views();
+    let source = find_source(&views, call.rights()?, typed.clone())?;
+    if wants_iso && !views.compute.is_iso(&source) {
+        let advice =
+            format!("{} is no ISO; give an image from a file whose name ends in .iso", quoted(&typed));
+        return Err(ApiError::invalid_field("iso", advice));
+    }
+    Ok(source)
+}
+
+async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
+    let form: PostVps = call.json().await?;
+    let engine = form.engine.or_else(|| form.iso.as_ref().map(|_| EngineKind::Qemu.name().to_owned()));
+    let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
     let options = TypedOptions {
         cpus: form.cpus,
         time_zone: form.time_zone,
@@ -225,8 +251,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         partition: form.partition.as_deref().map(plain_name),
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
-        engine: form
-            .engine
+        engine: engine
             .map(|typed| parse_choice("engine", &typed, &EngineKind::ALL, EngineKind::name))
             .transpose()?,
         memory_bytes: form.memory_bytes,
@@ -380,6 +405,11 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let PutMac { mac, live } = call.json().await?;
     let change = VpsChange { mac: Some(parse_mac(&mac)?), is_live: live, ..VpsChange::default() };
     call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
+}
+
+async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
+    let (vps, empty) = (call.vps().await?, vec![VpsOption::Iso(String::new())]);
+    call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, VpsChange::default(), empty)).await
 }
 
 async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {

@@ -1,11 +1,11 @@
 //! A call to the guest's echo, with RTP in both directions.
 
 use std::collections::BTreeSet;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use sip::builder::Request;
 use sip::digest;
@@ -43,6 +43,8 @@ struct Sound {
     /// The number of packets that were sent, and the numbers of those that came back.
     sent: AtomicU32,
     heard: Mutex<BTreeSet<u32>>,
+    /// The longest time without a packet since it was last taken.
+    longest_gap: Mutex<Duration>,
     stop: Stop,
 }
 
@@ -57,16 +59,21 @@ struct Dialog {
 
 impl Call {
     pub(in crate::servers) fn to_the_echo(account: u32) -> Self {
+        Self::to_the_echo_of(PBX, account)
+    }
+
+    pub(super) fn to_the_echo_of(server: IpAddr, account: u32) -> Self {
         let bind = || UdpSocket::bind((Office.ipv4().unwrap(), 0)).unwrap();
         let (socket, media) = (bind(), bind());
-        socket.connect((PBX, 5060)).unwrap();
+        socket.connect((server, 5060)).unwrap();
         socket.set_read_timeout(Some(REPEAT)).unwrap();
         let id = format!("call-{}", CALLS.fetch_add(1, SeqCst));
         let mut dialog = Dialog { socket, account: account.to_string(), id, to: String::new(), cseq: 0 };
-        media.connect((PBX, dialog.invite(media.local_addr().unwrap()))).unwrap();
-        media.set_nonblocking(true).unwrap();
+        media.connect((server, dialog.invite(media.local_addr().unwrap()))).unwrap();
+        media.set_read_timeout(Some(REPEAT)).unwrap();
         let sound = Arc::new(Sound::default());
-        let speaking = Arc::clone(&sound);
+        let (speaking, listening, ear) = (Arc::clone(&sound), Arc::clone(&sound), media.try_clone().unwrap());
+        thread::spawn(move || listening.listen(&ear));
         thread::spawn(move || speaking.speak(&media));
         Self { dialog, sound }
     }
@@ -89,6 +96,15 @@ impl Call {
         assert!(first < end && lost.is_empty(), "lost: {lost:?}");
     }
 
+    /// The longest time between two packets that come back while `work` is done.
+    pub(super) fn longest_gap_during(&self, work: impl FnOnce()) -> Duration {
+        self.hears_its_echo();
+        *self.sound.longest_gap.lock().unwrap() = Duration::ZERO;
+        work();
+        self.hears_its_echo();
+        *self.sound.longest_gap.lock().unwrap()
+    }
+
     pub(in crate::servers) fn hang_up(mut self) {
         let answer = self.dialog.ask("BYE", |request| request);
         assert_eq!(sip::parse(&answer).unwrap().status(), Some(200), "{}", String::from_utf8_lossy(&answer));
@@ -103,19 +119,25 @@ impl Drop for Call {
 
 impl Sound {
     fn speak(&self, media: &UdpSocket) {
-        let mut heard = [0; 2_048];
         for number in (0..u32::MAX / SAMPLES).take_while(|_| !self.stop.wait(FRAME * patience())) {
             // Version 2, PCMU, the sequence number, the time, and a source.
             let header =
                 [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];
             let _lost = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
             self.sent.store(number + 1, SeqCst);
-            while let Ok(length) = media.recv(&mut heard) {
-                let echo = &heard[RTP_HEADER_BYTES..length];
-                let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));
-                self.heard.lock().unwrap().extend(echo.first_chunk().copied().map(u32::from_be_bytes));
-                if is_ours { &self.echoed } else { &self.garbled }.fetch_add(1, SeqCst);
-            }
+        }
+    }
+
+    fn listen(&self, media: &UdpSocket) {
+        let (mut heard, mut last) = ([0; 2_048], Instant::now());
+        while !self.stop.wait(Duration::ZERO) {
+            let Ok(length) = media.recv(&mut heard) else { continue };
+            let (mut longest, now) = (self.longest_gap.lock().unwrap(), Instant::now());
+            *longest = longest.max(now - std::mem::replace(&mut last, now));
+            let echo = &heard[RTP_HEADER_BYTES..length];
+            let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));
+            self.heard.lock().unwrap().extend(echo.first_chunk().copied().map(u32::from_be_bytes));
+            if is_ours { &self.echoed } else { &self.garbled }.fetch_add(1, SeqCst);
         }
     }
 }

@@ -53,7 +53,7 @@
 
 {#if hasFiles}
   <Section title={say.files}>
-    <p class="dim">{say.filesMore}</p>
+    <p class="dim">{vps.engine === 'qemu' ? say.needsAgent : say.filesMore}</p>
     <div class="filters">
       <Act onclick={() => (open = { form: 'download', point: null })}>{shared.downloadFile}</Act>
       <Act {refused} onclick={() => (open = { form: 'upload' })}>{say.uploadFile}</Act>
@@ -76,7 +76,7 @@
             <td>{point.host.name} <span class="dim">{point.pool}</span></td>
             <td class="act wide">
               <div class="buttons">
-                {#if hasFiles}<Act kind="small" label="{shared.downloadFile}: {label}" onclick={() => (open = { form: 'download', point })}>{shared.downloadFile}</Act>{/if}
+                {#if hasFiles && vps.engine === 'lxc'}<Act kind="small" label="{shared.downloadFile}: {label}" onclick={() => (open = { form: 'download', point })}>{shared.downloadFile}</Act>{/if}
                 {#if may('vps.edit')}
                   <Act kind="small" label={say.rollBackTo(label)} {refused} onclick={() => rollBack(point, label)}>{say.rollBack}</Act>
                   <Act kind="small" label={shared.named(shared.remove, label)} onclick={() => remove(point, label)}>{shared.remove}</Act>

@@ -1,4 +1,4 @@
-<!-- A shell of root in a container. The shell ends when this component leaves the page. -->
+<!-- A shell of root in a container, or the serial console of a machine. It ends when this component leaves the page. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -7,6 +7,7 @@
   import Check from '../../components/Check.svelte';
   import type { Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
+  import { forms } from '../vps/asked.svelte';
   import { Shell, type ShellState } from './shell.svelte';
   import { openTerminal } from './xterm';
 
@@ -59,11 +60,12 @@
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
     {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.vps.notRunning} onclick={reconnect}>{say.reconnect}</Act>{/if}
+    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', vps })}>{say.password.open}</Act>{/if}
     <div class="reader"><Check label={say.screenReader} bind:checked={forScreenReader} /></div>
   </div>
   {#if shell?.hasDropped}<Remark>{say.dropped}</Remark>{/if}
   <div class="frame"><div class="screen" {@attach open}></div></div>
-  <p id="terminal-keys" class="dim small">{say.keys}</p>
+  <p id="terminal-keys" class="dim small">{say.keys} {vps.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}</p>
 </section>
 
 <style>

@@ -21,8 +21,8 @@
   const sending = new Sending();
   const wish = $state(untrack(() => ({ name: '', source: '', host: '', pool: '', toAll: image?.offered_to_all ?? false, to: image?.offered_to ?? [] })));
   const customers = untrack(() => [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'));
-  // A qcow2 pool holds only virtual machines.
-  const poolsOf = ({ pools }: HostStorage) => pools.filter(({ kind }) => kind !== 'qcow2');
+  // An ISO goes into a pool of virtual machines, and any other image into one of containers.
+  const poolsOf = ({ pools }: HostStorage) => pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(wish.source.trim()));
   const pools = $derived(hosts.filter(({ host }) => host.name === wish.host).flatMap(poolsOf));
 
   async function write(): Promise<void> {

@@ -6,7 +6,7 @@
   import Act from '../../components/Act.svelte';
   import Menu from '../../components/Menu.svelte';
   import type { Vps } from '../compute/dto';
-  import { forms, remove, start } from './asked.svelte';
+  import { eject, forms, remove, start } from './asked.svelte';
   import { fits, mainVerb } from './health';
   import { isHeld } from './servers';
 
@@ -28,6 +28,7 @@
     { key: 'start', text: say.start, isOffered: may('vps.operate') && fits('start', vps), run: () => start(vps) },
     { key: 'stop', text: say.stop, isOffered: may('vps.operate') && fits('stop', vps), run: ask('stop') },
     { key: 'restart', text: say.restart, isOffered: may('vps.operate') && fits('restart', vps), run: ask('restart') },
+    { key: 'eject', text: say.machine.eject, isOffered: may('vps.edit') && Boolean(vps.iso), run: () => eject(vps) },
     { key: 'clone', text: say.clone, isOffered: may('vps.edit'), run: ask('clone') },
     { key: 'edit', text: inRow ? say.rename : words.compute.edit, isOffered: may('vps.edit'), run: ask(inRow ? 'rename' : 'edit') },
     { key: 'move', text: say.move, isOffered: may('vps.takeover'), run: ask('move') },

@@ -24,12 +24,13 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  /** The choice of an image by its path. The other choices are `ENGINE TEMPLATE` and `image NAME`. */
+  /** The choice of an image by its path. The other choices are `ENGINE TEMPLATE`, `image NAME` and `iso NAME`. */
   const BY_PATH = 'image';
   /** The same for the disk of a virtual machine. */
   const BY_DISK = 'image-of-machine';
   const say = words.vps;
   const shared = words.compute;
+  const machine = words.guest.machine;
   const sending = new Sending();
   const templates = new Polled<Templates>(() => '/templates');
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
@@ -39,7 +40,7 @@
   $effect(() => storage.follow());
 
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false, firmware: 'bios', userData: '' });
+  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false, disk: '20G', firmware: 'bios', userData: '' });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
@@ -49,14 +50,15 @@
   const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
   const offered = $derived((images.value ?? []).filter((image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition)));
   const isImage = $derived(wish.source.startsWith('image'));
-  const kind = $derived(wish.source.startsWith('qemu ') || wish.source === BY_DISK ? 'qemu' : 'lxc');
+  const isIso = $derived(wish.source.startsWith('iso '));
+  const kind = $derived(wish.source.startsWith('qemu ') || isIso || wish.source === BY_DISK ? 'qemu' : 'lxc');
   const lack = $derived(storage.value?.items.find(({ host }) => host.name === wish.host)?.missing ?? templates.value?.missing ?? template?.missing);
 
   function request() {
     const [engine, name] = wish.source.split(' ');
     return {
       name: wish.name.trim(),
-      ...(isImage ? { image: name ?? wish.image.trim() } : { template: name, engine }),
+      ...(isIso ? { iso: name } : isImage ? { image: name ?? wish.image.trim() } : { template: name, engine }),
       root_password: wish.password || undefined,
       ssh_keys: linesOf(wish.keys),
       ...(kind === 'lxc' ? { env: linesOf(wish.env), time_zone: given(wish.zone) } : { engine: kind, firmware: wish.firmware, user_data: given(wish.userData) && `${wish.userData.trim()}\n` }),
@@ -64,6 +66,7 @@
       // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', say.notCpus[kind](wish.cpus))) || undefined,
       ...limits?.request(),
+      ...(isIso && { disk_bytes: bytes('disk_bytes', wish.disk) }),
       partition: given(partition),
       host: given(wish.host),
       network: given(wish.network),
@@ -87,18 +90,21 @@
   <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
   <Select label={shared.template} hint={template?.about ?? ''} bind:value={wish.source}>
     {#each templates.value?.items ?? [] as { name, engine } (`${engine} ${name}`)}<option value="{engine} {name}">{name} ({engine})</option>{/each}
-    {#if offered.length > 0}<optgroup label={say.images}>{#each offered as { id, name } (id)}<option value="image {name}">{name}</option>{/each}</optgroup>{/if}
-    {#if may('storage.edit')}<option value={BY_PATH}>{say.ownImage}</option><option value={BY_DISK}>{say.machine.ownDisk}</option>{/if}
+    {#if offered.length > 0}<optgroup label={say.images}>{#each offered as { id, name, iso } (id)}<option value="{iso ? 'iso' : 'image'} {name}">{name}{iso ? ' (ISO)' : ''}</option>{/each}</optgroup>{/if}
+    {#if may('storage.edit')}<option value={BY_PATH}>{say.ownImage}</option><option value={BY_DISK}>{machine.ownDisk}</option>{/if}
   </Select>
   {#if wish.source === BY_PATH}<Field name="image" label={say.image} hint={say.imageHint} {sending} bind:value={wish.image} />{/if}
   {#if kind === 'qemu'}
-    {#if wish.source === BY_DISK}<Field name="image" label={say.machine.disk} hint={say.machine.diskHint} {sending} bind:value={wish.image} />{/if}
-    <Select label={say.machine.firmware} bind:value={wish.firmware}><option value="bios">BIOS</option><option value="uefi">UEFI</option></Select>
+    {#if wish.source === BY_DISK}<Field name="image" label={machine.disk} hint={machine.diskHint} {sending} bind:value={wish.image} />{/if}
+    {#if isIso}<Field name="disk_bytes" label={machine.emptyDisk} hint={machine.emptyDiskHint} {sending} bind:value={wish.disk} />{/if}
+    <Select label={machine.firmware} bind:value={wish.firmware}><option value="bios">BIOS</option><option value="uefi">UEFI</option></Select>
     <Check label={say.emulate} bind:checked={wish.emulate} />
   {/if}
-  <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={kind === 'qemu' ? say.machine.needsCloudInit : isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />
-  <Lines name="ssh_keys" label={say.sshKeys} hint={say.sshKeysHint} {sending} bind:value={wish.keys} />
-  {#if kind === 'qemu'}<Lines name="user_data" label={say.machine.userData} hint={say.machine.userDataHint} rows={4} {sending} bind:value={wish.userData} />{/if}
+  {#if !isIso}
+    <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={kind === 'qemu' ? machine.needsCloudInit : isImage ? say.passwordNeeded : say.passwordHint} {sending} bind:value={wish.password} />
+    <Lines name="ssh_keys" label={say.sshKeys} hint={say.sshKeysHint} {sending} bind:value={wish.keys} />
+    {#if kind === 'qemu'}<Lines name="user_data" label={machine.userData} hint={machine.userDataHint} rows={4} {sending} bind:value={wish.userData} />{/if}
+  {/if}
   <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
   <Field name="cpus" inputmode="decimal" label={say.cpus} hint={say.cpusHint[kind]} {sending} bind:value={wish.cpus} />
   {#if partitions.length > 1}

@@ -16,7 +16,8 @@
   const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
   const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
   const exporting = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { create, takeover, import: importing, export: exporting };
+  const password = laterWithTexts(() => import('../guest/PasswordForm.svelte'));
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { create, takeover, password, import: importing, export: exporting };
   $effect(() => void fetchedLater[forms.open?.form ?? '']?.load());
 </script>
 
@@ -25,6 +26,7 @@
   {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component servers={asked.servers} point={asked.point} {onclose} />{/if}
   {:else if asked.form === 'import'}{#if importing.Component !== null}<importing.Component {onclose} />{/if}
   {:else if asked.form === 'export'}{#if exporting.Component !== null}<exporting.Component vps={asked.vps} {onclose} />{/if}
+  {:else if asked.form === 'password'}{#if password.Component !== null}<password.Component vps={asked.vps} {onclose} />{/if}
   {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'move' || asked.form === 'failback'}<MoveForm vps={asked.vps} verb={asked.form} {onclose} />
   {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm vps={asked.vps} verb={asked.form} {onclose} />

@@ -1,9 +1,9 @@
 <!-- Fetches the forms when the first one is asked for. -->
 <script lang="ts">
-  import { Later } from '../dashboard/later.svelte';
+  import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
 
-  const later = new Later(() => import('./Forms.svelte'));
+  const later = laterWithTexts(() => import('./Forms.svelte'));
 
   $effect(() => {
     if (forms.open !== null || forms.accounts.length > 0) void later.load();

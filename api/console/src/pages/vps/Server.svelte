@@ -29,11 +29,11 @@
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(may('vps.enter'));
-  const hasFiles = $derived(mayEnter && shown?.engine === 'lxc');
-  const parts = $derived(partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read') }));
+  const parts = $derived(partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read'), isMachine: shown?.engine === 'qemu' }));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
-  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && hasFiles ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
   const overview = new Later(async () => (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0]);
+  const screen = laterWithTexts(() => import('../guest/Screen.svelte'));
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
   const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
@@ -42,7 +42,7 @@
   const recovery = new Later(() => import('./Recovery.svelte'));
   const attacks = new Later(() => import('./Attacks.svelte'));
   const tasks = new Later(() => import('../compute/Tasks.svelte'));
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { overview, terminal, output, snapshots, network, limits, recovery, attacks, tasks };
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = { overview, screen, terminal, output, snapshots, network, limits, recovery, attacks, tasks };
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
 
@@ -83,7 +83,8 @@
     {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)} <strong>{failoverMark(vps)}</strong></Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
-  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} {hasFiles} refused={isHeld(vps) ? say.busy : null} />{/if}
+  {:else if part === 'screen'}{#if screen.Component !== null && vps.id === typed}<screen.Component {vps} />{/if}
+  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
   {:else if part === 'storage'}

@@ -12,7 +12,7 @@ import { addressesOf, cardOfOnly } from './cards';
 export type Asked =
   | { form: 'create' }
   | { form: 'import' }
-  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac' | 'export'; vps: Vps }
+  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac' | 'export' | 'password'; vps: Vps }
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; servers: readonly Vps[]; point?: Point };
 
@@ -38,6 +38,8 @@ export function start({ id, name }: Vps): Promise<void> {
   delete forms.deadlines[id];
   return act(name, words.vps.starts(name), () => api.write('POST', `/vps/${id}/start`));
 }
+
+export const eject = ({ id, name }: Vps): Promise<void> => act(name, words.vps.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
 
 export async function remove({ id, name }: Vps): Promise<void> {
   const say = words.vps;

@@ -38,11 +38,12 @@ export function addressesInRow(vps: Vps, search: string): { shown: string[]; mor
   return { shown, more: all.length - shown.length };
 }
 
-const PARTS = ['overview', 'terminal', 'output', 'snapshots', 'network', 'limits', 'storage', 'recovery', 'attacks', 'tasks'] as const;
+const PARTS = ['overview', 'screen', 'terminal', 'output', 'snapshots', 'network', 'limits', 'storage', 'recovery', 'attacks', 'tasks'] as const;
 
 /** The tabs of a server's page that this user gets. */
-export function partsOf({ mayEnter, seesAttacks }: { mayEnter: boolean; seesAttacks: boolean }): (typeof PARTS)[number][] {
-  return PARTS.filter((name) => (name === 'terminal' || name === 'output' ? mayEnter : name !== 'attacks' || seesAttacks));
+export function partsOf({ mayEnter, seesAttacks, isMachine }: { mayEnter: boolean; seesAttacks: boolean; isMachine: boolean }): (typeof PARTS)[number][] {
+  const isOffered: Record<string, boolean> = { screen: mayEnter && isMachine, terminal: mayEnter, output: mayEnter, attacks: seesAttacks };
+  return PARTS.filter((name) => isOffered[name] ?? true);
 }
 
 /** Whether a task holds the server, so that the host refuses changes. */

@@ -84,7 +84,7 @@ export const storage: Words['storage'] = {
   noImages: 'Es gibt noch kein Image.',
   noImagesMore: 'Fügen Sie Ihre eigene Telefonanlage einmal hinzu, und legen Sie daraus beliebig viele Container an.',
   source: 'Quelle',
-  sourceHint: 'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag.',
+  sourceHint: 'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag. Für virtuelle Maschinen ein Installationsmedium, das auf .iso endet.',
   sourceHost: 'Der gewählte Host liest die Quelle. Andere Hosts holen das Image, wenn sie es brauchen.',
   automatic: 'Automatisch',
   thisHost: 'Der Host dieser Konsole',

@@ -83,7 +83,7 @@ export const storage = {
   noImages: 'There is no image yet.',
   noImagesMore: 'Add your own telephone system once, and make any number of containers from it.',
   source: 'Source',
-  sourceHint: 'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag.',
+  sourceHint: 'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag. For virtual machines, an installer that ends in .iso.',
   sourceHost: 'The chosen host reads the source. Other hosts fetch the image when they need it.',
   automatic: 'Automatic',
   thisHost: 'The host of this console',

@@ -1,0 +1,90 @@
+<!-- The screen of a virtual machine. The connection ends when this component leaves the page. -->
+<script lang="ts">
+  import RFB from '@novnc/novnc';
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import { socketUrl } from '../../lib/api';
+  import { sentence } from '../../lib/text';
+  import Act from '../../components/Act.svelte';
+  import type { Vps } from '../compute/dto';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.guest;
+  let frame = $state<HTMLElement>();
+  let session = $state<'idle' | 'connecting' | 'open' | 'refused' | 'cut'>('idle');
+  /** Why the host has closed the connection, if it has said so. */
+  let reason = $state('');
+  let screen: RFB | null = null;
+
+  const hasEnded = $derived(session === 'refused' || session === 'cut');
+  const status = $derived(session === 'idle' || session === 'open' ? say.screen[session](vps.name) : reason ? sentence(reason) : say.session[session](vps.name));
+
+  function connect(): void {
+    if (frame === undefined) return;
+    [session, reason] = ['connecting', ''];
+    const socket = new WebSocket(socketUrl(`/vps/${vps.id}/screen`));
+    socket.addEventListener('close', (closed) => {
+      [session, reason, screen] = [session === 'open' ? 'cut' : 'refused', closed.reason, null];
+    });
+    screen = new RFB(frame, socket);
+    screen.background = 'none';
+    screen.scaleViewport = true;
+    screen.addEventListener('connect', () => {
+      session = 'open';
+      screen?.focus();
+    });
+  }
+
+  /** Every other key belongs to the machine, so the keyboard needs this way out. */
+  function leaveOnShiftTab(event: KeyboardEvent): void {
+    if (event.key === 'Tab' && event.shiftKey) event.stopPropagation();
+  }
+
+  // Only the first connection starts by itself: each one stands in the audit log.
+  $effect(() => {
+    if (vps.booted && frame !== undefined && session === 'idle') untrack(connect);
+  });
+  $effect(() => () => screen?.disconnect());
+</script>
+
+<section aria-label={words.vps.parts.screen}>
+  <div class="filters">
+    <p role="status" class:dim={!hasEnded}>{status}</p>
+    {#if hasEnded}<Act kind="small" refused={vps.booted ? null : words.vps.notRunning} onclick={connect}>{say.reconnect}</Act>{/if}
+    {#if session === 'open'}
+      <Act kind="small" onclick={() => screen?.focus()}>{say.screen.type}</Act>
+      <Act kind="small" onclick={() => screen?.sendCtrlAltDel()}>{say.screen.ctrlAltDel}</Act>
+    {/if}
+  </div>
+  <div class="frame" bind:this={frame} onkeydowncapture={leaveOnShiftTab}></div>
+  <p class="dim small">{say.screen.keys}</p>
+</section>
+
+<style>
+  .filters {
+    min-height: 52px;
+    overflow-wrap: anywhere;
+  }
+
+  .frame {
+    height: max(280px, 100dvh - 290px);
+    margin-bottom: 8px;
+    border: 1px solid var(--line-strong);
+    border-radius: var(--round);
+    overflow: hidden;
+    background: var(--terminal);
+    contain: size;
+  }
+
+  .frame:focus-within {
+    outline: 2px solid var(--accent);
+    outline-offset: 1px;
+  }
+
+  @media (max-width: 720px) {
+    .frame {
+      height: 45dvh;
+    }
+  }
+</style>

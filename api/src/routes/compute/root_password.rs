@@ -1,0 +1,69 @@
+//! Gives root of a running server a new password. The audit log notes that, without the password.
+
+use std::time::Duration;
+
+use engine_protocol::Password;
+use engine_protocol::session::{Exec, Frame, SessionRequest};
+use http::StatusCode;
+use log_format::event::{EngineKind, GuestAccess, Privilege};
+use serde::Deserialize;
+use tokio::time::timeout;
+use warp::reply::{Reply, Response};
+
+use super::entering::{ServerAccess, api_error};
+use super::setup::check_root_password;
+use crate::error::{ApiError, Code};
+use crate::ports::GuestSession;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::put("/vps/{vps}/root-password", |call| Box::pin(set_password(call))).may(Privilege::VpsEnter)];
+
+/// How long a container's `chpasswd` may take.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PutVpsRootPassword"))]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutPassword {
+    /// One line of 8 to 256 bytes.
+    root_password: String,
+}
+
+async fn set_password(mut call: Call) -> Result<Response, ApiError> {
+    let PutPassword { root_password } = call.json().await?;
+    check_root_password(&root_password)?;
+    let visit = ServerAccess::of_server(&mut call).await?;
+    let (vps, line) = (visit.vps(), format!("root:{root_password}\n"));
+    let engine = call.app.ports.reads.views().compute.vps(vps).map(|vps| vps.profile.engine);
+    let request = match engine {
+        Some(EngineKind::Qemu) => SessionRequest::SetPassword(vps, Password(root_password)),
+        Some(EngineKind::Lxc) | None => {
+            SessionRequest::Exec(vps, Exec { command: vec!["chpasswd".to_owned()], ..Exec::default() })
+        }
+    };
+    let session = visit.enter(GuestAccess::Password, request).await?;
+    let late = |_| ApiError::new(Code::GuestUnreachable, "`chpasswd` does not end in the server");
+    timeout(TIMEOUT, finish(session, line)).await.map_err(late)??;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn finish(GuestSession { input, mut output }: GuestSession, line: String) -> Result<(), ApiError> {
+    for frame in [Frame::Data(line.into()), Frame::End] {
+        let _a_machine_reads_nothing = input.send(frame).await;
+    }
+    loop {
+        match output.recv().await {
+            Some(Frame::Exit(0)) => return Ok(()),
+            Some(Frame::Failed(problem)) => return Err(api_error(problem)),
+            Some(Frame::Exit(_)) | None => {
+                return Err(ApiError::new(
+                    Code::Refused,
+                    "`chpasswd` has failed in the server; run `passwd` in its shell",
+                ));
+            }
+            Some(_) => {}
+        }
+    }
+}

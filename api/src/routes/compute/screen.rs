@@ -1,0 +1,77 @@
+//! The screen of a virtual machine. The binary messages of its WebSocket carry the protocol of VNC,
+//! as noVNC expects. An error is the reason with which the host closes it.
+
+use engine_protocol::session::{Frame, SessionRequest};
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt, StreamExt};
+use log_format::event::{GuestAccess, Privilege};
+use tokio::time::timeout;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message};
+use warp::reply::Response;
+
+use super::entering::{ServerAccess, api_error};
+use super::websocket::{self, Socket};
+use crate::error::ApiError;
+use crate::ports::GuestSession;
+use crate::routes::call::Call;
+use crate::routes::route::Route;
+
+pub(in crate::routes) const ROUTES: &[Route] =
+    &[Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call))).may(Privilege::VpsEnter)];
+
+/// The longest reason for closing a WebSocket, by RFC 6455.
+const MAX_REASON_BYTES: usize = 123;
+
+async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
+    let visit = ServerAccess::of_server(&mut call).await?;
+    websocket::accept(call, "use the server's tab Screen in the console", async move |socket: Socket| {
+        let (mut to_client, mut from_client) = socket.split();
+        let result = tokio::select! {
+            biased;
+            error = visit.ended() => Err(error),
+            result = relay(&visit, &mut to_client, &mut from_client) => result,
+        };
+        let frame = result.err().map(|error| {
+            let reason = error.detail().chars().scan(0, |bytes, next| {
+                *bytes += next.len_utf8();
+                (*bytes <= MAX_REASON_BYTES).then_some(next)
+            });
+            CloseFrame { code: CloseCode::Policy, reason: reason.collect::<String>().into() }
+        });
+        websocket::close(to_client, from_client, vec![Message::Close(frame)]).await;
+    })
+}
+
+async fn relay(
+    visit: &ServerAccess,
+    to_client: &mut SplitSink<Socket, Message>,
+    from_client: &mut SplitStream<Socket>,
+) -> Result<(), ApiError> {
+    let GuestSession { input, mut output } =
+        visit.enter(GuestAccess::Screen, SessionRequest::Screen(visit.vps())).await?;
+    let typing = async {
+        while let Some(Ok(message)) = from_client.next().await {
+            if let Message::Binary(bytes) = message {
+                let _the_output_ends_too = input.send(Frame::Data(bytes.into())).await;
+            }
+        }
+    };
+    let showing = async {
+        loop {
+            let message = match timeout(visit.app.limits.heartbeat, output.recv()).await {
+                Ok(Some(Frame::Data(bytes))) => Message::binary(bytes),
+                Ok(Some(Frame::Failed(problem))) => return Err(api_error(problem)),
+                Ok(_) => return Ok(()),
+                Err(_) => Message::Ping(bytes::Bytes::new()),
+            };
+            if to_client.send(message).await.is_err() {
+                return Ok(());
+            }
+        }
+    };
+    tokio::select! {
+        () = typing => Ok(()),
+        result = showing => result,
+    }
+}

@@ -1,0 +1,161 @@
+//! Virtual machines in a cluster: from an ISO, and in live moves whose hosts fail.
+
+use std::path::PathBuf;
+
+use serde_json::Value;
+use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+
+use super::Lab;
+use super::kills::watch;
+use super::lab::READY;
+use super::small_machine::{count, has_counted, is_running, make_counter, monitor};
+use crate::support::{Scratch, wait_for, wait_until};
+
+/// Two hosts with a pool of qcow2, and the machine `vm`, which counts.
+struct Machines {
+    lab: Lab,
+    id: String,
+    /// The mark of the machine's only boot.
+    boot: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Blow {
+    /// Palisade and its engine service are killed, and start again at once.
+    Kill,
+    /// The cable is pulled until the task has ended.
+    Cut,
+}
+
+impl Machines {
+    /// The machine boots from an ISO that the other host has added.
+    fn start(test: &str) -> Option<Self> {
+        let (mut lab, folder) = (Lab::bare(test)?, Scratch::new(test));
+        for place in READY {
+            lab.start_engine_service(place, false);
+            lab.run_at(place, "storage init --kind qcow2");
+        }
+        lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+        let [disk, iso] = make_counter(folder.path());
+        let wrong = disk.with_file_name("wrong.ISO");
+        std::fs::rename(disk, &wrong).unwrap();
+        lab.refused(&format!("image add wrong {}", wrong.display()), 2, "is no ISO");
+        assert!(
+            lab.run(&format!("image add counter {} --host host2", iso.display())).contains("--iso counter")
+        );
+        let create =
+            "vps create vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
+        lab.refused(create, 2, "--disk 20G");
+        lab.run(&format!("{create} --disk 64M"));
+        let mut machines = Self { id: lab.vps("vm")["id"].as_str().unwrap().to_owned(), lab, boot: 0 };
+        machines.boot = machines.counts_on(Host1);
+        Some(machines)
+    }
+
+    fn folder(&self, place: Place) -> PathBuf {
+        self.lab.directory(place).join("servers").join(&self.id)
+    }
+
+    fn counts_on(&self, place: Place) -> u64 {
+        let mut last = None;
+        wait_until("the machine counts", || has_counted(&self.folder(place), &mut last));
+        last.unwrap().1
+    }
+
+    /// The machine's host and the other one, once all is settled. It has not booted again.
+    fn hosts(&self) -> [Place; 2] {
+        self.lab.settle();
+        wait_until("the machine is shown as running", || self.lab.vps("vm")["state"] == "running");
+        let hosts = if self.lab.vps("vm")["host"]["name"] == "host1" { READY } else { [Host2, Host1] };
+        assert_eq!((self.counts_on(hosts[0]), count(&self.folder(hosts[1]))), (self.boot, None));
+        hosts
+    }
+
+    /// Strikes the source or the target once a live move has done so many steps.
+    fn suffer(&mut self, steps: u64, side: usize, blow: Blow) {
+        let hosts = self.hosts();
+        let known = Vec::from_iter(self.lab.rows_at(Host3, "tasks").iter().map(|task| task["id"].clone()));
+        self.lab.run_at(Host3, &format!("vps move vm --to {} --live --no-wait", hosts[1]));
+        let done = watch(&self.lab, known, steps);
+        if done == 2 {
+            wait_until("the target has a QEMU", || {
+                count(&self.folder(hosts[1])).is_some() || self.newest_task()["state"] != "running"
+            });
+        }
+        match blow {
+            Blow::Kill => {
+                self.lab.kill(hosts[side]);
+                self.lab.revive(hosts[side]);
+            }
+            Blow::Cut => self.lab.set_cable(hosts[side], "down"),
+        }
+        wait_for(3, "the task ends", || {
+            // A machine that switches leaves its source first, so that host is looked at last.
+            let runs_twice = [hosts[1], hosts[0]].iter().all(|place| is_running(&self.folder(*place)));
+            assert!(!runs_twice || (blow, side) == (Blow::Cut, 1), "the machine runs twice");
+            self.newest_task()["state"] != "running"
+        });
+        self.lab.set_cable(hosts[side], "up");
+        let task = self.newest_task();
+        println!(
+            "{blow:?} of {} after {done} steps: {} {}",
+            ["source", "target"][side],
+            task["state"],
+            task["problem"]["detail"]
+        );
+        assert_eq!(self.hosts()[0], hosts[usize::from(task["state"] == "completed")]);
+    }
+
+    fn newest_task(&self) -> Value {
+        let output = self.lab.command(Host3, "tasks --format jsonl").output().unwrap().stdout;
+        let first = output.split(|byte| *byte == b'\n').next().unwrap();
+        serde_json::from_slice(first).unwrap_or_else(|_| serde_json::json!({"state": "running"}))
+    }
+}
+
+impl Drop for Machines {
+    /// The machine has no power button, so a host that goes down would wait for it.
+    fn drop(&mut self) {
+        Place::HOSTS.into_iter().for_each(|place| self.lab.cluster.kill(place));
+        READY.iter().for_each(|place| drop(monitor(&self.folder(*place), "quit")));
+    }
+}
+
+#[test]
+fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
+    let Some(mut machines) = Machines::start("a_machine_boots_from_an_iso_moves_live_and_is_drained") else {
+        return;
+    };
+    let lab = &machines.lab;
+    lab.refused("vps cp vm:/etc/hosts -", 2, "qemu-guest-agent");
+    assert!(lab.run("vps move vm --to host2 --live").contains("it ran on"));
+    assert_eq!(machines.hosts()[0], Host2);
+    let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
+    assert!(drive(Host2).contains("installer.iso") && lab.vps("vm")["iso"] == "counter");
+    assert_eq!(lab.run("vps eject vm"), "ejected counter from vm\n");
+    let volume = lab.directory(Host2).join(format!("pools/qcow2/palisade/volumes/{}", machines.id));
+    assert!(!drive(Host2).contains("installer.iso") && !volume.join("installer.iso").exists());
+    lab.run("image remove counter");
+
+    lab.run("cluster drain host2");
+    assert_eq!((machines.hosts()[0], &machines.newest_task()["live"]), (Host1, &Value::Bool(true)));
+    lab.run("cluster undrain host2");
+    machines.suffer(2, 1, Blow::Kill);
+    machines.lab.run("vps stop vm");
+    let other = if machines.lab.vps("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
+    machines.lab.refused(&format!("vps move vm --to {other} --live"), 3, "without --live");
+}
+
+#[test]
+#[ignore = "waits for silent hosts sixteen times: make test-hosting"]
+fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
+    let Some(mut machines) = Machines::start("either_side_of_a_live_move_is_killed_or_cut_off_at_each_step")
+    else {
+        return;
+    };
+    for blow in [Blow::Kill, Blow::Cut] {
+        for (steps, side) in (0..4).flat_map(|steps| [(steps, 0), (steps, 1)]) {
+            machines.suffer(steps, side, blow);
+        }
+    }
+}
