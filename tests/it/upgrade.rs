@@ -196,6 +196,11 @@ fn a_data_directory_of_format_15_opens_completely() {
     opens_completely("format-15.tar.gz", &[&lists[..], &others].concat());
 }
 
+#[test]
+fn a_data_directory_of_format_16_opens_completely() {
+    opens_completely("format-16.tar.gz", &["iso/", "access=password"]);
+}
+
 /// Each archive has the events of the one before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
