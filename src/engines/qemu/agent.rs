@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The longest answer: 16 MiB of output and as much of errors, in base64.
 const MAX_ANSWER_BYTES: u64 = 48 << 20;
-/// No JSON has this byte. It ends a half-read command, and marks the answer to `guest-sync-delimited`.
+/// No JSON has this byte. It ends a half-read command, and begins the answer to a sync.
 const DELIMITER: u8 = 0xff;
 
 pub(super) fn arguments() -> [String; 6] {

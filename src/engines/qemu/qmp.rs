@@ -25,7 +25,11 @@ pub(super) const SOCKET: &str = "qmp.sock";
 /// The most QMP events that are skipped while waiting for an answer. A guest can cause events.
 const MAX_EVENTS: usize = 1_000;
 
-pub(super) struct Qmp(BufReader<UnixStream>);
+pub(super) struct Qmp {
+    stream: BufReader<UnixStream>,
+    /// Whether an event was skipped since the last wait for one.
+    has_skipped_event: bool,
+}
 
 /// The items of an answer that is a list.
 pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -51,7 +55,10 @@ impl Qmp {
     }
 
     pub(super) fn connect_to(socket: &Path, patience: Duration) -> Result<Self, Problem> {
-        let mut qmp = Self(BufReader::new(open(socket, patience).doing("reach QEMU")?));
+        let mut qmp = Self {
+            stream: BufReader::new(open(socket, patience).doing("reach QEMU")?),
+            has_skipped_event: false,
+        };
         qmp.ask("qmp_capabilities", json!({}))?;
         Ok(qmp)
     }
@@ -60,11 +67,11 @@ impl Qmp {
         self.exchange(command, arguments, None)
     }
 
-    /// Waits until QEMU has sent an event since its last answer, but no longer than `limit`.
+    /// Waits until QEMU has sent an event since the last such wait, but no longer than `limit`.
     pub(super) fn wait_for_event(&mut self, limit: Duration) {
-        if self.0.buffer().is_empty() {
+        if !std::mem::take(&mut self.has_skipped_event) && self.stream.buffer().is_empty() {
             let limit = Timespec::try_from(limit).unwrap_or_default();
-            let _event_or_late = poll(&mut [PollFd::new(self.0.get_ref(), PollFlags::IN)], Some(&limit));
+            let _event_or_late = poll(&mut [PollFd::new(self.stream.get_ref(), PollFlags::IN)], Some(&limit));
         }
     }
 
@@ -100,7 +107,7 @@ impl Qmp {
         self.send(&json!({"execute": command, "arguments": arguments}), file).doing(&what)?;
         for _ in 0..MAX_EVENTS {
             let mut line = Vec::new();
-            (&mut self.0).take(MAX_LINE).read_until(b'\n', &mut line).doing(&what)?;
+            (&mut self.stream).take(MAX_LINE).read_until(b'\n', &mut line).doing(&what)?;
             let mut message: Value = serde_json::from_slice(&line).doing(&what)?;
             if let Some(answer) = message.get_mut("return") {
                 return Ok(answer.take());
@@ -108,6 +115,7 @@ impl Qmp {
             if let Some(error) = message.pointer("/error/desc") {
                 return Err(failed(format!("QEMU refuses {command}: {error}")));
             }
+            self.has_skipped_event = true;
         }
         Err(failed(format!("QEMU does not answer {command}")))
     }
@@ -121,7 +129,7 @@ impl Qmp {
             control.push(SendAncillaryMessage::ScmRights(&files));
         }
         let sent = net::sendmsg(
-            self.0.get_ref(),
+            self.stream.get_ref(),
             &[IoSlice::new(line.as_bytes())],
             &mut control,
             SendFlags::NOSIGNAL,

@@ -30,9 +30,10 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
+        let started = EngineResponse::Started;
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
-            EngineRequest::Survey => Ok(EngineResponse::Survey(self.survey())),
+            EngineRequest::Survey => Ok(survey(())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
@@ -65,17 +66,13 @@ impl Service {
             EngineRequest::AddImage { image, pool, source } => {
                 self.add_image(image, &pool, &source, context).map(EngineResponse::Bytes)
             }
-            EngineRequest::Start(fence, definition) => {
-                self.start(fence, &definition, context).map(EngineResponse::Started)
-            }
+            EngineRequest::Start(fence, definition) => self.start(fence, &definition, context).map(started),
             EngineRequest::Reconfigure(fence, definition) => {
-                self.reconfigure(fence, &definition, context).map(EngineResponse::Started)
+                self.reconfigure(fence, &definition, context).map(started)
             }
             EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
-            EngineRequest::SetMac(fence, mac) => {
-                self.set_mac(fence, mac, context).map(EngineResponse::Started)
-            }
+            EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
             EngineRequest::Isolate(isolation) => {
                 self.filters.isolate(&isolation).map(EngineResponse::Filtered)
             }

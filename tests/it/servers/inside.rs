@@ -70,6 +70,7 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     assert_eq!(lab.inside("pbx1", "cat /root/.ssh/authorized_keys"), KEY);
 
     a_command_passes_its_input_its_output_and_its_exit_code(&lab);
+    a_new_password_reaches_root_and_no_record(&lab);
     folders_travel_in_both_directions_and_links_stay_in_the_guest(&lab, scratch.path());
     a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(&lab);
     assert_eq!(lab.run_at(Host3, "vps logs pbx1").matches("up with hello").count(), 4);
@@ -110,6 +111,16 @@ fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
     wait_until("the command ends with its session", || {
         lab.inside("pbx1", "pgrep -f 'sleep 7[7]7' || true").is_empty()
     });
+}
+
+fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
+    let output = with_input(lab.command(Host3, "vps password pbx1"), b"Vb7-kq2-Lm9x\r\n");
+    assert!(output.status.success(), "{output:?}");
+    let hash = lab.inside("pbx1", "grep ^root: /etc/shadow | cut -d: -f2");
+    let salt = hash.split('$').nth(2).unwrap();
+    assert_eq!(lab.inside("pbx1", &format!("mkpasswd -m sha512 -S '{salt}' Vb7-kq2-Lm9x")), hash);
+    let audit = lab.run("audit list");
+    assert!(audit.contains("access: password") && !audit.contains("Vb7"), "{audit}");
 }
 
 fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here: &Path) {

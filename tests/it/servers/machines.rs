@@ -75,7 +75,8 @@ impl Machines {
     fn suffer(&mut self, steps: u64, side: usize, blow: Blow) {
         let hosts = self.hosts();
         let known = Vec::from_iter(self.lab.rows_at(Host3, "tasks").iter().map(|task| task["id"].clone()));
-        self.lab.run_at(Host3, &format!("vps move vm --to {} --live --no-wait", hosts[1]));
+        let line = format!("vps move vm --to {} --live --no-wait", hosts[1]);
+        wait_until("the host that was struck last is back", || self.lab.attempt(Host3, &line).0 == 0);
         let done = watch(&self.lab, known, steps);
         if done == 2 {
             wait_until("the target has a QEMU", || {

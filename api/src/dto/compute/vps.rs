@@ -252,8 +252,7 @@ impl ComputeView<'_> {
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             priority: profile.priority(),
             iso: VpsOption::iso(options).map(|name| escape_for_display(name)),
-            firmware: (!is_container)
-                .then(|| if VpsOption::uefi(options).is_some() { "uefi" } else { "bios" }.to_owned()),
+            firmware: (!is_container).then(|| VpsOption::uefi(options).map_or("bios", |_| "uefi").to_owned()),
             failover: self.failover(vps),
             taken_over_by: self.compute.taken_over_by(vps.id).map(|away| away.site.clone()),
             from_site: self.compute.source_server(vps.id).map(|own| own.site.clone()),

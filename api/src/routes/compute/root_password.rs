@@ -20,7 +20,10 @@ use crate::routes::route::Route;
 pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::put("/vps/{vps}/root-password", |call| Box::pin(set_password(call))).may(Privilege::VpsEnter)];
 
-/// How long a container's `chpasswd` may take.
+/// Sets the password in a container. Debian's busybox has no `chpasswd`.
+const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf 'root:%s\n' "$word" | chpasswd
+    else printf '%s\n' "$word" "$word" | passwd -a sha512 root; fi"#;
+/// How long that may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Deserialize)]
@@ -32,19 +35,21 @@ pub(super) struct PutPassword {
 }
 
 async fn set_password(mut call: Call) -> Result<Response, ApiError> {
-    let PutPassword { root_password } = call.json().await?;
+    call.vps().await?;
+    let PutPassword { root_password } = call.secret_json().await?;
     check_root_password(&root_password)?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let (vps, line) = (visit.vps(), format!("root:{root_password}\n"));
+    let (vps, line) = (visit.vps(), format!("{root_password}\n"));
     let engine = call.app.ports.reads.views().compute.vps(vps).map(|vps| vps.profile.engine);
     let request = match engine {
         Some(EngineKind::Qemu) => SessionRequest::SetPassword(vps, Password(root_password)),
-        Some(EngineKind::Lxc) | None => {
-            SessionRequest::Exec(vps, Exec { command: vec!["chpasswd".to_owned()], ..Exec::default() })
-        }
+        Some(EngineKind::Lxc) | None => SessionRequest::Exec(
+            vps,
+            Exec { command: ["sh", "-c", SCRIPT].map(str::to_owned).into(), ..Exec::default() },
+        ),
     };
     let session = visit.enter(GuestAccess::Password, request).await?;
-    let late = |_| ApiError::new(Code::GuestUnreachable, "`chpasswd` does not end in the server");
+    let late = |_| ApiError::new(Code::GuestUnreachable, "the server takes too long to set the password");
     timeout(TIMEOUT, finish(session, line)).await.map_err(late)??;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -60,7 +65,7 @@ async fn finish(GuestSession { input, mut output }: GuestSession, line: String) 
             Some(Frame::Exit(_)) | None => {
                 return Err(ApiError::new(
                     Code::Refused,
-                    "`chpasswd` has failed in the server; run `passwd` in its shell",
+                    "the server has not set the password; run `passwd` in its shell",
                 ));
             }
             Some(_) => {}

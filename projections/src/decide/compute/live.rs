@@ -94,7 +94,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Handles a check of the hardware that has failed for good.
+    /// Handles a target whose QEMU, processor or pool does not fit the machine.
     pub(super) fn after_misfit(&self, job: &Job, problem: &Problem) -> Vec<Event> {
         // Only the live move of a drain has a deadline.
         if job.deadline.is_some() {

@@ -113,7 +113,9 @@ impl Rules<'_> {
                     true => vec![JobStepFailed { job: job.id, step, problem }.into()],
                     // The server's data is partly deleted, so the deletion cannot be rolled back.
                     false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
-                    false if step == Step::CheckHardware => self.after_misfit(job, &problem),
+                    false if step == Step::CheckHardware && !is_transient(problem.code) => {
+                        self.after_misfit(job, &problem)
+                    }
                     false if job.has_switched() => self.after_failed_start(job, problem),
                     false => self.after_failed_step(job, problem),
                 }

@@ -212,13 +212,18 @@ mod tests {
         fs::write(folder.join("0"), "..NEW").unwrap();
         fs::write(folder.join("1"), "old-data").unwrap();
         let open = |map: &[u64]| {
-            fs::write(folder.join("map"), Vec::from_iter(map.iter().flat_map(|number| number.to_le_bytes())))?;
+            fs::write(
+                folder.join("map"),
+                Vec::from_iter(map.iter().flat_map(|number| number.to_le_bytes())),
+            )?;
             Disk::open(&files)
         };
         let mut block = [1; 10];
         open(&[9, 0, 2, 1, 2, 5, 0, 6, 8, 1]).unwrap().read(0, &mut block).unwrap();
         assert_eq!(&block, b"olNEW\0ta\0\0");
-        for damaged in [&[][..], &[9, 0, 2], &[9, 2, 0, 0], &[9, 0, 10, 0], &[9, 0, 2, 2], &[9, 0, 2, u64::MAX]] {
+        for damaged in
+            [&[][..], &[9, 0, 2], &[9, 2, 0, 0], &[9, 0, 10, 0], &[9, 0, 2, 2], &[9, 0, 2, u64::MAX]]
+        {
             assert!(open(damaged).is_err(), "{damaged:?}");
         }
         fs::remove_dir_all(files).unwrap();

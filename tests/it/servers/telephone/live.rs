@@ -24,7 +24,8 @@ runcmd:
   - systemctl start --no-block systemd-nspawn@pbx
 "#;
 const BARE_PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 21));
-const ROUNDS: usize = 9;
+/// Under emulation, the gaps of either side vary by a factor of three.
+const ROUNDS: usize = 21;
 /// The most that the gap of a live move may be, as a multiple of that of a bare migration.
 const MAX_GAP_RATIO: f64 = 1.2;
 
@@ -198,7 +199,7 @@ impl Qmp {
 }
 
 #[test]
-#[ignore = "a benchmark of eighteen live moves: make test-hosting"]
+#[ignore = "a benchmark of 42 live moves: make test-hosting"]
 fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     let Some(lab) = lab_for_machines("the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration") else {
         return;
