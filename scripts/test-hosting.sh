@@ -5,7 +5,7 @@
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
 # They also move a telephone system in it live, and take it over. The rows live-… strike at each step of a live move,
-# and measure its gap in a call and the cost of a snapshot.
+# measure its gap in a call and the cost of a snapshot, and fail a machine over.
 # Each other row copies, moves and restores the reference guest on one store, with one version of its tools.
 # PALISADE_BINARY and PALISADE_TESTS name the program and the test program `hosts`, if they are built already.
 set -uo pipefail

@@ -1,20 +1,23 @@
-//! Virtual machines in a cluster: from an ISO, and in live moves whose hosts fail.
+//! Virtual machines in a cluster: from an ISO, in live moves whose hosts fail, and at a site.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use serde_json::Value;
 use traffic::namespaces::Place::{self, Host1, Host2, Host3};
 
 use super::Lab;
 use super::kills::watch;
-use super::lab::READY;
+use super::lab::{ELSEWHERE, READY};
 use super::small_machine::{count, has_counted, is_running, make_counter, monitor};
-use crate::support::{Scratch, wait_for, wait_until};
+use crate::support::{Scratch, output_of, wait_for, wait_until};
 
 /// Two hosts with a pool of qcow2, and the machine `vm`, which counts.
 struct Machines {
     lab: Lab,
     id: String,
+    /// The id that a site has given the machine.
+    id_at_site: String,
     /// The mark of the machine's only boot.
     boot: u64,
 }
@@ -47,13 +50,39 @@ impl Machines {
             "vps create vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
         lab.refused(create, 2, "--disk 20G");
         lab.run(&format!("{create} --disk 64M"));
-        let mut machines = Self { id: lab.vps("vm")["id"].as_str().unwrap().to_owned(), lab, boot: 0 };
+        let mut machines = Self {
+            id: lab.vps("vm")["id"].as_str().unwrap().to_owned(),
+            id_at_site: String::new(),
+            lab,
+            boot: 0,
+        };
         machines.boot = machines.counts_on(Host1);
         Some(machines)
     }
 
+    fn id(&self, place: Place) -> &str {
+        if place == ELSEWHERE { &self.id_at_site } else { &self.id }
+    }
+
     fn folder(&self, place: Place) -> PathBuf {
-        self.lab.directory(place).join("servers").join(&self.id)
+        self.lab.directory(place).join("servers").join(self.id(place))
+    }
+
+    fn volume(&self, place: Place) -> PathBuf {
+        self.lab.directory(place).join("pools/qcow2/palisade/volumes").join(self.id(place))
+    }
+
+    /// Fills a block of the disk with this byte, as the guest would.
+    fn write(&self, place: Place, byte: u8) {
+        let drive = "/machine/peripheral-anon/device[0]/virtio-backend";
+        let line = format!("qemu-io -d {drive} \"write -P {byte} 1M 64k\"");
+        assert_eq!(monitor(&self.folder(place), &line).unwrap(), "");
+    }
+
+    fn runs_with(&self, place: Place, byte: u8) {
+        self.counts_on(place);
+        let read = ["-r", "-U", "-c", &format!("read -P {byte} 1M 64k")];
+        output_of(Command::new("qemu-io").args(read).arg(self.volume(place).join("disk.qcow2")));
     }
 
     fn counts_on(&self, place: Place) -> u64 {
@@ -117,8 +146,8 @@ impl Machines {
 impl Drop for Machines {
     /// The machine has no power button, so a host that goes down would wait for it.
     fn drop(&mut self) {
-        Place::HOSTS.into_iter().for_each(|place| self.lab.cluster.kill(place));
-        READY.iter().for_each(|place| drop(monitor(&self.folder(*place), "quit")));
+        self.lab.cluster.places().into_iter().for_each(|place| self.lab.cluster.kill(place));
+        self.lab.cluster.places().into_iter().for_each(|place| drop(monitor(&self.folder(place), "quit")));
     }
 }
 
@@ -134,7 +163,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
     assert!(drive(Host2).contains("installer.iso") && lab.vps("vm")["iso"] == "counter");
     assert_eq!(lab.run("vps eject vm"), "ejected counter from vm\n");
-    let volume = lab.directory(Host2).join(format!("pools/qcow2/palisade/volumes/{}", machines.id));
+    let volume = machines.volume(Host2);
     assert!(!drive(Host2).contains("installer.iso") && !volume.join("installer.iso").exists());
     lab.run("image remove counter");
 
@@ -159,4 +188,43 @@ fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
             machines.suffer(steps, side, blow);
         }
     }
+}
+
+#[test]
+#[ignore = "waits for a lease to end: make test-hosting"]
+fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
+    let Some(mut machines) = Machines::start("a_machine_is_billed_taken_over_by_a_site_and_fails_over")
+    else {
+        return;
+    };
+    machines.lab.add_other_cluster(false);
+    let lab = &machines.lab;
+    lab.run_at(ELSEWHERE, "storage init --kind qcow2");
+    lab.pair("");
+    lab.run("replication add geo --to-site offsite --every 24h --no-measure");
+    lab.run("replication pause geo");
+    for (byte, sync) in [(1, "FULL"), (2, "INCR")] {
+        machines.write(Host1, byte);
+        assert!(lab.run("replication run geo").contains(sync));
+    }
+    lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
+    lab.set_cable(ELSEWHERE, "down");
+    lab.run_at(ELSEWHERE, "site takeover main vm --i-know-the-source-is-off");
+    machines.id_at_site = lab.rows_at(ELSEWHERE, "vps list")[0]["id"].as_str().unwrap().to_owned();
+    machines.runs_with(ELSEWHERE, 2);
+    machines.write(ELSEWHERE, 3);
+    lab.set_cable(ELSEWHERE, "up");
+    wait_for(2, "the source stops its own copy", || count(&machines.folder(Host1)).is_none());
+    lab.run("site failback offsite --all");
+    machines.runs_with(Host1, 3);
+
+    let is_billed =
+        |row: &Value| ["running_hours", "cpu_seconds"].iter().all(|name| row[name].as_f64() > Some(0.0));
+    wait_for(3, "the machine has usage", || lab.rows("usage").iter().any(is_billed));
+    machines.write(Host1, 4);
+    lab.run("replication add near --to host2 --every 24h --failover automatic --no-measure");
+    wait_until("the job has run", || lab.attempt(Host1, "replication run near").0 == 0);
+    lab.set_cable(Host1, "down");
+    lab.wait_until_it_runs("vm", Host2);
+    machines.runs_with(Host2, 4);
 }

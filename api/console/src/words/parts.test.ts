@@ -20,7 +20,10 @@ test('each page loads the texts that it reads', () => {
   const routes = sources['../routes.ts'] ?? '';
   const missing = Object.entries(sources).flatMap(([path, source]) => {
     const folder = /pages\/([\w-]+)\//.exec(path)?.[1];
-    const loads = routes.split('\n').filter((line) => line.includes(`./pages/${folder}/`)).join(' ');
+    // The forms of a folder also have the texts that are fetched with them.
+    const isForm = sources[`../pages/${folder}/Forms.svelte`]?.includes(`'./${path.split('/').at(-1)}'`);
+    const opener = (isForm && sources[`../pages/${folder}/OpenForm.svelte`]) || '';
+    const loads = routes.split('\n').filter((line) => line.includes(`./pages/${folder}/`)).join(' ') + opener;
     const read = Object.entries(PARTS).filter(([member]) => new RegExp(`words\\.${member}\\b`).test(source));
     return folder === undefined || loads === '' ? [] : read.filter(([, part]) => !loads.includes(`'${part}'`)).map(([member]) => `${path} reads words.${member}`);
   });

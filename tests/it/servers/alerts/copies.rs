@@ -17,6 +17,7 @@ fn limit_link(site: &Site, rate: &str) {
 }
 
 #[test]
+#[ignore = "waits for several failed copies: make test-alerts"]
 fn copies_that_fail_or_are_missing_are_told_of() {
     let Some(site) = Site::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
     site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");

@@ -12,6 +12,7 @@ use crate::support::{KilledOnDrop, output_of, wait_until};
 use crate::wire_cluster::binary;
 
 #[test]
+#[ignore = "takes more than a minute: make test-alerts"]
 fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
     site.run("partition add acme");

@@ -78,6 +78,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "takes more than a minute: make test-alerts"]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
     let office = Office.ipv4().unwrap();
