@@ -196,8 +196,10 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     assert!(MIB as u64 <= resumed.resumed_from && resumed.rate.bytes < 5 * MIB as u64 / 2, "{resumed:?}");
     b.assert_holds(1, &data);
 
+    // Smaller changes to a machine's disk get no spool.
+    let size = if kind == StoreKind::Qcow2 { 17 * MIB } else { 2 * MIB };
     // The base of a cut transfer is dropped: its bytes are of no use, and in no one's way.
-    let data = a.change(MIB, &noise(2, 2 * MIB), 2);
+    let data = a.change(MIB, &noise(2, size), 2);
     cut(&a, &b, &shipment(2, Some(1))).await;
     a.drop_point(1).await;
     let restarted = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
@@ -205,7 +207,7 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     b.assert_holds(2, &data);
 
     // The snapshot of a cut transfer is dropped, and the next one goes.
-    a.change(0, &noise(3, 2 * MIB), 3);
+    a.change(0, &noise(3, size), 3);
     let spool = cut(&a, &b, &shipment(3, Some(2))).await;
     a.drop_point(3).await;
     let data = a.change(0, &noise(4, 2 * MIB), 4);

@@ -56,7 +56,7 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
         let reason = full.fallback.unwrap();
         assert!(full.base.is_none() && reason.starts_with("the incremental copy failed"), "{reason}");
         assert!(
-            reason.contains(if kind == StoreKind::Qcow2 { "No such file" } else { "a fault" }),
+            reason.contains(if kind == StoreKind::Qcow2 { "not a regular file" } else { "a fault" }),
             "{reason}"
         );
         b.assert_holds(number, &data);
