@@ -110,7 +110,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let ((roles, is_in_system), path) = (expected(route), route.path);
     let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
     let makes_credentials = path.contains("totp")
-        || path.contains("password")
+        || (path.contains("password") && !enters_a_server(route))
         || (route.method == Method::POST && path.ends_with("/tokens"));
     let needs_writing = route.method != Method::GET || !roles.contains('U');
     let is_barred =
