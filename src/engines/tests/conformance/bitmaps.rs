@@ -1,6 +1,5 @@
 //! Snapshots of virtual machines, and their copies, cost what has changed.
 
-use std::path::Path;
 use std::process::Command;
 
 use engine_protocol::session::SessionRequest;
@@ -10,15 +9,12 @@ use log_format::event::{StoreKind, Transfer, VpsOption};
 use log_format::ids::{HostId, JobId};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::cloud_images::shell;
 use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, need_root, output_of, point, vps};
 use crate::machines::disk_of;
 use crate::small_machine::monitor;
 
 const MIB: u64 = 1 << 20;
-
-fn shell(folder: &Path, script: &str) -> String {
-    output_of(Command::new("bash").args(["-ec", &format!("umask 022; {script}")]).current_dir(folder))
-}
 
 /// A machine whose disk is full of noise, a second host, and a raw file that gets the same writes.
 struct Pair {

@@ -15,7 +15,7 @@ use crate::machines::disk_of;
 /// How long an emulated Debian may take to boot on a busy machine.
 const BOOT_DEADLINE: Duration = Duration::from_secs(900);
 
-fn shell(folder: &Path, script: &str) -> String {
+pub(crate) fn shell(folder: &Path, script: &str) -> String {
     output_of(Command::new("bash").args(["-ec", &format!("umask 022; {script}")]).current_dir(folder))
 }
 
