@@ -11,15 +11,4 @@
 </script>
 
 {#if isShown}<bdi lang="en">{escapeInvisible(forPage(text, clock.now))}</bdi>
-{:else}<button type="button" onclick={() => (isShown = true)}>{words.alerts.original}</button>{/if}
-
-<style>
-  button {
-    min-height: 24px;
-    padding: 0;
-    border: 0;
-    background: none;
-    color: var(--accent);
-    font: inherit;
-  }
-</style>
+{:else}<button type="button" class="link" onclick={() => (isShown = true)}>{words.alerts.original}</button>{/if}

@@ -28,7 +28,7 @@
 
 <tr>
   <th scope="row" class="first nowrap figures" title={fullTime(at)}>
-    <button type="button" aria-expanded={open} aria-label={say.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)} onclick={() => route.filter({ open: open ? null : seq })}>
+    <button type="button" class="link" aria-expanded={open} aria-label={say.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)} onclick={() => route.filter({ open: open ? null : seq })}>
       <time datetime={at}>{day.format(instant(at))}</time>
     </button>
     <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
@@ -51,12 +51,6 @@
 <style>
   button {
     min-width: 48px;
-    min-height: 24px;
-    padding: 0;
-    border: 0;
-    background: none;
-    color: var(--accent);
-    text-align: start;
   }
 
   button::before {

@@ -29,12 +29,12 @@
 
 <tr class:open>
   <th scope="row" class="first">
-    <button type="button" class="mono" aria-expanded={open} aria-label={say.open(entry.index)} onclick={toggle}>{formatNumber(entry.index)}</button>
+    <button type="button" class="link mono" aria-expanded={open} aria-label={say.open(entry.index)} onclick={toggle}>{formatNumber(entry.index)}</button>
   </th>
   <td class="time"><When at={entry.at} stacked /></td>
   <td class="wide happened">
     {#each events.slice(0, SHOWN) as event, place (place)}<p><Sentence {event} /></p>{/each}
-    {#if more > 0 && !open}<p><button type="button" class="more small" onclick={toggle}>{say.more(more)}</button></p>{/if}
+    {#if more > 0 && !open}<p><button type="button" class="link small" onclick={toggle}>{say.more(more)}</button></p>{/if}
   </td>
   <td class="by" data-label={say.by}>
     {#if by === null}<a class="mono" href="/hosts?open={entry.host.id}">{host}</a>
@@ -49,13 +49,7 @@
 {/if}
 
 <style>
-  th button,
-  .more {
-    min-height: 24px;
-    padding: 0;
-    border: 0;
-    background: none;
-    color: var(--accent);
+  .link {
     text-decoration: underline;
     text-decoration-thickness: 1px;
     text-underline-offset: 3px;

@@ -23,7 +23,7 @@
 <tr>
   <th scope="row" class="first kind">
     {#if channel === 'mail'}
-      <button type="button" aria-expanded={open} onclick={() => route.filter({ open: open ? null : id, page: route.params.get('page') })}>{kind}</button>
+      <button type="button" class="link" aria-expanded={open} onclick={() => route.filter({ open: open ? null : id, page: route.params.get('page') })}>{kind}</button>
     {:else}{kind}{/if}
     <span class="dim small figures">#{id}</span>
   </th>
@@ -43,15 +43,6 @@
 {#if open}<tr><td colspan={COLUMNS} class="wide letter"><Letter path="/outbox/{id}" /></td></tr>{/if}
 
 <style>
-  button {
-    min-height: 24px;
-    padding: 0;
-    border: 0;
-    background: none;
-    color: var(--accent);
-    text-align: start;
-  }
-
   button::before {
     content: '▸ ';
   }
