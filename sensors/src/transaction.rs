@@ -22,6 +22,8 @@ use crate::table::{Fill, Table};
 const TIME_TO_LIVE: Duration = Duration::from_secs(32);
 /// How long a call waits. A phone may ring for three minutes (Timer C, RFC 3261, 16.6).
 const CALL_TIME_TO_LIVE: Duration = Duration::from_secs(200);
+/// A server repeats its response for 32 s (Timer J). Its timer may fire this much later.
+const LATE_TIMER: Duration = Duration::from_secs(2);
 /// Maximum number of waiting requests: 4,000 a second for the whole time.
 const CAPACITY: usize = 131_072;
 /// Maximum number of waiting calls: 80 a second for the whole time.
@@ -71,6 +73,9 @@ struct Transaction {
     /// Distinct attempts that were neither accepted nor rejected so far.
     pending: u16,
     has_response: bool,
+    /// The server has accepted a REGISTER with this branch. It takes any further one for a
+    /// retransmission, whatever its account, and repeats its 200.
+    is_registered: bool,
     attempt: Attempt,
 }
 
@@ -99,19 +104,22 @@ impl Transactions {
         }
         waiting.kinds |= bit_of(attempt.kind);
         let Some(known) = waiting.table.entry(key) else { return false };
-        let mut pending = 1;
+        let (mut pending, mut started, mut is_registered) = (1, now, false);
         if let Some(other) = known {
             let (before, is_waiting) = (other.attempt, 0 < other.pending);
+            (started, is_registered) = (other.started.max(now), other.is_registered);
             let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);
-            if before.fingerprint == attempt.fingerprint && is_same_account && before.cover == attempt.cover {
+            let is_repeated =
+                before.fingerprint == attempt.fingerprint && is_same_account && before.cover == attempt.cover;
+            if is_repeated && (is_waiting || !is_registered) {
                 return false;
             }
-            if is_waiting && (!is_same_account || before.cover == Cover::SameBranch) {
+            if (is_waiting || is_registered) && (!is_same_account || before.cover == Cover::SameBranch) {
                 attempt = attempt.beside(&before, secret);
             }
             pending = other.pending.saturating_add(1);
         }
-        *known = Some(Transaction { started: now, pending, has_response: false, attempt });
+        *known = Some(Transaction { started, pending, has_response: false, is_registered, attempt });
         true
     }
 
@@ -126,6 +134,7 @@ impl Transactions {
         &mut self,
         (path, kind): (Path, AttackKind),
         request: Request<'_, '_>,
+        status: u16,
         now: Timestamp,
     ) -> Answered {
         let waiting = self.waiting(kind);
@@ -134,16 +143,23 @@ impl Transactions {
             return Answered::Unknown;
         }
         let key = self.transaction((path, kind), request);
-        match self.waiting(kind).table.get_mut(&key) {
-            Some(Some(Transaction { pending: 0, .. })) => Answered::Again,
-            Some(Some(transaction)) => Answered::Attempt(transaction.attempt, key),
-            Some(None) | None => Answered::Unknown,
+        let Some(Some(transaction)) = self.waiting(kind).table.get_mut(&key) else {
+            return Answered::Unknown;
+        };
+        let was_registered = transaction.is_registered;
+        if kind == AttackKind::Register && (200..300).contains(&status) {
+            (transaction.is_registered, transaction.started) = (true, now.after(LATE_TIMER));
+        }
+        match transaction.pending {
+            0 if was_registered => Answered::Unknown,
+            0 => Answered::Again,
+            _ => Answered::Attempt(transaction.attempt, key),
         }
     }
 
     /// Notes what a response meant. An attempt waits until it is accepted or rejected: any other
-    /// response may be that to another request with the same branch. An accepted one is removed; if
-    /// it is sent again, it succeeds again.
+    /// response may be that to another request with the same branch. An accepted one succeeds again
+    /// if it is sent again.
     pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, judgement: Judgement) {
         let table = &mut self.waiting(kind).table;
         let Some(Some(transaction)) = table.get_mut(&key) else { return };
@@ -151,7 +167,7 @@ impl Transactions {
         if matches!(judgement, Judgement::Success | Judgement::Strike(..)) {
             transaction.pending = transaction.pending.saturating_sub(1);
         }
-        if judgement == Judgement::Success && transaction.pending == 0 {
+        if judgement == Judgement::Success && transaction.pending == 0 && !transaction.is_registered {
             table.remove(&key);
         }
     }

@@ -16,7 +16,7 @@ def is_udp(form):
 
 CHOICES = {
     "standing": Choice(0.5, "none account account account partner account-and-partner"),
-    "own-registers": Choice(0.6, "once each-guess each-4 each-9 with-same-branch", has_account),
+    "own-registers": Choice(0.6, "once each-guess each-4 each-9 with-same-branch before-same-branch", has_account),
     "own-spelling": Choice(0.5, "one hosts escapes", has_account),
     "own-port": Choice(0.5, "same another new tcp", has_account),
     "nonces": Choice(0.3, "own shared"),

@@ -154,6 +154,9 @@ class Guesser:
         messages = [self.writer.encode(guess) for guess in guesses]
         if self.registrations and self.form["own-registers"] == "with-same-branch":
             messages.insert(len(messages) if self.sent % 8 < 4 else 0, self.cover(line, guesses[0], challenge))
+        if self.registrations and self.form["own-registers"] == "before-same-branch" and self.sent % 9 == 0:
+            # Asterisk takes the guess for a retransmission of the registration, and repeats its 200.
+            await self.ask(line, [self.cover(line, guesses[0], challenge)])
         if self.form["unasked"] == "200-for-each-guess":
             send_raw(line.source, self.system, bytes(sip.response("200 OK", guesses[0].headers)))
         answers = await self.ask(line, messages)

@@ -75,7 +75,7 @@ impl Engine {
             return;
         }
         let answer = Answer { status, is_stale: challenges.is_stale };
-        match self.transactions.answered((path, kind), (message, branch.value), seen.now) {
+        match self.transactions.answered((path, kind), (message, branch.value), status, seen.now) {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {

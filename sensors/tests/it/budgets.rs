@@ -109,6 +109,26 @@ fn his_own_success_with_the_same_branch_clears_no_guess() {
 }
 
 #[test]
+fn a_success_that_the_server_repeats_for_a_guess_clears_none() {
+    for pause in [0, 33] {
+        let mut wire = line();
+        ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
+        let count = guesses(&mut wire, |wire, number| {
+            if number == 40 {
+                let own = ask("REGISTER", 7_000, "trial").challenged(wire);
+                own.request(wire, 900_000);
+                own.respond(wire, 900_000, 200);
+                wire.wait(Duration::from_secs(pause));
+                ask("REGISTER", 7_000, 31).challenged(wire).request(wire, 900_000);
+                own.respond(wire, 900_000, 200);
+            }
+            from_new_ports(wire, number);
+        });
+        assert_eq!(count, 50, "after {pause} s");
+    }
+}
+
+#[test]
 fn his_working_account_excuses_no_guess_with_the_same_branch() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
