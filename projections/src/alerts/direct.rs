@@ -3,6 +3,7 @@
 //! docs/internals/outbox.md.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use log_format::event::{Alert, FailureScope};
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::AlertKind;
 use super::tracker::{CALM_AFTER_FLAPPING, FLAPPING};
-use crate::decide::Channel;
+use crate::decide::{Channel, MAX_DEFERRAL};
 
 /// The limits of the patience with a missing leader. An election is shorter than the first, and a
 /// restart of all hosts than the second.
@@ -74,12 +75,15 @@ pub struct DirectAlerts {
     found: BTreeMap<String, Timestamp>,
     /// Since when the trouble of each open alert has been gone.
     gone: BTreeMap<String, Timestamp>,
+    /// The pause that the webhook has asked for.
+    deferral: Range<Timestamp>,
 }
 
 impl DirectAlerts {
     /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
     pub const fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
-        Self { outbox, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new() }
+        let deferral = Timestamp::ZERO..Timestamp::ZERO;
+        Self { outbox, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new(), deferral }
     }
 
     /// The state to save.
@@ -128,6 +132,9 @@ impl DirectAlerts {
     /// The messages for the next attempt: one for the webhook, or those that share a mail. A
     /// beginning is sent only while its trouble is found.
     pub fn next(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
+        if channel == Channel::Webhook && self.deferral.contains(&now) {
+            return Vec::new();
+        }
         let ready = self.outbox.waiting.iter().filter(|message| {
             message.to.is_some() == (channel == Channel::Mail)
                 && (message.due <= now || MAX_RETRY_DELAY < message.due.since(now))
@@ -141,6 +148,11 @@ impl DirectAlerts {
             (&other.to, other.is_end, other.at) == (&first.to, first.is_end, first.at)
         };
         ready.filter(shares_mail).cloned().collect()
+    }
+
+    /// Follows the webhook's `Retry-After`.
+    pub fn defer_webhook(&mut self, pause: Duration, now: Timestamp) {
+        self.deferral = now..now.after(pause.min(MAX_DEFERRAL));
     }
 
     /// Records the result of an attempt for the messages that [`Self::next`] has returned.
@@ -266,6 +278,18 @@ mod tests {
         assert!(1 < host.run(&no_leader(), 100).len());
         host.failure = None;
         assert!(host.run(&[], 600).is_empty() && !host.alerts.outbox().has_waiting());
+    }
+
+    #[test]
+    fn the_webhook_gets_the_pause_that_it_asks_for_up_to_an_hour_and_mail_goes_on() {
+        for (asked, waited) in [(600, 600), (86_400, 3_600)] {
+            let mut host = Host::new();
+            host.findings.addressees.push(None);
+            host.alerts.defer_webhook(Duration::from_secs(asked), Timestamp::from_seconds(1));
+            assert_eq!(host.run(&no_leader(), 100), ["+"]);
+            let due = |seconds| host.alerts.next(Channel::Webhook, Timestamp::from_seconds(seconds)).len();
+            assert_eq!([due(waited), due(waited + 1)], [0, 1]);
+        }
     }
 
     #[test]

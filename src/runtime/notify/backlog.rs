@@ -13,6 +13,7 @@ use api::incidents::{self, Incident};
 use api::ports::Tail;
 use log_format::event::{FailureScope, Topic};
 use log_format::ids::LogIndex;
+use projections::decide::MAX_DEFERRAL;
 
 use super::notifier::Notifier;
 use crate::runtime::runner::{Next, TaskOutcome};
@@ -167,8 +168,9 @@ impl Backlog {
             return true;
         }
         let failing_for = now.saturating_sub(since);
-        self.outage =
-            (failing_for < GIVE_UP_DELIVERY_AFTER).then(|| (since, now + failing_for.min(MAX_RETRY_DELAY)));
+        let asked = failed.retry_after.unwrap_or_default().min(MAX_DEFERRAL);
+        let pause = failing_for.min(MAX_RETRY_DELAY).max(asked);
+        self.outage = (failing_for < GIVE_UP_DELIVERY_AFTER).then(|| (since, now + pause));
         self.outage.is_none()
     }
 }

@@ -44,6 +44,9 @@ impl BackgroundTask for DirectAlertTask {
         }
         let [mail, post] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
         let results = join(self.send(&mail), self.send(&post)).await;
+        if let Err(Undelivered { retry_after: Some(pause), .. }) = results.1 {
+            self.alerts.defer_webhook(pause, host.clocks.now().wall);
+        }
         for (tried, result) in [(mail, results.0), (post, results.1)] {
             let failure = result.as_ref().err().map(|failed| failed.setback);
             self.alerts.record(&tried, failure, host.clocks.now().wall);

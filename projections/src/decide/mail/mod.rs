@@ -16,7 +16,7 @@ mod tests;
 pub use alerts::{Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
-pub use outbox::{ATTEMPTS_IN_ORDER, Channel, Claim, MAX_WAITING, Message, Outbox, Queue};
+pub use outbox::{ATTEMPTS_IN_ORDER, Channel, Claim, MAX_DEFERRAL, MAX_WAITING, Message, Outbox, Queue};
 pub use rations::is_account_mail;
 pub(in crate::decide) use rations::ration_account_mail;
 pub(in crate::decide) use rules::decide;

@@ -35,7 +35,7 @@ const MAX_QUEUE_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// The longest retry delay of a single message, such as one for a full mailbox.
 const MAX_MESSAGE_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 /// The longest pause that a server can ask for. An alarm must not wait for a day on its word.
-const MAX_DEFERRAL: Duration = Duration::from_secs(3_600);
+pub const MAX_DEFERRAL: Duration = Duration::from_secs(3_600);
 /// After this many attempts, later messages to the webhook may overtake one that it fails at.
 pub const ATTEMPTS_IN_ORDER: u32 = 3;
 /// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
