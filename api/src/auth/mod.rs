@@ -24,6 +24,7 @@ use http::header::{AUTHORIZATION, COOKIE};
 use log_format::event::{Actor, ApiTokenId, CredentialKind, SignedIn, Text};
 use log_format::ids::{CredentialId, HostId};
 use log_format::time::Timestamp;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use self::back_off::BackOff;
@@ -63,6 +64,8 @@ pub(crate) struct Arrival {
 /// Sessions, pending password and local token of one host.
 pub(crate) struct Auth {
     sessions: Mutex<Sessions>,
+    /// A permit for each unknown cookie that the leader is asked about.
+    unknown_cookies: Semaphore,
     back_off: Mutex<BackOff>,
     /// Apart, so that guesses at users' passwords do not close this way in.
     one_time_back_off: Mutex<BackOff>,
@@ -87,6 +90,7 @@ impl Auth {
     ) -> Result<Self, NoRandomness> {
         Ok(Self {
             sessions: Mutex::new(Sessions::default()),
+            unknown_cookies: Semaphore::new(resume::MAX_UNKNOWN_COOKIES),
             back_off: Mutex::new(BackOff::default()),
             one_time_back_off: Mutex::default(),
             passwords: OneTimePasswords::new(&random)?,

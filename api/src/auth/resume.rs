@@ -12,6 +12,9 @@ use crate::app::App;
 
 /// How long a host waits for the entry of a session that another host may just have opened.
 const NEW_SESSION_WAIT: Duration = Duration::from_secs(2);
+/// How many unknown cookies the leader is asked about at once. Anyone can send one, and each question
+/// takes a place in the queue of the host's node.
+pub(crate) const MAX_UNKNOWN_COOKIES: usize = 4;
 
 /// The live session with this id. That counts as its use.
 pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
@@ -29,7 +32,11 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     };
     // A host without a leader may have missed the end of another host's session.
     if opener != Some(this) {
-        tokio::time::timeout(NEW_SESSION_WAIT, app.ports.reads.confirm()).await.ok().flatten()?;
+        let confirm = async {
+            let _permit = if opener.is_none() { app.auth.unknown_cookies.acquire().await.ok() } else { None };
+            app.ports.reads.confirm().await
+        };
+        tokio::time::timeout(NEW_SESSION_WAIT, confirm).await.ok().flatten()?;
     }
     resume(app, [id], this);
     touch()

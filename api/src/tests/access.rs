@@ -46,6 +46,17 @@ async fn only_signing_in_needs_no_credentials() {
 }
 
 #[tokio::test]
+async fn unknown_cookies_ask_the_leader_only_a_few_at_a_time() {
+    let host = Host::start();
+    host.world.stall_reads();
+    let client = host.client().with("cookie", &format!("palisade-session={}", "A".repeat(43)));
+    let answers = futures_util::future::join_all((0..20).map(|_| client.get("/api/v1/blocks"))).await;
+    assert!(answers.iter().all(|answer| answer.status == StatusCode::UNAUTHORIZED));
+    let peak = host.world.stall_reads();
+    assert!((1..=crate::auth::resume::MAX_UNKNOWN_COOKIES).contains(&peak), "{peak}");
+}
+
+#[tokio::test]
 async fn a_wrong_bearer_token_fails_despite_a_valid_cookie() {
     let host = Host::start();
     let client = host.signed_in().await.with("authorization", "Bearer wrong");

@@ -65,6 +65,8 @@ struct State {
     rebuilds: u64,
     /// How many entries this host lacks, and whether a linearizable read gets them.
     lacks: (u64, bool),
+    /// While the leader does not answer: a value that each waiting read holds, and their peak.
+    unanswered: Option<(Arc<()>, usize)>,
     /// The time since this host last heard the leader.
     staleness: Duration,
     opened: Option<PanicOpened>,
@@ -94,6 +96,7 @@ impl World {
             is_removed: false,
             rebuilds: 0,
             lacks: (0, false),
+            unanswered: None,
             staleness: Duration::from_millis(40),
             opened: None,
             is_tested: false,
@@ -239,6 +242,11 @@ impl World {
     /// An order at this host's shell made it block nothing.
     pub(super) fn open(&self, opened: PanicOpened) {
         self.state().opened = Some(opened);
+    }
+
+    /// Leaves linearizable reads unanswered. Returns the most that have waited at once so far.
+    pub(super) fn stall_reads(&self) -> usize {
+        self.state().unanswered.get_or_insert_default().1
     }
 
     pub(super) fn fail(&self, error: SubmitError) {
@@ -535,6 +543,11 @@ impl Reads for World {
 
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>> {
         let mut state = self.state();
+        if let Some((waiting, peak)) = &mut state.unanswered {
+            *peak = Arc::strong_count(waiting).max(*peak);
+            let waiting = Arc::clone(waiting);
+            return std::future::pending().inspect(move |_| drop(waiting)).boxed();
+        }
         if let (_, true) = state.lacks {
             state.lacks = (0, false);
         }
