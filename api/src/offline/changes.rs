@@ -68,6 +68,7 @@ fn lasting(mut item: Value) -> Value {
         members.retain(|name, _| !PASSING.contains(&name.as_str()));
         members.values_mut().for_each(|member| *member = lasting(member.take()));
     }
+    item.as_array_mut().into_iter().flatten().for_each(|member| *member = lasting(member.take()));
     item
 }
 
@@ -94,6 +95,12 @@ fn members(before: &Value, after: &Value) -> Map<String, Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_passing_of_time_is_no_change() {
+        let list = |age: u64| json!({ "items": [{ "id": "1", "copies": [{ "age_seconds": age }] }] });
+        assert_eq!(compare(list(1), list(2), &["id"])["changed"], json!([]));
+    }
 
     #[test]
     fn items_are_matched_by_their_key() {
