@@ -73,7 +73,9 @@ impl ReadContext {
     pub(super) async fn of_provider(call: &mut Call) -> Result<Self, ApiError> {
         match call.rights()?.reaches_all() {
             true => Self::of(call).await,
-            false => Self::of_present(call, "only users of all partitions see the past of this").await,
+            false => {
+                Self::of_present(call, "the past of this is shown only for all partitions together").await
+            }
         }
     }
 
