@@ -35,7 +35,8 @@
     <p role="status"><strong class:passed={allowed}>{allowed ? say.allowed : say.denied}</strong></p>
     <ol>
       {#each steps as { passed, sentence }, place (place)}
-        <li><strong class:passed>{passed ? say.yes : say.no}</strong> <span lang="en">{visible(sentence)}</span></li>
+        {@const own = say.step(sentence)}
+        <li><strong class:passed>{passed ? say.yes : say.no}</strong> <span lang={own === null ? 'en' : undefined}>{visible(own ?? sentence)}</span></li>
       {/each}
     </ol>
   {/if}

@@ -8,9 +8,23 @@ import { count, many } from './counts';
 
 const noted = (note: string | null) => (note ? ` („${visible(note)}“)` : '');
 
+function whyFree({ blocks, attacks: [last], notes, notes_total: noteCount, server }: Explanation): string | null {
+  const forged = notes.some(({ kind }) => kind === 'spoof-suspected') ? ' Andere Absender scheinen Pakete mit dieser Adresse zu fälschen.' : '';
+  const ports = [...new Set(blocks.flatMap(({ port }) => port ?? []))];
+  if (ports.length > 0) return `Gesperrt ${ports.length === 1 ? 'ist nur ihr Port' : 'sind nur ihre Ports'} ${ports.join(', ')}.${forged}`;
+  if (last === undefined) return `Keine Sperre gilt, und kein Angriff ist bekannt${noteCount > 0 ? ', nur Vermerke von Sensoren' : ''}.${forged}`;
+  // The API says why such an attack has led to no block.
+  if (server !== null || last.sanction === 'observe') return null;
+  return `Keine Sperre gilt. Ihr letzter Angriff: ${common.rules[last.rule]}, ${count.format(last.count)}-mal gezählt.${forged}`;
+}
+
 /** Only plain cases: everything else keeps the sentence of the API. */
 function reason(told: Explanation): string | null {
+  if (told.decision === 'never-block') return 'Die Adresse gehört einem Host oder ist eine besondere, etwa Loopback oder Multicast.';
+  if (told.decision === 'free') return whyFree(told);
   if (told.mode === 'watch' || told.opened !== null) return null;
+  if (told.step === 'feeds') return 'Gesperrt, weil Feeds die Adresse enthalten.';
+  if (told.step === 'countries') return `Gesperrt wegen ihres Landes${told.country === null ? '' : ` (${told.country})`}.`;
   if (told.allowed !== null && told.decision === 'allowed') {
     return `${visible(told.allowed.by)} hat ${told.allowed.network} erlaubt${noted(told.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
   }

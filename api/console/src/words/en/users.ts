@@ -52,4 +52,6 @@ export const users = {
   denied: 'Not allowed',
   yes: 'yes',
   no: 'no',
+  /** A step of the decision; null: the API's own sentence, which is English. */
+  step: (_sentence: string): string | null => null,
 };
