@@ -196,6 +196,11 @@
     overflow-wrap: anywhere;
   }
 
+  li .small {
+    flex: none;
+    max-width: 50%;
+  }
+
   li[aria-selected='true'] {
     background: var(--accent-wash);
   }

@@ -34,7 +34,11 @@
 
   @media (max-width: 720px) {
     nav {
-      column-gap: 13px;
+      gap: 0 13px;
+    }
+
+    nav a {
+      padding-block: 8px 4px;
     }
   }
 </style>

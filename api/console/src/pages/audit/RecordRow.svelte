@@ -41,7 +41,7 @@
   <td class="mono">{record.source ?? ''}</td>
   <td>
     <span class:bad={result !== 'success'}>{say.results[result]}</span>
-    <p class="dim small">{record.sealed ? say.sealed : say.unsealed}</p>
+    <p class="dim small nowrap">{record.sealed ? say.sealed : say.unsealed}</p>
   </td>
 </tr>
 {#if open}

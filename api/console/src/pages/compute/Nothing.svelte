@@ -3,15 +3,11 @@
   const { text, more = '' }: { text: string; more?: string } = $props();
 </script>
 
-<p><strong>{text}</strong> <span class="dim">{more}</span></p>
+<p>{text} <span class="dim">{more}</span></p>
 
 <style>
   p {
     max-width: 80ch;
-    padding-block: 12px;
-  }
-
-  strong {
-    font-weight: 600;
+    padding-block: 4px 12px;
   }
 </style>

@@ -65,6 +65,10 @@
     white-space: normal;
   }
 
+  tbody th {
+    min-width: 140px;
+  }
+
   p {
     margin-top: 8px;
   }

@@ -55,6 +55,10 @@
   ul {
     max-width: 800px;
     columns: 340px;
-    line-height: 24px;
+  }
+
+  li {
+    padding-block: 4px;
+    break-inside: avoid;
   }
 </style>

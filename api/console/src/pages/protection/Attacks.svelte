@@ -33,7 +33,7 @@
       <tbody>
         {#each attacks.value.items as attack (attack.id)}
           <tr>
-            <th scope="row" class="first"><Address address={attack.source} />{#if attack.country !== null} <Country code={attack.country} />{/if}</th>
+            <th scope="row" class="first"><Address address={attack.source} /> {#if attack.country !== null}<Country code={attack.country} />{/if}</th>
             <td>{words.rules[attack.rule]}</td>
             <td data-label={say.system}><bdi>{visible(attack.victim_name ?? '')}</bdi> <span class="mono dim small">{attack.victim}</span></td>
             <td><When at={attack.at} /></td>

@@ -36,7 +36,7 @@
         {#each blocks.value.items as { address, port, country, cause, has_phones, outcome, until, can_unblock } (`${address} ${port}`)}
           <tr>
             <th scope="row" class="first">
-              <Address {address} strong />{#if country !== null} <Country code={country} />{/if}
+              <Address {address} strong /> {#if country !== null}<Country code={country} />{/if}
               {#if has_phones}<div class="small warn">{say.hasPhones}</div>{/if}
             </th>
             <td class="wide">{causeOf(cause)}</td>

@@ -19,6 +19,6 @@
 {#if partition === undefined}
   <Nothing text={words.ownProtection.noPartition} />
 {:else}
-  <p class="dim">{words.ownProtection.about}</p>
+  <p class="intro">{words.ownProtection.about}</p>
   {#key partition}<Parts {partition} />{/key}
 {/if}

@@ -79,7 +79,12 @@
 
   .buttons {
     display: inline-flex;
-    flex-wrap: wrap;
     gap: 4px;
+  }
+
+  @media (max-width: 1279px) {
+    .buttons {
+      flex-wrap: wrap;
+    }
   }
 </style>

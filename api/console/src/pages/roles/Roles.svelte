@@ -35,7 +35,7 @@
   {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
 </Head>
 
-<p class="dim note">{say.note}</p>
+<p class="intro">{say.note}</p>
 <Loading of={list} />
 {#if list.value !== null}
   <table class="rows" aria-label={words.titles.roles}>
@@ -69,10 +69,6 @@
 {#if open !== null}<RoleForm before={open === 'new' ? null : open} onchange={reload} onclose={() => (open = null)} />{/if}
 
 <style>
-  .note {
-    padding-block: 12px;
-  }
-
   ul {
     display: flex;
     flex-wrap: wrap;
