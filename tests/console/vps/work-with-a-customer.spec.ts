@@ -120,5 +120,5 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
   await dialog.getByRole('textbox').fill('dental-care');
   await checkLooks(page, 'remove-customer');
   await dialog.getByRole('button', { name: 'Remove' }).click();
-  await expect(page.getByRole('table', { name: 'Partitions' })).not.toContainText('dental-care');
+  await expect(page.getByRole('table', { name: 'Customers' })).not.toContainText('dental-care');
 });

@@ -66,5 +66,5 @@
   {/key}
   {#if editing}<QuotaForm quotas={customer.value} onclose={() => (editing = false)} />{/if}
 {:else if customer.problem !== null}
-  <p><a href="/partitions">{words.titles.partitions}</a></p>
+  <p><a href="/partitions">{words.titles.customers}</a></p>
 {/if}

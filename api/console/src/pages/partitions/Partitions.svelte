@@ -31,18 +31,18 @@
   const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
 </script>
 
-<Head title={words.titles.partitions} about={list.value === null ? '' : say.results(list.value.items.filter(({ name }) => name !== 'system').length)}>
+<Head title={words.titles.customers} about={list.value === null ? '' : say.results(list.value.items.filter(({ name }) => name !== 'system').length)}>
   {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
 </Head>
 
-<p class="dim">{say.note}</p>
+<p class="intro">{say.note}</p>
 <Loading of={list} />
 {#if list.value !== null}
   {#if list.value.total > PER || search !== ''}<div class="filters"><Search hint={shared.name} /></div>{/if}
   {#if found.length === 0}
     <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
   {:else}
-    <table class="rows" aria-label={words.titles.partitions}>
+    <table class="rows" aria-label={words.titles.customers}>
       <thead><tr><th>{words.compute.partition}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
       {#each rows as partition (partition.name)}<Row {partition} />{/each}
     </table>

@@ -68,7 +68,7 @@ export const access: Words['access'] = {
     'user.read': 'Benutzer und ihre Rechte sehen',
     'user.edit': 'Benutzer anlegen, ändern und entfernen',
     'role.edit': 'Rollen anlegen, ändern und entfernen',
-    'partition.edit': 'Partitionen anlegen und entfernen',
+    'partition.edit': 'Kunden anlegen, aussetzen und entfernen',
     'token.admin': 'API-Tokens anderer Benutzer verwalten',
     'audit.read': 'Das Audit-Protokoll sehen',
     'audit.export': 'Das Audit-Protokoll exportieren',

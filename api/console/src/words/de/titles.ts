@@ -19,6 +19,7 @@ export const titles = {
   sessions: 'Sitzungen',
   users: 'Benutzer',
   roles: 'Rollen',
+  customers: 'Kunden',
   partitions: 'Partitionen',
   protection: 'Schutz',
   usage: 'Kontingent und Nutzung',

@@ -67,7 +67,7 @@ export const access = {
     'user.read': 'See users and their rights',
     'user.edit': 'Add, change and remove users',
     'role.edit': 'Add, change and remove roles',
-    'partition.edit': 'Add, suspend and remove partitions',
+    'partition.edit': 'Add, suspend and remove customers',
     'token.admin': 'Manage the API tokens of other users',
     'audit.read': 'See the audit log',
     'audit.export': 'Export the audit log',

@@ -19,6 +19,7 @@ export const titles = {
   sessions: 'Sessions',
   users: 'Users',
   roles: 'Roles',
+  customers: 'Customers',
   partitions: 'Partitions',
   protection: 'Protection',
   usage: 'Quota and usage',
