@@ -58,7 +58,7 @@ test('if someone else saves first, the own changes go on top', EXTRA, async ({ w
   await threshold(page).fill('27');
   await change(page, { feed_quorum: 15 });
   await expect(bar(page)).toContainText('Someone else has changed this meanwhile:');
-  await expect(bar(page)).toContainText(`Blocklists that must agree: 15 instead of ${before.feed_quorum}`);
+  await expect(bar(page)).toContainText(`Feeds that must agree: 15 instead of ${before.feed_quorum}`);
   await picture(page, 'settings-changed-meanwhile');
   await save(page);
   await expect(bar(page)).toBeHidden();

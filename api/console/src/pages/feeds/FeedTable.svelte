@@ -1,8 +1,9 @@
 <!-- The feeds that the cluster follows. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { fullTime } from '../../lib/format';
+  import { fullTime, shortTime } from '../../lib/format';
   import { sentence } from '../../lib/text';
+  import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import When from '../../components/When.svelte';
@@ -41,7 +42,7 @@
             {#if file.left_out > 0}<span class="dim small line" title={text.leftOutTitle}>{text.leftOut(file.left_out)}</span>{/if}
             {#if !file.holds && feed.mode !== 'off'}<span class="bad line">{text.expired}</span>{/if}
           {/if}
-          {#if failure !== null}<span class="bad line">{text.failing} <When at={failure.since} />: {sentence(failure.reason)}</span>{/if}
+          {#if failure !== null}<span class="bad line">{text.failing} <time datetime={failure.since} title={fullTime(failure.since)}>{shortTime(failure.since, clock.now)}</time>: <span lang="en">{sentence(failure.reason)}</span></span>{/if}
         </td>
         <td class="act">
           {#if may('settings.edit')}

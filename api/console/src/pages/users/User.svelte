@@ -26,7 +26,7 @@
 
   const say = words.users;
   const shared = words.access;
-  const time = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium', timeStyle: 'short' });
+  const time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
   // The page has the same path as its document, and outlives a change of the path for a moment.
   const found = new Resource<User>(() => route.path);
   $effect(() => (route.path.startsWith('/users/') ? found.follow() : undefined));

@@ -3,7 +3,7 @@ import type { Words } from '../en';
 import { count, many } from './counts';
 
 export const attackLog: Words['attackLog'] = {
-  searchHint: 'Adresse, Netz, User-Agent, Konto',
+  searchHint: 'IP, Netz, Agent, Konto',
   types: 'Art',
   countries: 'Land',
   allCountries: 'Alle Länder',
@@ -47,7 +47,7 @@ export const attackLog: Words['attackLog'] = {
     customer: (n) => many(n, 'angegriffener Kunde', 'angegriffene Kunden'),
     country: (n) => many(n, 'Land', 'Länder'),
   },
-  keptSince: (time) => `Der älteste ist vom ${time}`,
+  keptSince: (time) => `Ältester Angriff: ${time}`,
   keptTitle: 'Angriffe werden 90 Tage lang angezeigt. Die Konfiguration der Hosts kann sie früher löschen: log.retention_seconds',
 
   attacker: 'Angreifer',
@@ -59,7 +59,7 @@ export const attackLog: Words['attackLog'] = {
   attacks: 'Angriffe',
   first: 'Erster',
   last: 'Letzter',
-  list: 'Ihre Liste',
+  list: 'Liste',
   withoutCustomer: 'Telefonanlagen ohne Kunden',
   caption: 'Angriffe, die neuesten zuerst',
   captionGroups: 'Angriffe in Gruppen, die häufigsten zuerst',

@@ -33,7 +33,7 @@ export const dashboard: Words['dashboard'] = {
   halfAgo: 'vor 30 min',
   now: 'jetzt',
   byType: 'Was sie versuchen',
-  byTypeSpan: '24 Stunden',
+  byTypeSpan: '24 Std.',
   endpoints: 'Angriffe pro Telefonanlage',
   endpointsAttacked: (n) => `${count.format(n)} angegriffen`,
   noneInRange: 'Keine Angriffe in dieser Zeit.',

@@ -42,7 +42,7 @@ export const feeds: Words['feeds'] = {
   form: {
     title: 'Feed abonnieren',
     name: 'Name',
-    nameHint: 'Kleine Buchstaben, Ziffern und Bindestriche, zum Beispiel spamhaus-drop',
+    nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche, zum Beispiel spamhaus-drop',
     nameWrong: 'Der Name darf nur kleine Buchstaben, Ziffern und Bindestriche haben',
     url: 'Adresse der Liste',
     urlHint: 'Beginnt mit https://. Jeder Host kann sie im Log lesen: Schreiben Sie {key} für einen Schlüssel, und tragen Sie ihn auf jedem Host in outside.feed_keys ein.',
@@ -59,7 +59,7 @@ export const feeds: Words['feeds'] = {
     text: 'Die Adressen, die er nach einem bewiesenen Angriff sperrt, je Zeile eine, immer aktuell: für Ihre anderen Firewalls oder für Partner. Was gefälscht sein könnte und was Menschen sperrten oder erlaubten, steht nicht darauf.',
     now: (n) => `zurzeit ${count.format(n)}`,
     open: 'Liste öffnen',
-    copy: 'Ihre Adresse kopieren',
+    copy: 'Link kopieren',
     copied: 'Die Adresse der Liste ist kopiert.',
     subscribers: 'Programme, die sich nicht anmelden können, dürfen sie aus den Netzen lesen, die in der Konfiguration jedes Hosts stehen:',
   },

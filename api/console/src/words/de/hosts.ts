@@ -91,7 +91,7 @@ export const hosts: Words['hosts'] = {
   name: 'Name',
   nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche, etwa proc4',
   nameTaken: 'Ein Host heißt schon so',
-  newAddress: 'Ihre Adresse',
+  newAddress: 'Adresse der Maschine',
   newAddressHint: 'Unter der die anderen Hosts sie erreichen, etwa 10.0.0.4',
   addressWrong: 'Das ist keine IP-Adresse',
   device: 'Netzwerkgerät',

@@ -77,7 +77,7 @@ export const jobs: Words['jobs'] = {
   noRuns: 'Dieser Auftrag lief noch nicht.',
   tally: (completed, failed, waiting) => [`${completed} fertig`, failed > 0 && `${failed} fehlgeschlagen`, waiting > 0 && `${waiting} wartend`].filter(Boolean).join(', '),
   skips: { previous_still_running: 'Der vorige Lauf arbeitete noch.', too_late: 'Seine Zeit war zu lange vorbei.' },
-  limiters: { link: 'niedrig: Leitung', source: 'niedrig: Quelle', target: 'niedrig: Ziel', limit: 'niedrig: eigene Grenze', too_little_data: 'niedrig: wenig Daten' },
+  limiters: { link: 'niedrig: langsame Leitung', source: 'niedrig: Quelle', target: 'niedrig: Ziel', limit: 'niedrig: eigene Grenze', too_little_data: 'niedrig: wenig Daten' },
   causes: {
     link: (link) => `Die Leitung schafft ${link}.`,
     source: () => 'Die Quelle liest langsam; die Leitung wartet auf sie.',

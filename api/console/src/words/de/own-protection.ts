@@ -10,7 +10,7 @@ export const ownProtection: Words['ownProtection'] = {
   phonesHere: 'Telefone an dieser Adresse erreichen Ihre Telefonanlagen nicht.',
   askProvider: 'Das kann nur Ihr Anbieter ändern.',
   unblocked: (address) => `${address} ist entsperrt. Sendet dort ein Telefon weiter ein falsches Passwort, wird sie erneut gesperrt.`,
-  wrongPasswords: (n, system) => `Ihre Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
+  wrongPasswords: (n, system) => `Die Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
   attack: (rule, system) => `Sie hat ${system} angegriffen: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'Sie hat falsche Passwörter an eine fremde Anlage gesendet.',

@@ -41,7 +41,7 @@ export const feeds = {
   form: {
     title: 'Subscribe to a feed',
     name: 'Name',
-    nameHint: 'Small letters, digits and hyphens, for example spamhaus-drop',
+    nameHint: 'Lower-case letters, digits and hyphens, for example spamhaus-drop',
     nameWrong: 'The name may have small letters, digits and hyphens only',
     url: 'Address of the list',
     urlHint: 'Begins with https://. Every host can read it in the log, so write {key} for a key, and put the key into outside.feed_keys of every host.',

@@ -110,7 +110,7 @@ export const lists = {
     searchHint: 'Address, network or user agent',
     add: 'Block an address',
     hits: 'Hits',
-    strikes: 'Strikes',
+    strikes: 'Blocks',
     since: (zone: string) => `Since (${zone})`,
     kind: 'Kind',
     allKinds: 'All kinds',

@@ -9,7 +9,7 @@ export const ownProtection = {
   phonesHere: 'Phones at this address cannot reach your telephone systems.',
   askProvider: 'Only your provider can change this.',
   unblocked: (address: string) => `${address} is unblocked. If a phone there keeps sending a wrong password, it is blocked again.`,
-  wrongPasswords: (n: number, system: string) => `It failed to register at ${system} ${many(n, 'time', 'times')}: check the passwords of the phones there.`,
+  wrongPasswords: (n: number, system: string) => `It failed to register ${many(n, 'time', 'times')} at ${system}: check the passwords of the phones there.`,
   attack: (rule: string, system: string) => `It attacked ${system}: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'It sent wrong passwords to a system that is not yours.',
