@@ -35,7 +35,7 @@ def telephone(program: Path, guest: Path, tests: Path | None, only: list[str]) -
     """The reference guest on three hosts with OpenZFS: copied, moved and restored, and in a VLAN beside a bad neighbour."""
     send({"/opt/palisade": program, "/opt/hosts": tests or build("hosts")["hosts"], "/srv/guest": guest})
     settings = "PALISADE_STORE=zfs PALISADE_BINARY=/opt/palisade PALISADE_GUEST=/srv/guest PALISADE_PATIENCE=10"
-    run_tests("/opt/hosts", only or ["servers::telephone::"], settings + " PALISADE_VLAN=20")
+    run_tests("/opt/hosts", only or ["::a_telephone_system_is_copied", "telephone::neighbour::"], settings + " PALISADE_VLAN=20")
 
 
 def run_tests(program: str, only: list[str], settings: str) -> None:

@@ -64,6 +64,15 @@ impl Store {
         }
     }
 
+    /// Gives these hosts a pool, and the cluster the wire as its network.
+    fn add_pools(&self, lab: &mut Lab, places: &[Place]) {
+        for place in places {
+            lab.start_engine_service(*place, self.needs_zfs_fuse);
+            lab.run_at(*place, &format!("storage init {}", self.pool));
+        }
+        lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+    }
+
     fn image(&self) -> PathBuf {
         let path =
             env::var_os("PALISADE_GUEST").map_or_else(|| Path::new(TOOLS).join(self.image), Into::into);
@@ -84,11 +93,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     let test = "a_telephone_system_is_copied_moved_and_restored_and_loses_nothing";
     let Some(mut lab) = Lab::bare_with_lease(test, (60 * patience()).min(3_600)) else { return };
     let store = Store::chosen();
-    for place in Place::HOSTS {
-        lab.start_engine_service(place, store.needs_zfs_fuse);
-        lab.run_at(place, &format!("storage init {}", store.pool));
-    }
-    lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+    store.add_pools(&mut lab, &Place::HOSTS);
     create(&lab, &store);
     let office = lab.cluster.network.door(Office).unwrap();
     thread::scope(|scope| {

@@ -8,8 +8,8 @@ use std::process::{Child, Command, Stdio};
 use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
-use super::{Lab, act, create_pbx};
-use crate::servers::lab::{ELSEWHERE, OWN_SERVERS};
+use super::{Lab, Store, act, create};
+use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::support::wait_until;
 
 /// Runs `story` in the office, with a customer whose telephone system works.
@@ -17,9 +17,10 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send)
     let Some(mut lab) = Lab::bare_with(test, &format!("[vps]\nlease_seconds = 600\n{OWN_SERVERS}")) else {
         return;
     };
-    lab.add_pools("3G");
-    create_pbx(&lab);
-    lab.add_other_cluster(false);
+    let store = Store::chosen();
+    store.add_pools(&mut lab, &READY);
+    create(&lab, &store);
+    lab.add_other_cluster(store.needs_zfs_fuse);
     let office = lab.cluster.network.door(Office).unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -41,7 +42,7 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
     with_customer(
         "a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost",
         |lab, customer| {
-            lab.run_at(ELSEWHERE, "storage init --loop 3G");
+            lab.run_at(ELSEWHERE, &format!("storage init {}", Store::chosen().pool));
             lab.pair("");
             lab.run("replication add geo --to-site offsite --every 24h --vps pbx --no-measure");
             lab.run("replication pause geo");
