@@ -34,8 +34,9 @@ const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// Actions of `find`: lift a subvolume's limit, make it writable, and delete it.
-const LIFT_LIMIT_ACTION: [&str; 7] = ["-exec", "btrfs", "qgroup", "limit", "none", "{}", ";"];
+/// The script that lifts the limit of the subvolume `$1` by the folder `$0`, as [`Quotas::lift`] does.
+const LIFT_LIMIT_SCRIPT: &str = r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
+/// Actions of `find`: make a subvolume writable, and delete it.
 const MAKE_WRITABLE_ACTION: [&str; 10] =
     ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
 const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
@@ -84,9 +85,7 @@ impl Btrfs {
         let Some(base) = header.base else { return Ok(None) };
         let copy = folder.join(stream::BASE_NAME);
         snapshot_read_only(&self.tree.existing_point((header.vps, base.point))?, &copy, context)?;
-        if self.quotas.may_be_on() {
-            quota::lift(&copy);
-        }
+        self.quotas.lift(&copy);
         Ok(Some(identity::show(&copy)?.own))
     }
 }
@@ -137,7 +136,7 @@ impl VolumeStore for Btrfs {
         let draft = self.tree.clear_draft(vps)?;
         if let Some(key) = from {
             run(subvolume("snapshot").arg(self.tree.existing_point(key)?).arg(&draft), context)?;
-            quota::lift(&draft);
+            self.quotas.lift(&draft);
         } else {
             run(subvolume("create").arg(&draft), context)?;
         }
@@ -211,7 +210,7 @@ impl VolumeStore for Btrfs {
             if parts.is_empty() {
                 return Ok(());
             }
-            quota::lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
+            self.quotas.lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
             self.quotas.with_slack(vps, || nested::reserve_inode_numbers(&volume, folder, context))?;
             nested::copy_into_snapshot(folder, &parts, context)?;
             snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path, context)
@@ -340,7 +339,9 @@ fn delete(path: &Path) -> Result<(), Problem> {
         return Ok(());
     }
     // A subvolume cannot be deleted in one that has reached its limit.
-    run(find_subvolumes(path, &[]).args(LIFT_LIMIT_ACTION), &context)?;
+    let mut lift = find_subvolumes(path, &[]);
+    lift.args(["-exec", "sh", "-c", LIFT_LIMIT_SCRIPT]).arg(path.join("..")).args(["{}", ";"]);
+    run(&mut lift, &context)?;
     // Nothing can be deleted in a read-only subvolume, so all are made writable first.
     run(find_subvolumes(path, &[]).args(MAKE_WRITABLE_ACTION), &context)?;
     run(find_subvolumes(path, &[]).args(DELETE_ACTION), &context).map(drop)

@@ -55,11 +55,6 @@ fn btrfs(arguments: &[&str], path: &Path) -> Result<String, Problem> {
     run(command("btrfs").args(arguments).arg(path), &CallContext::default())
 }
 
-/// Removes the limit that a snapshot has inherited from its volume.
-pub(super) fn lift(subvolume: &Path) {
-    let _fails_without_quotas = btrfs(&["qgroup", "limit", "none"], subvolume);
-}
-
 impl Quotas {
     pub(super) fn new(home: &Path, records: &Path) -> Self {
         let (home, marker) = (home.to_owned(), records.join(QUOTA_MARKER));
@@ -73,9 +68,14 @@ impl Quotas {
         }
     }
 
-    /// Whether the pool may have quotas, so that a snapshot may inherit a limit.
-    pub(super) fn may_be_on(&self) -> bool {
-        self.sysfs().map_or(true, Sysfs::has_quotas)
+    /// Removes the limit that a snapshot has inherited from its volume. The path is the pool's:
+    /// Debian 13's kernel charges the change to the path's subvolume, and refuses it in a full one.
+    pub(super) fn lift(&self, subvolume: &Path) {
+        if self.sysfs().map_or(true, Sysfs::has_quotas)
+            && let Some(id) = survey::id_of(subvolume, &CallContext::default())
+        {
+            let _fails_without_quotas = btrfs(&["qgroup", "limit", "none", &format!("0/{id}")], &self.home);
+        }
     }
 
     /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that

@@ -5,7 +5,7 @@ use std::fs;
 use log_format::event::StoreKind;
 
 use crate::host::{Host, MIB, VPS, shipment};
-use crate::machine::{isolated, isolated_with_zfs, noise};
+use crate::machine::{isolated, isolated_with_zfs, noise, sh};
 
 async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     let (a, b) = (Host::serving("a", kind).await, Host::serving("b", kind).await);
@@ -35,4 +35,17 @@ fn a_full_volume_of_btrfs_is_copied_and_comes_back_larger() {
 #[test]
 fn a_full_volume_of_zfs_is_copied_and_comes_back_larger() {
     isolated_with_zfs(a_full_volume_is_copied_and_comes_back_larger(StoreKind::Zfs));
+}
+
+#[test]
+fn a_full_volume_of_btrfs_with_a_subvolume_is_wiped() {
+    isolated(async {
+        let a = Host::serving("a", StoreKind::Btrfs).await;
+        a.create(MIB);
+        sh(&format!("btrfs subvolume create {0}/own && sync -f {0}", a.volume().display()));
+        let used = a.store.quotas(&[VPS]).unwrap()[0].used_bytes;
+        a.store.set_quota(VPS, used).unwrap();
+        a.store.wipe(VPS).unwrap();
+        assert_eq!(sh(&format!("btrfs subvolume list {}", a.store.home().display())), "");
+    });
 }
