@@ -6,8 +6,9 @@ from pathlib import Path
 
 from machine import PATIENCE, SOURCE, Failure, attempt, run, send, sh
 
-# Tests with these words say nothing about this system: they run QEMU, or judge the speed of a link.
-ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "rates::")
+# Tests with these words say nothing about this system: they run QEMU or restic, download, or judge the speed of a link.
+ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "bitmaps::", "cloud_images::", "migration::",
+             "restic::", "templates::", "rates::")
 # The kernel's zpools outlive the namespaces of a test, and their files must be visible outside them.
 ALONE = """
 trap 'for zpool in $(zpool list -Ho name); do zpool destroy -f "$zpool"; done; umount --lazy /mnt' EXIT
@@ -57,6 +58,6 @@ def run_tests(program: str, only: list[str], settings: str) -> None:
         else:
             print(output, flush=True)
             failed.append(name)
-    print(f"{len(chosen) - len(failed)} passed, {len(failed)} failed, {len(wanted) - len(chosen)} left to `make test`")
+    print(f"{len(chosen) - len(failed)} passed, {len(failed)} failed, {len(wanted) - len(chosen)} left to other targets")
     if failed or not chosen:
         raise Failure(f"failed: {' '.join(failed)}" if failed else f"no test has one of the words {only}")
