@@ -201,7 +201,7 @@ fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
         host.create(MIB);
         let (zpool, volume) = (sh("zpool list -Ho name"), host.volume());
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
-        std::fs::write(volume.join("more"), noise(1, 4 * MIB)).unwrap();
+        let _fails_once_the_zpool_is_suspended = std::fs::write(volume.join("more"), noise(1, 4 * MIB));
         let problem = host.store.snapshot(VPS, point(1), None, &CallContext::default()).unwrap_err();
         let room = host.store.capacity().unwrap_err();
         sh(&format!("mount -o remount,size=1G /mnt; zpool clear {zpool}"));
