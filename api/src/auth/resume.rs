@@ -12,8 +12,8 @@ use crate::app::App;
 
 /// How long a host waits for the entry of a session that another host may just have opened.
 const NEW_SESSION_WAIT: Duration = Duration::from_secs(2);
-/// How many unknown cookies the leader is asked about at once. Anyone can send one, and each question
-/// takes a place in the queue of the host's node.
+/// How many unknown cookies the leader is asked about at once. Anyone can send one, and each
+/// question takes a place in the queue of the host's node.
 pub(crate) const MAX_UNKNOWN_COOKIES: usize = 4;
 
 /// The live session with this id. That counts as its use.

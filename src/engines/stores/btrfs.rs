@@ -34,7 +34,7 @@ const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// The script that lifts the limit of the subvolume `$1` by the folder `$0`, as [`Quotas::lift`] does.
+/// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see [`Quotas::lift`].
 const LIFT_LIMIT_SCRIPT: &str = r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
 /// Actions of `find`: make a subvolume writable, and delete it.
 const MAKE_WRITABLE_ACTION: [&str; 10] =
