@@ -152,12 +152,13 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
         let expected = scope.spawn(|| host.ok(patient));
         let silent = scope.spawn(|| host.ok(trial(2)));
         assert_eq!(host.ok(trial(1)), EngineResponse::Tried { answers_sip: true });
-        host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
         assert_eq!(host.running(), []);
         assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
         assert_eq!(silent.join().unwrap(), EngineResponse::Tried { answers_sip: false });
         assert_eq!(expected.join().unwrap(), EngineResponse::Tried { answers_sip: true });
     });
+    // It must end within the limit of a boot, which a slow machine misses beside the others.
+    host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
     assert_eq!(host.stop(2, 0), None);
     host.start(1);
     host.refuses(trial(1), ProblemCode::Invalid, "runs here");

@@ -319,7 +319,7 @@ impl Host {
             "--target",
             init.trim(),
         ]);
-        output_of(command.args(["/bin/sh", "-c", script]))
+        output_of(command.args(["/bin/sh", "-c", script]).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"))
     }
 }
 

@@ -176,6 +176,8 @@ fn a_pool_of_zfs_shows_that_it_is_read_only() {
     await_fault(&host, POOL, None);
     host.run(&format!("zfs set readonly=on {dataset}"));
     // zfs-fuse leaves a mounted dataset writable.
-    host.run(&format!("zfs umount {dataset}"));
+    if std::env::var_os("PALISADE_OPENZFS").is_none() {
+        host.run(&format!("zfs umount {dataset}"));
+    }
     await_fault(&host, POOL, Some(PoolFault::ReadOnly));
 }
