@@ -111,15 +111,17 @@ test-systems: setup-test fast
 	scripts/packages.sh mmdebstrap debian-archive-keyring e2fsprogs
 	tests/systems/run.py $(TEST_SYSTEMS)
 
-# In its own profile-independent folder, so that the demo starts what was built from this tree.
+# Until a build for work on the code has been made here, data for later builds or for a debugger would only cost time.
+FIRST_BUILD = $(if $(wildcard target/debug/incremental/*),,CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false)
+
 demo: console
 	scripts/setup.sh demo
 	$(if $(findstring --template,$(DEMO)),scripts/packages.sh mmdebstrap debian-archive-keyring)
-	PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
+	$(FIRST_BUILD) PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1 cargo build --locked -p palisade
 	target/debug/palisade demo --cache target/tools/templates $(DEMO)
 
-test: setup-test
-	scripts/test.sh
+test:
+	$(FIRST_BUILD) scripts/test.sh
 
 quick: setup-test
 	scripts/test.sh $(if $(ONLY),named $(ONLY),changed $(BASE))
@@ -128,7 +130,7 @@ quick: setup-test
 test-long: test test-console seeds bugs
 
 test-console: setup-test
-	PALISADE_ALL_BROWSER_TESTS=1 scripts/test.sh named browser::
+	$(FIRST_BUILD) PALISADE_ALL_BROWSER_TESTS=1 scripts/test.sh named browser::
 
 check:
 	scripts/setup.sh check

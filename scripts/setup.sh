@@ -2,6 +2,7 @@
 # Installs what is missing on a Debian or Ubuntu machine, says what, and asks for root only when it needs it.
 #   scripts/setup.sh build    what `make demo` needs
 #   scripts/setup.sh demo     what the demo needs beside that for its virtual server
+#   scripts/setup.sh compile  what scripts/test.sh needs to start its build
 #   scripts/setup.sh test     that, and what `make test` needs
 #   scripts/setup.sh hosting  what `make test-hosting` needs beside that
 #   scripts/setup.sh check    what `make check` needs
@@ -62,6 +63,12 @@ need_python_tool() {
     mkdir -p target/tools
     python3 -m venv "$venv"
     "$venv/bin/pip" install --quiet --disable-pip-version-check "$name==$version"
+}
+
+# Python sums up the steps of scripts/test.sh, and procps ends them.
+need_compilers() {
+    need_packages build-essential clang pkg-config libpcap-dev python3 procps
+    need_modules api/console
 }
 
 need_linters() {
@@ -164,14 +171,18 @@ demo)
     # As root the demo has a virtual server; without these it says what is missing, and goes on.
     [ "$(id -u)" -ne 0 ] || need_packages lxc busybox-static btrfs-progs || true
     ;;
+compile)
+    need_compilers
+    ;;
 test)
-    need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux kamailio python3-venv strace faketime
+    need_compilers
+    need_packages nftables iproute2 util-linux kamailio python3-venv strace faketime
     # The shell opens a page three times as fast as the whole browser; not every system has it.
     need_packages chromium-headless-shell || need_packages chromium
     # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
     need_packages nmap sip-tester tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
-    # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; kill and ps; openssl; curl; jq.
-    need_packages netbase procps openssl curl jq
+    # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; openssl; curl; jq.
+    need_packages netbase openssl curl jq
     # promtool, which reads what `/metrics` answers.
     need_packages prometheus
     # The engines and stores of virtual servers.
@@ -184,7 +195,6 @@ test)
     guest=$!
     need_guest_kernel
     need_guest_agent
-    need_modules api/console
     need_modules tests/console
     need_python_tool sipvicious 0.3.8 sipvicious_svcrack
     need_python_tool schemathesis 4.32.5
@@ -206,7 +216,7 @@ package)
     need_cargo_deb
     ;;
 *)
-    say "unknown: $1 (build, demo, test, hosting, check or package)"
+    say "unknown: $1 (build, demo, compile, test, hosting, check or package)"
     exit 2
     ;;
 esac

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Runs checks and tests, quick ones first. The last line has the sum: `N passed, N failed, N not run`.
-#   scripts/test.sh                  everything that CI runs
+#   scripts/test.sh                  everything that CI runs, with its set-up
 #   scripts/test.sh changed [BASE]   the same build, and the tests of what has changed
 #   scripts/test.sh named WORD...    the same build, and the tests with one of these words in their name
 # With a list in PALISADE_MAY_NOT_RUN, the run fails on any other test that did not run.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
+
+scripts/setup.sh compile || exit
 
 # Debian 13 keeps /tmp in memory, where a pool would count as memory of the guests that write to it.
 [ "$(stat -fc %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
@@ -48,9 +50,14 @@ check_console() {
     step 'console unit tests' in_console npm test --silent -- --reporter=default
 }
 
+build_console() { step 'console build' check console-build make --silent --old-file=setup console; }
+
+# compile [WRAPPER...]
+compile() { step 'clippy and build' check clippy-and-build "$@" scripts/cargo.sh build --locked --workspace --all-targets; }
+
 build() {
-    step 'console build' check console-build make --silent --old-file=setup console
-    step 'clippy and build' check clippy-and-build scripts/cargo.sh build --locked --workspace --all-targets
+    build_console
+    compile
 }
 
 # Each test has its own namespaces, ports and folders. Most of them wait for hosts, so three run at once.
@@ -61,11 +68,16 @@ run_tests() {
 }
 
 everything() {
+    build_console
+    # The set-up waits for the network, and the checks use one core: the compiler gets what they leave.
+    log=$TMPDIR/build.log compile nice -n 10 >"$TMPDIR/built" &
+    local compiler=$!
+    scripts/setup.sh test || exit
     check_text
     step 'advisories' check advisories python3 tests/advisories/check.py
     step 'tests of these scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
     check_console
-    build
+    tail --follow --pid="$compiler" --lines=+1 "$TMPDIR/built"
     # Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
     # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
     log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
