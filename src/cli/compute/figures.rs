@@ -113,8 +113,8 @@ fn format_percent(percent: f64) -> String {
 
 fn format_rate(bits_per_second: u64) -> String {
     match bits_per_second {
-        ..1_000 => format!("{bits_per_second} bit/s"),
-        1_000..1_000_000 => format!("{:.1} kbit/s", bits_per_second as f64 / 1e3),
-        _ => format!("{:.1} Mbit/s", bits_per_second as f64 / 1e6),
+        ..1_000 => format!("{bits_per_second} bps"),
+        1_000..1_000_000 => format!("{:.1} kbps", bits_per_second as f64 / 1e3),
+        _ => format!("{:.1} Mbps", bits_per_second as f64 / 1e6),
     }
 }

@@ -86,7 +86,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
         vps.processes.map(|count| format!("{count} processes")),
         vps.swap_bytes.map(|bytes| format!("{} of swap", bytes_in_words(bytes))),
         vps.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
-        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbit/s on each card")),
+        vps.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each card")),
     ];
     let mut rows = vec![
         ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),

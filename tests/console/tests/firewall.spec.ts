@@ -69,8 +69,8 @@ test('if someone else saves first, the own changes go on top', EXTRA, async ({ w
 
 test('the preview says which addresses changed rules would have blocked', async ({ watch }) => {
   const page = await watch.open(`${SETTINGS}?part=rules`);
-  await page.getByRole('group', { name: 'rejected registrations', exact: true }).getByRole('radio', { name: 'Off' }).check();
-  await expect(bar(page)).toContainText('Rule “rejected registrations”: Off instead of Enforced');
+  await page.getByRole('group', { name: 'bad registrations', exact: true }).getByRole('radio', { name: 'Off' }).check();
+  await expect(bar(page)).toContainText('Rule “bad registrations”: Off instead of Enforced');
   await bar(page).getByRole('link', { name: 'Preview' }).click();
   await expect(page.getByText('Last 24 hours with these settings:')).toBeVisible();
   await page.getByLabel('Look back').selectOption('Last 7 days');

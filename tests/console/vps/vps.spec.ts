@@ -476,7 +476,7 @@ test('a customer sees the quotas, and is offered nothing that only the provider 
   await press(customer, 'Change the limits');
   await dialog(customer).getByLabel('Bandwidth').fill('');
   await press(customer, 'Save');
-  await expect(dialog(customer).getByRole('alert')).toHaveText('Bandwidth: only the provider can allow more than 100 Mbit/s.');
+  await expect(dialog(customer).getByRole('alert')).toHaveText('Bandwidth: only the provider can allow more than 100 Mbps.');
   await dialog(customer).getByLabel('Bandwidth').fill('50');
   await submit(customer, 'Save');
   await expect(customer.getByRole('button', { name: 'Change the filter' })).toBeHidden();

@@ -35,7 +35,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     let is_full = |row: &Value| MEASURED.iter().all(|key| row[key].is_number());
     wait_until("all figures are measured", || history(&lab, "minute").iter().any(is_full));
     assert!(history(&lab, "hour").iter().any(is_full));
-    assert!(lab.run("vps history pbx").contains("bit/s"));
+    assert!(lab.run("vps history pbx").contains("bps"));
     let metrics = crate::metrics::checked(&lab.cluster);
     for series in [r#"palisade_vps_memory_bytes{server="pbx","#, "\npalisade_host_memory_used_bytes "] {
         assert!(metrics.contains(series), "{series} is not in\n{metrics}");

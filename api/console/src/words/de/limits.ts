@@ -6,7 +6,7 @@ export const limits: Words['limits'] = {
   limitsOf: (name) => `Grenzen von ${name}`,
   changeLimits: 'Grenzen ändern',
   names: { disk_bytes: 'Plattenplatz', processes: 'Prozesse', swap_bytes: 'Swap', io_mbps: 'Platten-I/O', bandwidth_mbps: 'Bandbreite' },
-  units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbit/s' },
+  units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
     disk_bytes: 'Etwa 10G. Leer: was sein Pool übrig hat. Bei einem Kunden mit Plattenkontingent braucht er eine Grenze, anfangs 10G.',
     processes: 'Threads zählen mit. Leer: 4096.',

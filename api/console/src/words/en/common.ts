@@ -181,7 +181,7 @@ export const common = {
   },
 
   rules: {
-    'bad-registrations': 'rejected registrations',
+    'bad-registrations': 'bad registrations',
     'blocked-user-agent': 'blocked user agent',
     'slow-guessing': 'slow guessing',
     'very-slow-guessing': 'very slow guessing',

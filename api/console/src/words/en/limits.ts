@@ -8,7 +8,7 @@ export const limits = {
   limitsOf: (name: string) => `Limits of ${name}`,
   changeLimits: 'Change the limits',
   names: { disk_bytes: 'Disk', processes: 'Processes', swap_bytes: 'Swap', io_mbps: 'Disk I/O', bandwidth_mbps: 'Bandwidth' },
-  units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbit/s' },
+  units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
     disk_bytes: 'Such as 10G. Empty: what its pool can spare. For a customer with a quota for disks it needs a limit, at first 10G.',
     processes: 'Threads count too. Empty: 4096.',
