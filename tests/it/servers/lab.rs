@@ -61,9 +61,14 @@ impl Lab {
 
     /// Gives two hosts an engine service and a pool of this size, and adds the network `LAN`.
     pub(super) fn add_pools(&mut self, size: &str) {
-        for place in READY {
-            self.start_engine_service(place, false);
-            self.run_at(place, &format!("storage init --loop {size}"));
+        self.add_pools_at(&READY, &format!("--loop {size}"), false);
+    }
+
+    /// The same for any hosts, with these options of `storage init`.
+    pub(super) fn add_pools_at(&mut self, places: &[Place], options: &str, needs_zfs_fuse: bool) {
+        for place in places {
+            self.start_engine_service(*place, needs_zfs_fuse);
+            self.run_at(*place, &format!("storage init {options}"));
         }
         self.run("network add LAN 10.77.0.0/24 --bridge br0");
     }

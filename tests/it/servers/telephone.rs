@@ -66,11 +66,7 @@ impl Store {
 
     /// Gives these hosts a pool, and the cluster the wire as its network.
     fn add_pools(&self, lab: &mut Lab, places: &[Place]) {
-        for place in places {
-            lab.start_engine_service(*place, self.needs_zfs_fuse);
-            lab.run_at(*place, &format!("storage init {}", self.pool));
-        }
-        lab.run("network add LAN 10.77.0.0/24 --bridge br0");
+        lab.add_pools_at(places, self.pool, self.needs_zfs_fuse);
     }
 
     fn image(&self) -> PathBuf {
