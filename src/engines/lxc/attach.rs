@@ -1,8 +1,8 @@
 //! Runs a command inside a running container, through `lxc-attach`.
 //!
 //! ```text
-//! sh ─> setsid ─> nsenter ─> lxc-attach     one process, which has the host's root
-//!                            └─ command     in the container, with all its confinement
+//! sh ─> setsid ─> env ─> nsenter ─> lxc-attach     one process, which has the host's root
+//!                                   └─ command     in the container, with all its confinement
 //! ```
 //! `lxc-attach` needs the mounts and the network of the container's monitor, since it reads the
 //! configuration in /run/vps and talks to the monitor over an abstract socket. The command's words
@@ -93,13 +93,14 @@ impl RunningContainer {
         let [input, output, errors] = match streams {
             Streams::Pipes(pipes) => pipes,
             Streams::Terminal(slave) => {
-                // A service that a script has started in the background ignores Ctrl-C, and the
-                // command would inherit that.
-                command.args(["--ctty", "env", "--default-signal"]);
+                command.arg("--ctty");
                 let copy = || slave.try_clone_to_owned().doing("prepare the terminal");
                 [copy()?, copy()?, copy()?]
             }
         };
+        // A service that was started in the background or by `nohup` ignores Ctrl-C or SIGHUP, and
+        // the command would inherit that.
+        command.args(["env", "--default-signal"]);
         command.args([
             "nsenter".to_owned(),
             format!("--mount={}", path_for_child(&container.monitor.path("ns/mnt"))),

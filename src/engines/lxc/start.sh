@@ -14,7 +14,8 @@ exec 3<&- 4<&-
 mknod -m 666 /run/tun c 10 200 || true
 
 # Only at the level INFO does the log say how the first process has ended.
-lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
+# That process would inherit the signals that the service ignores.
+env --default-signal lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
     --logfile "/run/vps/$name/lxc.log" --logpriority INFO "$@" && exit
 
 # A monitor whose container did not start ends a moment later, and leaves its cgroups behind.

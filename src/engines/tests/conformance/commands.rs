@@ -87,6 +87,9 @@ fn a_command_is_confined_like_the_first_process(host: &Host) {
         host.session(script(1, &text), b"").text()
     };
     assert_eq!(describe("$$"), describe("1"));
+    // SIGHUP and SIGINT are the lowest bits of the mask.
+    let ignored = host.session(script(1, "grep -h SigIgn /proc/$$/status /proc/1/status"), b"").text();
+    assert_eq!(ignored.lines().filter(|mask| mask.ends_with(['0', '4', '8', 'c'])).count(), 2, "{ignored}");
     assert_eq!(host.session(script(1, "ls /proc/$$/fd; true"), b"").text(), "0\n1\n2\n");
 }
 

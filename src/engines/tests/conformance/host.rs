@@ -103,6 +103,8 @@ impl Host {
     pub(crate) fn start_engine_service(&mut self, flags: &[&str]) {
         let mut command = self.command("unshare");
         command.args(["--mount", "--propagation", "slave", "setpriv", "--pdeathsig", "KILL"]);
+        // As `nohup … &` would start it. No guest may inherit that.
+        command.args(["env", "--ignore-signal=HUP,INT"]);
         if self.kind == StoreKind::Btrfs {
             command.args(["sh", "-c", NEW_SYS, "sh"]);
         }
