@@ -28,8 +28,9 @@ chroot "$1" sh -euc '
     mariadb-install-db --no-defaults --user=mysql --datadir=/var/lib/mysql --skip-test-db --skip-name-resolve --force \
         --innodb-log-file-size=4M --innodb-autoextend-increment=4 --innodb-undo-tablespaces=0
     cd /usr/share
-    rm -rf doc/* man/* info/* locale/* lintian bash-completion zsh /usr/lib/*/gconv /var/lib/dpkg/info/* /var/cache/apt/* /var/cache/debconf/*
-    rm -rf /tmp/* /etc/asterisk/* /etc/hostname /var/lib/dbus/machine-id /var/lib/apt/lists/*_*
+    rm -rf doc/* man/* info/* locale/* lintian bash-completion zsh /usr/lib/*/gconv /var/lib/dpkg/info/* /var/cache/debconf/*
+    # mmdebstrap keeps its configuration of apt in /tmp. Without it, it would clean the lists of the host.
+    rm -rf /tmp/*.deb /etc/asterisk/* /etc/hostname /var/lib/dbus/machine-id
     find /usr/bin -type f \( -name "mariadb-*" -o -name innochecksum -o -name my_print_defaults -o -name resolveip \) -delete
     : >/etc/machine-id
     : >/etc/resolv.conf'
