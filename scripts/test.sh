@@ -9,11 +9,27 @@ cd "$(dirname "$0")/.." || exit
 
 scripts/setup.sh compile || exit
 
+end_descendants() {
+    local child
+    for child in $(pgrep -P "$1"); do
+        end_descendants "$child"
+        kill "$child" 2>/dev/null
+    done
+}
+
+# Ctrl-C does not reach what runs in the background.
+clean_up() {
+    local job
+    for job in $(jobs -p); do end_descendants "$job"; done
+    wait
+    rm -rf --one-file-system "$TMPDIR"
+}
+
 # Debian 13 keeps /tmp in memory, where a pool would count as memory of the guests that write to it.
 [ "$(stat -fc %T "${TMPDIR:-/tmp}")" != tmpfs ] || export TMPDIR=/var/tmp
 # Tests, browsers and tools keep their temporary files in one folder, which goes with the run. Some tests act as other users.
 TMPDIR=$(mktemp -d -t tests-XXXXXX) && chmod 1777 "$TMPDIR" || exit 1
-trap 'jobs -p | xargs -rn 1 pkill -P; rm -rf --one-file-system "$TMPDIR"' EXIT
+trap clean_up EXIT
 export TMPDIR PALISADE_NOT_RUN=$TMPDIR/not-run PALISADE_REQUIRE_CONSOLE=1 PALISADE_REQUIRE_XDP=1
 # Property tests draw the same cases each time; without this variable they look for new ones.
 export PROPTEST_RNG_SEED=20
@@ -72,7 +88,7 @@ everything() {
     # The set-up waits for the network, and the checks use one core: the compiler gets what they leave.
     log=$TMPDIR/build.log compile nice -n 10 >"$TMPDIR/built" &
     local compiler=$!
-    scripts/setup.sh test || exit
+    TMPDIR=${TMPDIR%/*} scripts/setup.sh test || exit
     check_text
     step 'advisories' check advisories python3 tests/advisories/check.py
     step 'tests of these scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
