@@ -11,6 +11,7 @@ With a list, a test that did not run is a failure unless the list names it.
 
 import argparse
 import re
+import signal
 import sys
 import time
 from dataclasses import dataclass, field
@@ -131,6 +132,9 @@ def record(log: Path, threads: int) -> None:
 
 
 def main() -> None:
+    # Ctrl-C prints no traceback. In the background, where the shell has it ignored, it stays so.
+    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("action", choices=["record", "sum"])
     parser.add_argument("logs", nargs="+", type=Path)

@@ -1,6 +1,7 @@
 """scripts/tally.py, on the output of a real test binary."""
 
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -98,6 +99,14 @@ class Sums(unittest.TestCase):
         log = "test a ... ok   a page opens (2.5 s)\n1 passed, 0 failed\nignored, slow\ntest result: ok. 0 passed; 0 failed; 1 ignored\n"
         code, lines = self.sum_of(log, "a: ignored, slow")
         self.assertEqual((code, lines[-1]), (0, "1 passed, 0 failed, 1 not run"))
+
+    def test_ctrl_c_ends_a_recording_without_a_word(self) -> None:
+        command = ["env", "--default-signal=INT", sys.executable, str(TALLY), "record", os.devnull]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as recorder:
+            os.write(recorder.stdin.fileno(), b"running 1 test\n")
+            self.assertEqual(recorder.stdout.readline(), b"running 1 test\n")
+            recorder.send_signal(signal.SIGINT)
+            self.assertEqual((recorder.communicate()[1], recorder.returncode), (b"", -signal.SIGINT))
 
     def test_a_test_starts_when_a_thread_is_free(self) -> None:
         ends = [(12, "b"), (17, "c"), (18, "d"), (30, "a")]
