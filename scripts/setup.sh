@@ -10,6 +10,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+compilers=(build-essential clang pkg-config libpcap-dev)
+
 say() { printf 'setup: %s\n' "$*"; }
 
 need_packages() { scripts/packages.sh "$@"; }
@@ -67,7 +69,7 @@ need_python_tool() {
 
 # Python sums up the steps of scripts/test.sh, and procps ends them.
 need_compilers() {
-    need_packages build-essential clang pkg-config libpcap-dev python3 procps
+    need_packages "${compilers[@]}" python3 procps
     need_modules api/console
 }
 
@@ -163,7 +165,7 @@ need_rust
 need_node
 case "${1:-build}" in
 build)
-    need_packages build-essential clang pkg-config libpcap-dev nftables iproute2 util-linux
+    need_packages "${compilers[@]}" nftables iproute2 util-linux
     need_modules api/console
     need_countries
     ;;
