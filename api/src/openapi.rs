@@ -20,6 +20,9 @@ use crate::routes::{PREFIX, routes};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
+/// Each has a file in `openapi/operations/`.
+const AREAS: [&str; 4] = ["access", "cluster", "compute", "protection"];
+
 type Object = Map<String, Value>;
 
 /// The OpenAPI document of the code as it is now.
@@ -38,24 +41,27 @@ pub(crate) fn document() -> Value {
 }
 
 fn paths(components: &Value) -> Value {
-    let mut described: Object = read("operations.json");
+    let mut described: Object =
+        AREAS.iter().flat_map(|area| read::<Object>(&format!("operations/{area}.json"))).collect();
     let mut paths = json!({});
     for route in routes() {
         let name = format!("{} {}", route.method, route.path);
-        let entry = described.remove(&name).unwrap_or_else(|| panic!("openapi/operations.json lacks {name}"));
+        let entry = described.remove(&name).unwrap_or_else(|| panic!("openapi/operations/ lacks {name}"));
         let entry: Described = serde_json::from_value(entry)
-            .unwrap_or_else(|error| panic!("openapi/operations.json, {name}: {error}"));
+            .unwrap_or_else(|error| panic!("openapi/operations/, {name}: {error}"));
         paths[route.path][route.method.as_str().to_lowercase()] = entry.operation(route, components);
     }
     let unrouted = Vec::from_iter(described.keys());
-    assert!(unrouted.is_empty(), "openapi/operations.json has entries without a route: {unrouted:?}");
+    assert!(unrouted.is_empty(), "openapi/operations/ has entries without a route: {unrouted:?}");
     paths
 }
 
 fn schemas() -> Object {
-    let mut schemas: Object = read("schemas.json");
+    let files = AREAS.iter().map(|area| format!("schemas-{area}.json"));
+    let files = files.filter(|name| fs::exists(format!("{ROOT}/openapi/{name}")).unwrap());
+    let mut schemas: Object = files.flat_map(|name| read::<Object>(&name)).collect();
     for (name, schema) in derived::schemas() {
-        assert!(!schemas.contains_key(&name), "{name} is derived; remove it from openapi/schemas.json");
+        assert!(!schemas.contains_key(&name), "{name} is derived; remove it from openapi/schemas-*.json");
         schemas.insert(name, schema);
     }
     schemas.sort_keys();

@@ -24,6 +24,8 @@ mod task;
 mod usage;
 mod vps;
 
+pub use api_types::Time;
+
 pub use self::customer::{
     BlockCause, FirstUser, PartitionAdded, PartitionAddress, PartitionBlock, PartitionChanged,
     PartitionContents, PartitionCountries, PartitionListEntry,
@@ -66,12 +68,6 @@ use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
 
 use crate::ports::HostHealth;
-
-/// A time: RFC 3339 in UTC.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline, description = "", extend("format" = "date-time")))]
-#[serde(transparent)]
-pub struct Time(pub String);
 
 /// A virtual server's id and name.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -129,12 +125,6 @@ pub(crate) fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = Host
     let rows =
         views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
     rows.map(|row| row.host)
-}
-
-impl From<Timestamp> for Time {
-    fn from(at: Timestamp) -> Self {
-        Self(at.to_string())
-    }
 }
 
 impl VpsName {

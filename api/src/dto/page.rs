@@ -1,8 +1,7 @@
 //! Pages of lists, and the parameters that choose and sort their rows.
 
+pub(crate) use api_types::List;
 use log_format::event::AttackKind;
-use log_format::ids::LogIndex;
-use log_format::time::Timestamp;
 use projections::read::{Page, SortOrder};
 use serde::Serialize;
 
@@ -13,20 +12,6 @@ const USUAL_PER_PAGE: usize = 50;
 /// Rows of a page at most: an answer stays below a quarter of a megabyte.
 const MOST_PER_PAGE: usize = 200;
 
-/// One page of a list.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "{T}List"))]
-pub(crate) struct List<T> {
-    pub(crate) items: Vec<T>,
-    /// Rows on all pages.
-    pub(crate) total: usize,
-    /// The log index at which this is true.
-    pub(crate) as_of: u64,
-    /// This host's clock, for counting down. RFC 3339 in UTC.
-    #[cfg_attr(test, schemars(extend("format" = "date-time")))]
-    pub(crate) now: String,
-}
-
 /// What the host that answers lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub(crate) struct Behind {
@@ -34,13 +19,6 @@ pub(crate) struct Behind {
     pub(crate) entries: Option<u64>,
     /// Milliseconds since it last heard a leader.
     pub(crate) staleness_ms: u64,
-}
-
-impl<T> List<T> {
-    /// A list that fits on one page.
-    pub(crate) fn whole(items: Vec<T>, as_of: LogIndex, now: Timestamp) -> Self {
-        Self { total: items.len(), items, as_of: as_of.get(), now: now.to_string() }
-    }
 }
 
 /// Which rows the caller wants. Pages count from 1.

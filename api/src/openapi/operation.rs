@@ -1,4 +1,4 @@
-//! One operation of the document: what its `Route` says, and what `openapi/operations.json` adds.
+//! One operation of the document: what its `Route` says, and what `openapi/operations/` adds.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const READ_HEADERS: [(&str, &str); 4] = [
     ("X-Behind", "Behind"),
 ];
 
-/// An entry of `openapi/operations.json`. A string in place of an object names a component.
+/// An entry of `openapi/operations/`. A string in place of an object names a component.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Described {

@@ -1,7 +1,7 @@
 //! The route table: every endpoint with its permission, its audit and its handler.
 //!
 //! A new endpoint is a row in the file of its resource; `RESOURCES` lists these files. A route that
-//! is not in the table does not exist. `openapi/operations.json` has the summary of each.
+//! is not in the table does not exist. `openapi/operations/` has the summary of each.
 
 use http::Method;
 use percent_encoding::percent_decode_str;

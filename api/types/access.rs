@@ -1,0 +1,1 @@
+//! Requests and answers about users, their rights and the audit log.

@@ -1,0 +1,1 @@
+//! Requests and answers about hosts, the log, mail and the licence.

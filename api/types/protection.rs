@@ -1,0 +1,1 @@
+//! Requests and answers about attacks, blocks, lists and their settings.
