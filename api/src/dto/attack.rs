@@ -1,9 +1,10 @@
 //! An attack, from an event or from the attack log: both hold the event itself.
 
+pub use api_types::cluster::HostName;
 use log_format::ids::HostId;
 use projections::decide::Endpoints;
 use projections::read::{AttackRow, Circumstances, SourceRow};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::endpoint::Named;
 use super::shown;
@@ -51,17 +52,6 @@ pub(crate) struct Attack {
     /// The customer of that system.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) source_customer: Option<String>,
-}
-
-/// A host's id and name.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct HostName {
-    /// Its id.
-    pub id: String,
-    /// Its name; empty if it is no longer known.
-    pub name: String,
 }
 
 impl Attack {

@@ -1,9 +1,9 @@
 //! Pages of lists, and the parameters that choose and sort their rows.
 
 pub(crate) use api_types::List;
+pub(crate) use api_types::cluster::Behind;
 use log_format::event::AttackKind;
 use projections::read::{Page, SortOrder};
-use serde::Serialize;
 
 use crate::error::ApiError;
 
@@ -11,15 +11,6 @@ use crate::error::ApiError;
 const USUAL_PER_PAGE: usize = 50;
 /// Rows of a page at most: an answer stays below a quarter of a megabyte.
 const MOST_PER_PAGE: usize = 200;
-
-/// What the host that answers lacks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub(crate) struct Behind {
-    /// Committed entries that it has not applied; `None`: it hears no leader.
-    pub(crate) entries: Option<u64>,
-    /// Milliseconds since it last heard a leader.
-    pub(crate) staleness_ms: u64,
-}
 
 /// Which rows the caller wants. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
