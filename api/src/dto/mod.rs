@@ -28,18 +28,11 @@ pub(crate) mod summary;
 pub(crate) mod task;
 pub(crate) mod user;
 
+pub(crate) use api_types::access::Written;
 use log_format::event::Text;
-use serde::Serialize;
 
 /// Characters shown of an untrusted text; an ellipsis stands for the rest.
 const LONGEST_SHOWN: usize = 200;
-
-/// The answer to a write.
-#[derive(Debug, Serialize)]
-pub(crate) struct Written {
-    /// The entry with the write's events, which this host has applied.
-    pub(crate) log_index: u64,
-}
 
 /// Untrusted text as one short, printable line.
 pub(crate) fn shown(text: &Text) -> String {
