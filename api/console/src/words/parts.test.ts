@@ -17,13 +17,14 @@ const PARTS = {
 
 test('each page loads the texts that it reads', () => {
   const sources = import.meta.glob<string>(['../pages/*/*.{svelte,ts}', '../routes.ts'], { query: '?raw', import: 'default', eager: true });
-  const routes = sources['../routes.ts'] ?? '';
+  const routes = sources['../routes.ts']?.match(/withWords\(\s*\[[^\]]*\],\s*\(\) =>\s*import\('[^']*'/g) ?? [];
+  expect(routes.length).toBe(sources['../routes.ts']?.match(/withWords\(/g)?.length);
   const missing = Object.entries(sources).flatMap(([path, source]) => {
     const folder = /pages\/([\w-]+)\//.exec(path)?.[1];
     // The forms of a folder also have the texts that are fetched with them.
     const isForm = sources[`../pages/${folder}/Forms.svelte`]?.includes(`'./${path.split('/').at(-1)}'`);
     const opener = (isForm && sources[`../pages/${folder}/OpenForm.svelte`]) || '';
-    const loads = routes.split('\n').filter((line) => line.includes(`./pages/${folder}/`)).join(' ') + opener;
+    const loads = routes.filter((route) => route.includes(`./pages/${folder}/`)).join(' ') + opener;
     const read = Object.entries(PARTS).filter(([member]) => new RegExp(`words\\.${member}\\b`).test(source));
     return folder === undefined || loads === '' ? [] : read.filter(([, part]) => !loads.includes(`'${part}'`)).map(([member]) => `${path} reads words.${member}`);
   });

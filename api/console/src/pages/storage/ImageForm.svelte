@@ -48,7 +48,9 @@
     {#if hosts.length > 1}
       <Select label={shared.host} hint={say.sourceHost} bind:value={wish.host}>
         <option value="">{say.thisHost}</option>
-        {#each hosts.filter((row) => poolsOf(row).length > 0) as { host } (host.id)}<option>{host.name}</option>{/each}
+        {#each hosts.filter((row) => poolsOf(row).length > 0) as { host } (host.id)}
+          <option>{host.name}</option>
+        {/each}
       </Select>
     {/if}
     {#if pools.length > 1}

@@ -1,0 +1,1 @@
+export { default } from '../../api/console/eslint.config.js';
