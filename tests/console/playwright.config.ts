@@ -25,7 +25,9 @@ export default defineConfig({
     // A trace of every test would slow the run down; `--trace on` records one.
     screenshot: 'only-on-failure',
     launchOptions: {
-      executablePath: process.env['PALISADE_CHROMIUM'] ?? ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find((path) => existsSync(path)),
+      executablePath:
+        process.env['PALISADE_CHROMIUM'] ??
+        ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find((path) => existsSync(path)),
       args: [
         '--no-sandbox',
         '--disable-gpu',

@@ -9,7 +9,10 @@ const FIRST_PAGE_BYTES = 80 * 1024;
 /** What any other page adds to that. */
 const OTHER_PAGE_BYTES = 25 * 1024;
 /** The terminal brings xterm.js and the screen noVNC, which no other page loads. */
-const OWN_BUDGETS = { 'src/pages/guest/Terminal.svelte': 100 * 1024, 'src/pages/guest/Screen.svelte': 70 * 1024 };
+const OWN_BUDGETS = {
+  'src/pages/guest/Terminal.svelte': 100 * 1024,
+  'src/pages/guest/Screen.svelte': 70 * 1024,
+};
 const FIRST_PAGE = 'src/pages/Dashboard.svelte';
 const LANGUAGES = ['en', 'de'];
 /** Pages with other texts than those named after their folder. */
@@ -30,7 +33,9 @@ const TEXTS = {
   storage: ['compute', 'readiness', 'storage'],
   vps: ['compute', 'vps'],
   users: ['access', 'users', 'tokens'],
-  ...Object.fromEntries(['audit', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]])),
+  ...Object.fromEntries(
+    ['audit', 'profile', 'roles', 'sign-in', 'tokens'].map((name) => [name, ['access', name]]),
+  ),
 };
 /** Compressing smaller files saves no packet. */
 const WORTH_COMPRESSING_BYTES = 512;
@@ -57,7 +62,10 @@ for (const path of filesUnder(dist)) {
   sizes.set(relative(dist, path), gzipSync(bytes, { level: 9 }).length);
   if (!COMPRESSIBLE.has(extension) || bytes.length < WORTH_COMPRESSING_BYTES) continue;
   writeFileSync(`${path}.gz`, gzipSync(bytes, { level: 9 }));
-  writeFileSync(`${path}.br`, brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 11 } }));
+  writeFileSync(
+    `${path}.br`,
+    brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 11 } }),
+  );
 }
 
 const manifestPath = join(dist, '.vite/manifest.json');
@@ -77,19 +85,36 @@ function filesOf(key, found = new Set()) {
 const bytesOf = (files) => [...files].reduce((sum, file) => sum + sizes.get(file), 0);
 const entry = Object.keys(manifest).find((key) => manifest[key].name === 'frame');
 const frame = new Set(['index.html', 'theme.js', ...filesOf(entry), ...filesOf(FIRST_PAGE)]);
-const textsOf = (...names) => Math.max(...LANGUAGES.map((language) => bytesOf(new Set(names.flatMap((name) => [...filesOf(`src/words/${language}/${name}.ts`)].filter((file) => !frame.has(file)))))));
+const textsOf = (...names) =>
+  Math.max(
+    ...LANGUAGES.map((language) =>
+      bytesOf(
+        new Set(
+          names.flatMap((name) =>
+            [...filesOf(`src/words/${language}/${name}.ts`)].filter((file) => !frame.has(file)),
+          ),
+        ),
+      ),
+    ),
+  );
 const pages = Object.keys(manifest).filter((key) => key.startsWith('src/pages/') && key !== FIRST_PAGE);
 
 let over = false;
 function report(name, bytes, budget) {
   over ||= bytes > budget;
-  console.log(`${(bytes / 1024).toFixed(1).padStart(6)} KB gzip of ${budget / 1024}  ${name}${bytes > budget ? '  OVER ITS BUDGET' : ''}`);
+  console.log(
+    `${(bytes / 1024).toFixed(1).padStart(6)} KB gzip of ${budget / 1024}  ${name}${bytes > budget ? '  OVER ITS BUDGET' : ''}`,
+  );
 }
 report('until the first page works', bytesOf(frame) + textsOf('common', 'dashboard'), FIRST_PAGE_BYTES);
 for (const key of pages) {
   const folder = key.split('/').at(-2);
   const texts = folder === 'pages' || folder === 'dashboard' ? 0 : textsOf(...(TEXTS[folder] ?? [folder]));
-  report(`more for ${key}`, texts + bytesOf([...filesOf(key)].filter((file) => !frame.has(file))), OWN_BUDGETS[key] ?? OTHER_PAGE_BYTES);
+  report(
+    `more for ${key}`,
+    texts + bytesOf([...filesOf(key)].filter((file) => !frame.has(file))),
+    OWN_BUDGETS[key] ?? OTHER_PAGE_BYTES,
+  );
 }
 if (over) {
   console.error('the console is over its budget: split a page, or load what is seldom used later');

@@ -31,8 +31,20 @@ const ANTARCTICA = 'AQ';
 const BY_NAME = { Kosovo: 'XK', Somaliland: 'SO', 'N. Cyprus': 'CY' };
 /** Longitude and latitude of those that it lacks, or has as a part of another country. */
 const LACKING = {
-  BQ: [-68.3, 12.2], BV: [3.4, -54.4], CC: [96.8, -12.2], CX: [105.6, -10.5], GF: [-53.1, 4.0], GI: [-5.4, 36.1], GP: [-61.6, 16.2],
-  MQ: [-61.0, 14.6], RE: [55.5, -21.1], SJ: [16.0, 78.5], TK: [-171.8, -9.2], TV: [179.2, -8.5], UM: [166.6, 19.3], YT: [45.2, -12.8],
+  BQ: [-68.3, 12.2],
+  BV: [3.4, -54.4],
+  CC: [96.8, -12.2],
+  CX: [105.6, -10.5],
+  GF: [-53.1, 4.0],
+  GI: [-5.4, 36.1],
+  GP: [-61.6, 16.2],
+  MQ: [-61.0, 14.6],
+  RE: [55.5, -21.1],
+  SJ: [16.0, 78.5],
+  TK: [-171.8, -9.2],
+  TV: [179.2, -8.5],
+  UM: [166.6, 19.3],
+  YT: [45.2, -12.8],
 };
 
 const atlas = JSON.parse(readFileSync(installed.resolve('world-atlas/countries-50m.json'), 'utf8'));
@@ -43,9 +55,14 @@ const codeOf = ({ id, properties }) => BY_NAME[properties.name] ?? numericToAlph
 const shown = features.filter((land) => ![undefined, ANTARCTICA].includes(codeOf(land)));
 const all = {
   type: 'FeatureCollection',
-  features: [...shown, { type: 'Feature', geometry: { type: 'MultiPoint', coordinates: Object.values(LACKING) } }],
+  features: [
+    ...shown,
+    { type: 'Feature', geometry: { type: 'MultiPoint', coordinates: Object.values(LACKING) } },
+  ],
 };
-const projection = geoEqualEarth().rotate(TURNED).fitWidth(WIDTH - 2 * MARGIN, all);
+const projection = geoEqualEarth()
+  .rotate(TURNED)
+  .fitWidth(WIDTH - 2 * MARGIN, all);
 const [left, top] = projection.translate();
 projection.translate([left + MARGIN, top + MARGIN]);
 const height = Math.ceil(geoPath(projection).bounds(all)[1][1]) + MARGIN;
@@ -57,7 +74,12 @@ function ringsOf(land) {
     const [last, point] = [rings.at(-1).at(-1), [Math.round(x), Math.round(y)]];
     if (last === undefined || last[0] !== point[0] || last[1] !== point[1]) rings.at(-1).push(point);
   };
-  const context = { moveTo: (x, y) => (rings.push([]), add(x, y)), lineTo: add, closePath: () => {}, arc: () => {} };
+  const context = {
+    moveTo: (x, y) => (rings.push([]), add(x, y)),
+    lineTo: add,
+    closePath: () => {},
+    arc: () => {},
+  };
   geoPath(projection, context)(land);
   return rings;
 }
@@ -73,7 +95,9 @@ function areaOf(ring) {
 /** The middle of the largest island: that of all of them may be far out at sea. */
 function middleOf(rings) {
   const largest = rings.reduce((one, other) => (areaOf(other) > areaOf(one) ? other : one));
-  return [0, 1].map((axis) => Math.round(largest.reduce((sum, point) => sum + point[axis], 0) / largest.length));
+  return [0, 1].map((axis) =>
+    Math.round(largest.reduce((sum, point) => sum + point[axis], 0) / largest.length),
+  );
 }
 
 /** A path of SVG with relative points, which are short: `m12 7 3-1-4 2z`. */
@@ -112,4 +136,6 @@ const credit = `Made with Natural Earth (public domain) and world-atlas. ${licen
 const world = { credit, width: WIDTH, height, lands: sorted(lands), dots: sorted(dots) };
 const file = new URL('../src/pages/dashboard/world.json', import.meta.url);
 writeFileSync(file, `${JSON.stringify(world, null, 1)}\n`);
-console.log(`${new Set([...Object.keys(lands), ...Object.keys(dots)]).size} countries, ${Object.keys(lands).length} outlines`);
+console.log(
+  `${new Set([...Object.keys(lands), ...Object.keys(dots)]).size} countries, ${Object.keys(lands).length} outlines`,
+);

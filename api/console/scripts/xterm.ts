@@ -18,7 +18,10 @@ export function xtermWithoutInlineStyles(): Plugin {
       handler(code) {
         for (const { from, to, times } of REPLACEMENTS) {
           const parts = code.split(from);
-          if (parts.length - 1 !== times) this.error(`xterm.js has '${from}' ${parts.length - 1} times, not ${times}; update scripts/xterm.ts`);
+          if (parts.length - 1 !== times)
+            this.error(
+              `xterm.js has '${from}' ${parts.length - 1} times, not ${times}; update scripts/xterm.ts`,
+            );
           code = parts.join(to);
         }
         return { code, map: null };

@@ -17,7 +17,9 @@
   const hasStream = $derived(may('sip.read'));
   const seesHosts = $derived(may('host.read'));
   /** The page without the frame, if there is one to show. */
-  const outside = $derived(route.path === '/set-password' ? setPasswordPage : sessions.state.is === 'out' ? signInPage : null);
+  const outside = $derived(
+    route.path === '/set-password' ? setPasswordPage : sessions.state.is === 'out' ? signInPage : null,
+  );
   const isInside = $derived(signedIn && outside === null);
   const path = $derived(destination(route.path));
   const wanted = $derived(pageAt(path));
@@ -64,12 +66,15 @@
   {#await outside() then { default: Outside }}
     <Outside />
   {:catch}
-    <main class="waiting"><button type="button" class="button" onclick={() => location.reload()}>{words.live.reload}</button></main>
+    <main class="waiting">
+      <button type="button" class="button" onclick={() => location.reload()}>{words.live.reload}</button>
+    </main>
   {/await}
 {:else if sessions.state.is === 'in'}
   <Shell session={sessions.state.session}>
     {#if wanted === null || lacks !== null}<NotFound {lacks} />
-    {:else if Page !== null}{#key `${route.path.startsWith('/ip/') ? route.path : ''}${route.at ?? ''}`}<Page />{/key}{/if}
+    {:else if Page !== null}{#key `${route.path.startsWith('/ip/') ? route.path : ''}${route.at ?? ''}`}<Page
+        />{/key}{/if}
   </Shell>
   <AddressMenu />
   <Ask />

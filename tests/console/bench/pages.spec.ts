@@ -3,8 +3,25 @@ import { expect, loaded, test } from '../support/test.ts';
 const ROUNDS = 3;
 /** Links and buttons, clicked in this order. */
 const CLICKS = [
-  'Attack log', 'By attacker', 'By customer', 'Blocks and lists', 'Denylist', 'Allowlist', 'Feeds', 'Hosts', 'Health', 'Firewall settings',
-  'Telephone systems', 'Partitions', 'Users and access', 'Roles', 'API tokens', 'Sessions', 'Events and audit', 'Audit log', 'Dashboard',
+  'Attack log',
+  'By attacker',
+  'By customer',
+  'Blocks and lists',
+  'Denylist',
+  'Allowlist',
+  'Feeds',
+  'Hosts',
+  'Health',
+  'Firewall settings',
+  'Telephone systems',
+  'Partitions',
+  'Users and access',
+  'Roles',
+  'API tokens',
+  'Sessions',
+  'Events and audit',
+  'Audit log',
+  'Dashboard',
 ];
 
 /** Runs in the page: milliseconds from a click until the last answer has come and is drawn. */
@@ -20,7 +37,8 @@ async function click(element: HTMLElement): Promise<number> {
   const observer = new MutationObserver(() => requestAnimationFrame(() => (last = performance.now())));
   observer.observe(document.body, { subtree: true, childList: true });
   element.click();
-  const isBusy = () => open > 0 || last === start || document.querySelector('[aria-busy=true], progress') !== null;
+  const isBusy = () =>
+    open > 0 || last === start || document.querySelector('[aria-busy=true], progress') !== null;
   while (isBusy() || performance.now() - last < QUIET_MS) await new Promise(requestAnimationFrame);
   observer.disconnect();
   window.fetch = fetch;
@@ -40,9 +58,13 @@ test('the first look at yesterday is drawn', async ({ watch }) => {
 
 test('every page is drawn', async ({ watch }) => {
   const page = await watch.open('/');
-  const named = (name: string) => page.locator('a, button, label').filter({ hasText: name, visible: true }).first();
+  const named = (name: string) =>
+    page.locator('a, button, label').filter({ hasText: name, visible: true }).first();
   const address = page.locator('main a[href^="/ip/"]').first();
-  const steps = [...CLICKS.map((name) => ({ name, target: named(name) })), { name: 'an address', target: address }];
+  const steps = [
+    ...CLICKS.map((name) => ({ name, target: named(name) })),
+    { name: 'an address', target: address },
+  ];
   const times = steps.map((): number[] => []);
   for (let round = 0; round < ROUNDS; round++) {
     for (const [place, { target }] of steps.entries()) {

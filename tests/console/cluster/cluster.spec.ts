@@ -31,7 +31,12 @@ test('a block made at one host shows at the others without a reload', async ({ w
   for (const reader of readers) await expect(rowOf(reader, '198.51.100.41')).toBeVisible();
   const start = (await sent).timing().startTime;
   const [dashboard, list] = (await Promise.all(shown)).map((time) => Math.round(time - start));
-  test.info().annotations.push({ type: 'measured', description: `dashboard after ${dashboard} ms, list after ${list} ms` });
+  test
+    .info()
+    .annotations.push({
+      type: 'measured',
+      description: `dashboard after ${dashboard} ms, list after ${list} ms`,
+    });
 });
 
 test('the moment before a block does not show it and cannot be changed', async ({ watch }) => {
@@ -44,7 +49,10 @@ test('the moment before a block does not show it and cannot be changed', async (
   await page.getByRole('link', { name: 'Events and audit' }).click();
   await page.getByRole('button', { name: 'One entry back' }).click();
 
-  for (const [entry, name] of [['Dashboard', 'Dashboard'], ['Blocks and lists', 'Active blocks']] as const) {
+  for (const [entry, name] of [
+    ['Dashboard', 'Dashboard'],
+    ['Blocks and lists', 'Active blocks'],
+  ] as const) {
     await page.getByRole('link', { name: entry, exact: true }).click();
     await expect(page.getByRole('heading', { name, exact: true })).toBeVisible();
     await expect(rowOf(page, earlier)).toBeVisible();
@@ -70,7 +78,9 @@ test('a session of one host holds at a second, and is listed and ended at a thir
   await expect(lost.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
   const { items } = (await read(lost, '/sessions')) as { items: { since: string; this: boolean }[] };
   const page = await open(watch, first, '/settings/sessions');
-  const row = page.getByRole('row').filter({ has: page.locator(`time[datetime="${items.find((item) => item.this)?.since}"]`) });
+  const row = page
+    .getByRole('row')
+    .filter({ has: page.locator(`time[datetime="${items.find((item) => item.this)?.since}"]`) });
   await row.getByRole('button', { name: `End the session from 127.0.0.1 on ${third.name}` }).click();
   await expect(row).toBeHidden();
   await expect(lost.getByRole('heading', { name: 'Sign in' })).toBeVisible();
@@ -119,7 +129,11 @@ test.describe.serial('the leader is killed', () => {
 });
 
 /** The leader's row on the page Health. */
-const leader = (page: Page) => page.getByRole('table', { name: 'Members' }).getByRole('row').filter({ has: page.getByText('Leader', { exact: true }) });
+const leader = (page: Page) =>
+  page
+    .getByRole('table', { name: 'Members' })
+    .getByRole('row')
+    .filter({ has: page.getByText('Leader', { exact: true }) });
 
 /** The hosts on the dashboard. */
 const chips = (page: Page) => page.getByRole('list', { name: 'Hosts' }).getByRole('listitem');
@@ -132,7 +146,11 @@ async function letAllBlock(page: Page): Promise<void> {
   await page.route('**/api/v1/cluster', async (route) => {
     const response = await forward(route);
     const cluster = (await response.json()) as { commit: number; hosts: object[] };
-    const hosts = cluster.hosts.map((host) => ({ ...host, firewall: { mode: 'enforcing', reason: '' }, enforced: cluster.commit }));
+    const hosts = cluster.hosts.map((host) => ({
+      ...host,
+      firewall: { mode: 'enforcing', reason: '' },
+      enforced: cluster.commit,
+    }));
     await route.fulfill({ response, json: { ...cluster, hosts } });
   });
   // The stream would bring the true state of the firewalls: it never begins.

@@ -7,7 +7,11 @@ import { ONCE, read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
 import { expect, loaded, test, type Watch } from '../support/test.ts';
 
-const { PALISADE_SITE: SITE = '', PALISADE_SITE_PASSWORD: PASSWORD = '', PALISADE_REPOSITORY: REPOSITORY = '' } = process.env;
+const {
+  PALISADE_SITE: SITE = '',
+  PALISADE_SITE_PASSWORD: PASSWORD = '',
+  PALISADE_REPOSITORY: REPOSITORY = '',
+} = process.env;
 
 async function press(page: Page, name: string): Promise<void> {
   await loaded(page);

@@ -9,7 +9,11 @@ import { expect } from './test.ts';
  */
 export const ONCE = { connection: 'close' };
 
-export function get(client: APIRequestContext, url: string, headers: Record<string, string> = {}): Promise<APIResponse> {
+export function get(
+  client: APIRequestContext,
+  url: string,
+  headers: Record<string, string> = {},
+): Promise<APIResponse> {
   return client.get(url, { headers: { ...headers, ...ONCE } });
 }
 
@@ -21,9 +25,19 @@ export async function read(page: Page, path: string) {
 }
 
 /** Changes something with the page's session. */
-export async function write(page: Page, method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path: string, data: object, headers: Record<string, string> = {}) {
+export async function write(
+  page: Page,
+  method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
+  path: string,
+  data: object,
+  headers: Record<string, string> = {},
+) {
   const { csrf_token: token } = await read(page, '/session');
-  const answer = await page.request.fetch(`/api/v1${path}`, { method, data, headers: { ...headers, ...ONCE, 'x-csrf-token': token } });
+  const answer = await page.request.fetch(`/api/v1${path}`, {
+    method,
+    data,
+    headers: { ...headers, ...ONCE, 'x-csrf-token': token },
+  });
   await expect(answer).toBeOK();
   return answer.json();
 }

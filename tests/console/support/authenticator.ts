@@ -7,7 +7,9 @@ const STEP_MS = 30_000;
 
 /** The six digits of a seed. A host takes each step once, and accepts the next one early. */
 export function codeOf(seed: string, stepsAhead = 0): string {
-  const bits = [...seed.replaceAll(' ', '')].map((letter) => BASE32.indexOf(letter).toString(2).padStart(5, '0')).join('');
+  const bits = [...seed.replaceAll(' ', '')]
+    .map((letter) => BASE32.indexOf(letter).toString(2).padStart(5, '0'))
+    .join('');
   const key = Buffer.from((bits.match(/.{8}/g) ?? []).map((byte) => Number.parseInt(byte, 2)));
   const step = Buffer.alloc(8);
   step.writeBigUInt64BE(BigInt(Math.floor(Date.now() / STEP_MS) + stepsAhead));

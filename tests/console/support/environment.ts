@@ -13,12 +13,16 @@ export const EVERYWHERE = `${ENFORCING} of ${HOSTS}`;
 export const SCREENSHOTS = process.env['PALISADE_SCREENSHOTS'];
 
 /** The session that the tests share. */
-export const SESSION_FILE = new URL(`../${process.env['PALISADE_RESULTS'] ?? 'test-results'}/session.json`, import.meta.url).pathname;
+export const SESSION_FILE = new URL(
+  `../${process.env['PALISADE_RESULTS'] ?? 'test-results'}/session.json`,
+  import.meta.url,
+).pathname;
 
 /** An unused password: removed from a JSON list, or the last line that a command prints. */
 export function oneTimePassword(): string {
   const source = process.env['PALISADE_ONE_TIME_PASSWORDS'];
-  if (source === undefined) throw new Error('PALISADE_ONE_TIME_PASSWORDS must name a JSON file or be a command');
+  if (source === undefined)
+    throw new Error('PALISADE_ONE_TIME_PASSWORDS must name a JSON file or be a command');
   if (!existsSync(source)) {
     const last = execSync(source, { encoding: 'utf8' }).trimEnd().split('\n').at(-1);
     if (last === undefined || last === '') throw new Error(`this command printed no password: ${source}`);

@@ -19,7 +19,9 @@ export async function checkWithAxe(page: Page, name: string): Promise<void> {
   await picture(page, `${name}-light`);
   // The console has no frames, so axe needs no second page to join their results.
   const found = async (axe: AxeBuilder) =>
-    (await axe.setLegacyMode().analyze()).violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(' | ')}`);
+    (await axe.setLegacyMode().analyze()).violations.map(
+      ({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(' | ')}`,
+    );
   expect(await found(new AxeBuilder({ page }).withTags(WCAG))).toEqual([]);
   // Another theme changes colours only.
   await page.emulateMedia({ colorScheme: 'dark' });
@@ -32,7 +34,10 @@ export async function checkWithAxe(page: Page, name: string): Promise<void> {
 export async function checkFitsPhone(page: Page, name: string): Promise<void> {
   const size = page.viewportSize();
   await page.setViewportSize({ width: 390, height: 844 });
-  const tooWide = () => page.locator('html, dialog[open]').evaluateAll((all) => Math.max(...all.map((one) => one.scrollWidth - one.clientWidth)));
+  const tooWide = () =>
+    page
+      .locator('html, dialog[open]')
+      .evaluateAll((all) => Math.max(...all.map((one) => one.scrollWidth - one.clientWidth)));
   await expect.poll(tooWide, { message: `${name} is wider than a phone` }).toBe(0);
   await picture(page, `${name}-phone`);
   if (size !== null) await page.setViewportSize(size);

@@ -43,5 +43,11 @@ export default class Lines implements Reporter {
 /** An error and its place, in one line. */
 function brief({ location, message, value }: TestError): string {
   const place = location === undefined ? '' : `${basename(location.file)}:${location.line}: `;
-  return place + stripVTControlCharacters(message ?? value ?? '').replaceAll(/\s+/g, ' ').trim().slice(0, MAX_SHOWN);
+  return (
+    place +
+    stripVTControlCharacters(message ?? value ?? '')
+      .replaceAll(/\s+/g, ' ')
+      .trim()
+      .slice(0, MAX_SHOWN)
+  );
 }

@@ -2,7 +2,16 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test as base, expect, type Browser, type BrowserContextOptions, type ConsoleMessage, type Locator, type Page, type Request } from '@playwright/test';
+import {
+  test as base,
+  expect,
+  type Browser,
+  type BrowserContextOptions,
+  type ConsoleMessage,
+  type Locator,
+  type Page,
+  type Request,
+} from '@playwright/test';
 import { SCREENSHOTS, SESSION_FILE } from './environment.ts';
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '[::1]']);
@@ -43,12 +52,17 @@ export const test = base.extend<{ watch: Watch }>({
 export { expect };
 
 /** A page that records its problems. Console errors include policy violations. */
-async function newPage(browser: Browser, options: BrowserContextOptions | undefined, problems: string[]): Promise<Page> {
+async function newPage(
+  browser: Browser,
+  options: BrowserContextOptions | undefined,
+  problems: string[],
+): Promise<Page> {
   const context = await browser.newContext({ storageState: SESSION_FILE, ...options });
   const page = await context.newPage();
   page.on('console', (message) => {
     if (isPastNotReady(message)) return;
-    if (message.type() === 'error' || message.type() === 'warning') problems.push(`console: ${message.text()}`);
+    if (message.type() === 'error' || message.type() === 'warning')
+      problems.push(`console: ${message.text()}`);
   });
   page.on('pageerror', (error) => problems.push(`page error: ${error.message}`));
   page.on('dialog', (dialog) => {
@@ -57,7 +71,8 @@ async function newPage(browser: Browser, options: BrowserContextOptions | undefi
   });
   context.on('request', (request) => {
     const { hostname, protocol } = new URL(request.url());
-    if (protocol.startsWith('http') && !LOOPBACK.has(hostname)) problems.push(`request to another machine: ${request.url()}`);
+    if (protocol.startsWith('http') && !LOOPBACK.has(hostname))
+      problems.push(`request to another machine: ${request.url()}`);
   });
   trackRequests(page);
   return page;
@@ -68,13 +83,20 @@ async function newPage(browser: Browser, options: BrowserContextOptions | undefi
  * That is the protocol, but the browser logs every such status as an error.
  */
 function isPastNotReady(message: ConsoleMessage): boolean {
-  return /^Failed to load resource: .* status of 503/.test(message.text()) && /\/api\/v1\/.*[?&]at=/.test(message.location().url);
+  return (
+    /^Failed to load resource: .* status of 503/.test(message.text()) &&
+    /\/api\/v1\/.*[?&]at=/.test(message.location().url)
+  );
 }
 
 function trackRequests(page: Page): void {
   const open = new Set<Request>();
   openRequests.set(page, open);
-  page.on('request', (request) => request.resourceType() === 'eventsource' || request.url().endsWith('?follow=true') || open.add(request));
+  page.on(
+    'request',
+    (request) =>
+      request.resourceType() === 'eventsource' || request.url().endsWith('?follow=true') || open.add(request),
+  );
   page.on('requestfinished', (request) => open.delete(request));
   page.on('requestfailed', (request) => open.delete(request));
   // The end of a request of the previous document is not always reported.
@@ -88,10 +110,15 @@ export async function loaded(page: Page): Promise<void> {
     page.evaluate(async () => {
       await new Promise(requestAnimationFrame);
       // The console fetches its texts before it draws anything, also after the event `load`.
-      return Array.from(document.querySelectorAll('#console:empty, [aria-busy=true]'), (part) => part.outerHTML);
+      return Array.from(
+        document.querySelectorAll('#console:empty, [aria-busy=true]'),
+        (part) => part.outerHTML,
+      );
     });
   // An answer can lead to the next request, so look before and after a frame.
-  await expect.poll(async () => [...requests(), ...(await busy()), ...requests()], { intervals: [50] }).toEqual([]);
+  await expect
+    .poll(async () => [...requests(), ...(await busy()), ...requests()], { intervals: [50] })
+    .toEqual([]);
 }
 
 /**

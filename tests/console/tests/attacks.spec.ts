@@ -19,19 +19,23 @@ test('an attack opens in place, with the keyboard too, and stays open after a re
   await expect(entry).toHaveAttribute('href', /^\/events\?since=(\d+)&until=\1$/);
 });
 
-test('an example of the help searches, and a mistake in the search is explained', EXTRA, async ({ watch }) => {
-  watch.expectError(/status of 400/);
-  const page = await watch.open('/attacks');
-  // The examples change when the list arrives.
-  await loaded(page);
-  await page.getByText(/^Search by field/).click();
-  await page.getByRole('link', { name: /^type:/ }).click();
-  await expect(page.getByRole('searchbox')).toHaveValue(/^type:[A-Z]+$/);
-  await page.getByRole('searchbox').fill('nothing:here');
-  await expect(page.getByRole('alert')).toContainText('no field is called that');
-  await page.getByRole('searchbox').fill('');
-  await expect(page.getByRole('alert')).toBeHidden();
-});
+test(
+  'an example of the help searches, and a mistake in the search is explained',
+  EXTRA,
+  async ({ watch }) => {
+    watch.expectError(/status of 400/);
+    const page = await watch.open('/attacks');
+    // The examples change when the list arrives.
+    await loaded(page);
+    await page.getByText(/^Search by field/).click();
+    await page.getByRole('link', { name: /^type:/ }).click();
+    await expect(page.getByRole('searchbox')).toHaveValue(/^type:[A-Z]+$/);
+    await page.getByRole('searchbox').fill('nothing:here');
+    await expect(page.getByRole('alert')).toContainText('no field is called that');
+    await page.getByRole('searchbox').fill('');
+    await expect(page.getByRole('alert')).toBeHidden();
+  },
+);
 
 test('the file has exactly the attacks that the filters find', EXTRA, async ({ watch }) => {
   const page = await watch.open('/attacks?type=REGISTER&range=24h');
@@ -44,14 +48,21 @@ test('the file has exactly the attacks that the filters find', EXTRA, async ({ w
   expect(new Set(attacks.map(({ type }) => type))).toEqual(new Set(['REGISTER']));
 });
 
-test('the most attacked system is two clicks away from its attacks and their file', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/attacks?range=7d');
-  await loaded(page);
-  await page.getByRole('link', { name: 'By telephone system' }).click();
-  const most = page.getByRole('row').nth(1);
-  await expect(most.getByRole('link', { name: /^Export the attacks on/ })).toHaveAttribute('href', /format=csv/);
-  await picture(page, 'attacks-by-system');
-  await most.getByRole('link').first().click();
-  await expect(page).toHaveURL(/range=7d.*q=to%3A/);
-  await expect(page.getByRole('button', { name: /^Details of this attack/ }).first()).toBeVisible();
-});
+test(
+  'the most attacked system is two clicks away from its attacks and their file',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/attacks?range=7d');
+    await loaded(page);
+    await page.getByRole('link', { name: 'By telephone system' }).click();
+    const most = page.getByRole('row').nth(1);
+    await expect(most.getByRole('link', { name: /^Export the attacks on/ })).toHaveAttribute(
+      'href',
+      /format=csv/,
+    );
+    await picture(page, 'attacks-by-system');
+    await most.getByRole('link').first().click();
+    await expect(page).toHaveURL(/range=7d.*q=to%3A/);
+    await expect(page.getByRole('button', { name: /^Details of this attack/ }).first()).toBeVisible();
+  },
+);

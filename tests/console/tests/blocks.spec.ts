@@ -1,14 +1,29 @@
 import { forward, write } from '../support/api.ts';
 import { ATTACKER, EVERYWHERE } from '../support/environment.ts';
 import { EXTRA, THEMES } from '../support/share.ts';
-import { blockByHand, expect, findBlock, holdUndo, loaded, picture, rowOf, test, watchFor } from '../support/test.ts';
+import {
+  blockByHand,
+  expect,
+  findBlock,
+  holdUndo,
+  loaded,
+  picture,
+  rowOf,
+  test,
+  watchFor,
+} from '../support/test.ts';
 
 /** Hosts report every two seconds; the rest is for a busy machine. */
 const SOON = { timeout: 15_000 };
 
 for (const colorScheme of THEMES) {
-  test(`the list shows the reason, hosts and remaining time of a block, ${colorScheme}`, async ({ watch }) => {
-    const page = await watch.open(ATTACKER === undefined ? '/blocks' : `/blocks?q=${encodeURIComponent(ATTACKER)}`, { colorScheme });
+  test(`the list shows the reason, hosts and remaining time of a block, ${colorScheme}`, async ({
+    watch,
+  }) => {
+    const page = await watch.open(
+      ATTACKER === undefined ? '/blocks' : `/blocks?q=${encodeURIComponent(ATTACKER)}`,
+      { colorScheme },
+    );
     const row = ATTACKER === undefined ? page.getByRole('row').nth(1) : rowOf(page, ATTACKER);
     await expect(row).toContainText(/REGISTER|OPTIONS|INVITE/);
     await expect(row).toContainText(EVERYWHERE, SOON);
@@ -60,27 +75,31 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   await expect(row).toContainText(/59 min/, SOON);
 });
 
-test('several blocks are ticked with the keyboard and unblocked at once, and undo restores them', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/blocks?q=198.51.100.28/31&sanction=block');
-  await blockByHand(page, '198.51.100.28');
-  await blockByHand(page, '198.51.100.29');
-  const first = page.getByRole('checkbox', { name: 'Select 198.51.100.28' });
-  const second = page.getByRole('checkbox', { name: 'Select 198.51.100.29' });
-  await expect(first).toBeVisible(SOON);
-  await expect(second).toBeVisible(SOON);
-  await first.focus();
-  await page.keyboard.press('Space');
-  await second.focus();
-  await page.keyboard.press('Space');
-  const actions = page.getByRole('group', { name: '2 selected' });
-  await picture(page, 'several-blocks');
-  await actions.getByRole('button', { name: 'Unblock' }).click();
-  const undo = await holdUndo(page, '2 addresses are unblocked.');
-  await expect(undo).toHaveText('Undo: block again');
-  await expect(rowOf(page, '198.51.100.28')).toBeHidden(SOON);
-  await undo.click();
-  await expect(page.getByText('2 addresses are blocked again.')).toBeVisible();
-});
+test(
+  'several blocks are ticked with the keyboard and unblocked at once, and undo restores them',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/blocks?q=198.51.100.28/31&sanction=block');
+    await blockByHand(page, '198.51.100.28');
+    await blockByHand(page, '198.51.100.29');
+    const first = page.getByRole('checkbox', { name: 'Select 198.51.100.28' });
+    const second = page.getByRole('checkbox', { name: 'Select 198.51.100.29' });
+    await expect(first).toBeVisible(SOON);
+    await expect(second).toBeVisible(SOON);
+    await first.focus();
+    await page.keyboard.press('Space');
+    await second.focus();
+    await page.keyboard.press('Space');
+    const actions = page.getByRole('group', { name: '2 selected' });
+    await picture(page, 'several-blocks');
+    await actions.getByRole('button', { name: 'Unblock' }).click();
+    const undo = await holdUndo(page, '2 addresses are unblocked.');
+    await expect(undo).toHaveText('Undo: block again');
+    await expect(rowOf(page, '198.51.100.28')).toBeHidden(SOON);
+    await undo.click();
+    await expect(page.getByText('2 addresses are blocked again.')).toBeVisible();
+  },
+);
 
 test('another user sees a new block and its end without reloading', EXTRA, async ({ watch }) => {
   const reader = await watch.open('/blocks?q=198.51.100.2');
@@ -108,7 +127,9 @@ test('a block that overtakes the answer with the list is not lost', EXTRA, async
     window.EventSource = class extends EventSource {
       constructor(url: string | URL) {
         super(url);
-        this.addEventListener('block', ({ data }) => sessionStorage.setItem(JSON.parse(data).address, 'heard'));
+        this.addEventListener('block', ({ data }) =>
+          sessionStorage.setItem(JSON.parse(data).address, 'heard'),
+        );
       }
     };
   });
@@ -130,24 +151,30 @@ test('a block that overtakes the answer with the list is not lost', EXTRA, async
   await expect(page.getByText('198.51.100.36 is unblocked.')).toBeVisible();
 });
 
-test('mistakes in the form are shown at once, and loopback addresses are refused', EXTRA, async ({ watch }) => {
-  watch.expectError(/status of 409/);
-  const page = await watch.open('/blocks');
-  await page.getByRole('button', { name: 'Block an address' }).click();
-  const dialog = page.getByRole('dialog', { name: 'Block an address' });
-  await dialog.getByLabel('Address').fill('203.0.113');
-  await dialog.getByRole('button', { name: 'Block', exact: true }).click();
-  await expect(dialog.getByRole('alert')).toContainText('not an IP address');
-  await expect(dialog.getByLabel('Address')).toBeFocused();
-  await dialog.getByLabel('Address').fill('127.0.0.1');
-  await dialog.getByRole('button', { name: 'Block', exact: true }).click();
-  await expect(dialog.getByRole('alert')).toContainText('127.0.0.1 is a loopback address and is never blocked');
-  await picture(page, 'never-blocked');
-  await dialog.getByRole('button', { name: 'Cancel' }).click();
-  await expect(dialog).toBeHidden();
-  await page.getByRole('searchbox').fill('127.0.0.1');
-  await expect(page.getByText('Nothing matches.')).toBeVisible();
-});
+test(
+  'mistakes in the form are shown at once, and loopback addresses are refused',
+  EXTRA,
+  async ({ watch }) => {
+    watch.expectError(/status of 409/);
+    const page = await watch.open('/blocks');
+    await page.getByRole('button', { name: 'Block an address' }).click();
+    const dialog = page.getByRole('dialog', { name: 'Block an address' });
+    await dialog.getByLabel('Address').fill('203.0.113');
+    await dialog.getByRole('button', { name: 'Block', exact: true }).click();
+    await expect(dialog.getByRole('alert')).toContainText('not an IP address');
+    await expect(dialog.getByLabel('Address')).toBeFocused();
+    await dialog.getByLabel('Address').fill('127.0.0.1');
+    await dialog.getByRole('button', { name: 'Block', exact: true }).click();
+    await expect(dialog.getByRole('alert')).toContainText(
+      '127.0.0.1 is a loopback address and is never blocked',
+    );
+    await picture(page, 'never-blocked');
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await expect(dialog).toBeHidden();
+    await page.getByRole('searchbox').fill('127.0.0.1');
+    await expect(page.getByText('Nothing matches.')).toBeVisible();
+  },
+);
 
 test('blocking your own address needs a confirmation', EXTRA, async ({ watch }) => {
   watch.expectError(/status of 409/);
@@ -155,15 +182,23 @@ test('blocking your own address needs a confirmation', EXTRA, async ({ watch }) 
   // A client on loopback cannot lock itself out, so the first response is made here. The second is
   // the host's.
   await page.route('**/api/v1/blocks', async (route) => {
-    if (route.request().method() !== 'POST' || route.request().postDataJSON().confirm === true) return route.continue();
-    const body = JSON.stringify({ status: 409, code: 'would_lock_out', title: 'Conflict', detail: 'repeat with confirm' });
+    if (route.request().method() !== 'POST' || route.request().postDataJSON().confirm === true)
+      return route.continue();
+    const body = JSON.stringify({
+      status: 409,
+      code: 'would_lock_out',
+      title: 'Conflict',
+      detail: 'repeat with confirm',
+    });
     return route.fulfill({ status: 409, contentType: 'application/problem+json', body });
   });
   await page.getByRole('button', { name: 'Block an address' }).click();
   const dialog = page.getByRole('dialog', { name: 'Block an address' });
   await dialog.getByLabel('Address').fill('203.0.113.77');
   await dialog.getByRole('button', { name: 'Block', exact: true }).click();
-  await expect(dialog.getByRole('alert')).toContainText('203.0.113.77 is the address from which you are connected');
+  await expect(dialog.getByRole('alert')).toContainText(
+    '203.0.113.77 is the address from which you are connected',
+  );
   await picture(page, 'lock-out');
   await dialog.getByRole('button', { name: 'Block it anyway' }).click();
   await expect(dialog).toBeHidden();
@@ -183,41 +218,53 @@ test('a paused page does not change until it is resumed', EXTRA, async ({ watch 
   await expect(rowOf(actor, '198.51.100.25')).toContainText(EVERYWHERE, SOON);
   await expect(page.getByText(/new since you opened this/)).toBeHidden();
   await page.getByRole('button', { name: 'Resume live updates' }).first().click();
-  await expect(page.getByText(/new since you opened this/).or(rowOf(page, '198.51.100.25'))).toBeVisible(SOON);
+  await expect(page.getByText(/new since you opened this/).or(rowOf(page, '198.51.100.25'))).toBeVisible(
+    SOON,
+  );
 });
 
-test('two tabs of one browser share one stream, and the other tab takes over when one closes', EXTRA, async ({ watch }) => {
-  const first = await watch.open('/blocks?q=198.51.100.27');
-  await expect(first.getByText('Live', { exact: true })).toBeVisible();
-  const streams: string[] = [];
-  first.context().on('request', (request) => {
-    if (request.url().endsWith('/api/v1/events')) streams.push(request.url());
-  });
-  const second = await first.context().newPage();
-  await second.goto('/blocks?q=198.51.100.27');
-  await expect(second.getByText('Live', { exact: true })).toBeVisible();
-  expect(streams).toEqual([]);
-  await blockByHand(first, '198.51.100.27');
-  await expect(rowOf(second, '198.51.100.27')).toBeVisible(SOON);
-  await first.close();
-  await expect.poll(() => streams.length).toBe(1);
-  await rowOf(second, '198.51.100.27').getByRole('button', { name: /^Unblock/ }).click();
-  await expect(rowOf(second, '198.51.100.27')).toBeHidden({ timeout: 15_000 });
-});
+test(
+  'two tabs of one browser share one stream, and the other tab takes over when one closes',
+  EXTRA,
+  async ({ watch }) => {
+    const first = await watch.open('/blocks?q=198.51.100.27');
+    await expect(first.getByText('Live', { exact: true })).toBeVisible();
+    const streams: string[] = [];
+    first.context().on('request', (request) => {
+      if (request.url().endsWith('/api/v1/events')) streams.push(request.url());
+    });
+    const second = await first.context().newPage();
+    await second.goto('/blocks?q=198.51.100.27');
+    await expect(second.getByText('Live', { exact: true })).toBeVisible();
+    expect(streams).toEqual([]);
+    await blockByHand(first, '198.51.100.27');
+    await expect(rowOf(second, '198.51.100.27')).toBeVisible(SOON);
+    await first.close();
+    await expect.poll(() => streams.length).toBe(1);
+    await rowOf(second, '198.51.100.27')
+      .getByRole('button', { name: /^Unblock/ })
+      .click();
+    await expect(rowOf(second, '198.51.100.27')).toBeHidden({ timeout: 15_000 });
+  },
+);
 
-test('without the stream the page shows its age and allows no changes until the stream is back', EXTRA, async ({ watch }) => {
-  watch.expectError(/Failed to load resource|ERR_FAILED/);
-  const page = await watch.open('/blocks');
-  await page.route('**/api/v1/events', (route) => route.abort());
-  await page.reload();
-  await expect(page.getByText(/^Last updated .* reconnecting\.$/)).toBeVisible();
-  const add = page.getByRole('button', { name: 'Block an address' });
-  await expect(add).toHaveAttribute('aria-disabled', 'true');
-  await expect(add).toHaveAttribute('title', 'This host does not answer');
-  await add.dispatchEvent('click');
-  await expect(page.getByRole('dialog')).toBeHidden();
-  await picture(page, 'reconnecting');
-  await page.unroute('**/api/v1/events');
-  await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
-  await expect(add).toHaveAttribute('aria-disabled', 'false');
-});
+test(
+  'without the stream the page shows its age and allows no changes until the stream is back',
+  EXTRA,
+  async ({ watch }) => {
+    watch.expectError(/Failed to load resource|ERR_FAILED/);
+    const page = await watch.open('/blocks');
+    await page.route('**/api/v1/events', (route) => route.abort());
+    await page.reload();
+    await expect(page.getByText(/^Last updated .* reconnecting\.$/)).toBeVisible();
+    const add = page.getByRole('button', { name: 'Block an address' });
+    await expect(add).toHaveAttribute('aria-disabled', 'true');
+    await expect(add).toHaveAttribute('title', 'This host does not answer');
+    await add.dispatchEvent('click');
+    await expect(page.getByRole('dialog')).toBeHidden();
+    await picture(page, 'reconnecting');
+    await page.unroute('**/api/v1/events');
+    await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
+    await expect(add).toHaveAttribute('aria-disabled', 'false');
+  },
+);

@@ -9,7 +9,9 @@ const EMPTY = 'about:blank';
 
 /** Answers a list of the API: the hosts under test have no country database, and nothing that fails. */
 async function answer(page: Page, path: string, items: unknown[]): Promise<void> {
-  await page.route(`**/api/v1${path}*`, (route) => route.fulfill({ json: { items, total: items.length, as_of: 0, now: new Date().toISOString() } }));
+  await page.route(`**/api/v1${path}*`, (route) =>
+    route.fulfill({ json: { items, total: items.length, as_of: 0, now: new Date().toISOString() } }),
+  );
 }
 
 test('hosts that only watch are named, with the reason', EXTRA, async ({ watch }) => {
@@ -30,11 +32,24 @@ test('an attacked telephone system leads to its attacks in the chosen range', EX
 
 test('the map and the list of countries lead to the same blocked addresses', EXTRA, async ({ watch }) => {
   const page = await watch.open(EMPTY);
-  await answer(page, '/blocks/countries', [{ country: 'PL', addresses: 12 }, { country: 'SG', addresses: 3 }, { country: 'AA', addresses: 2 }]);
+  await answer(page, '/blocks/countries', [
+    { country: 'PL', addresses: 12 },
+    { country: 'SG', addresses: 3 },
+    { country: 'AA', addresses: 2 },
+  ]);
   await page.goto('/');
-  await expect(page.getByRole('list', { name: 'Most blocked countries' }).getByRole('link')).toHaveText([/Poland.*12/, /Singapore.*3/]);
+  await expect(page.getByRole('list', { name: 'Most blocked countries' }).getByRole('link')).toHaveText([
+    /Poland.*12/,
+    /Singapore.*3/,
+  ]);
   await expect(page.getByText('2 from unknown places')).toBeVisible();
-  await expect(page.getByRole('list', { name: 'Colours of the map' }).getByRole('listitem')).toHaveText([/^3/, /./, /./, /./, /12$/]);
+  await expect(page.getByRole('list', { name: 'Colours of the map' }).getByRole('listitem')).toHaveText([
+    /^3/,
+    /./,
+    /./,
+    /./,
+    /12$/,
+  ]);
   const map = page.getByRole('group', { name: /^Map of blocked addresses/ });
   await map.getByRole('link', { name: 'Poland: 12 blocked addresses' }).focus();
   await page.keyboard.press('ArrowRight');
@@ -74,16 +89,20 @@ test('a part that cannot be loaded fails alone, and can be tried again', EXTRA, 
   await expect(part.getByRole('listitem').first()).toBeVisible();
 });
 
-test('the number of blocked addresses links to their list, and the new heading has the focus', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/');
-  await loaded(page);
-  await page.getByRole('link', { name: /^All / }).click();
-  await expect(page).toHaveURL(/\/blocks$/);
-  await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeFocused();
-  await expect(page).toHaveTitle('Active blocks · Palisade');
-  await page.goBack();
-  await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeFocused();
-});
+test(
+  'the number of blocked addresses links to their list, and the new heading has the focus',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/');
+    await loaded(page);
+    await page.getByRole('link', { name: /^All / }).click();
+    await expect(page).toHaveURL(/\/blocks$/);
+    await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeFocused();
+    await expect(page).toHaveTitle('Active blocks · Palisade');
+    await page.goBack();
+    await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeFocused();
+  },
+);
 
 test('the chosen theme is applied before the first paint of the next visit', EXTRA, async ({ watch }) => {
   const page = await watch.open('/', { colorScheme: 'light' });

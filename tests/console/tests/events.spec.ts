@@ -23,11 +23,18 @@ test('a new entry is offered, opens to its fields, and has an administrator', EX
   const actor = await watch.open('/blocks');
   await blockByHand(actor, '198.51.100.31');
   await page.getByRole('button', { name: /^1 new since you opened this/ }).click();
-  await page.getByRole('button', { name: /^Entry/ }).first().click();
+  await page
+    .getByRole('button', { name: /^Entry/ })
+    .first()
+    .click();
   await expect(page).toHaveURL(/open=\d+/);
   await expect(page.getByText('a test of the console', { exact: true })).toBeVisible();
   await picture(page, 'event');
-  await (await findBlock(actor, '198.51.100.31')).getByRole('button', { name: 'Unblock 198.51.100.31' }).click();
+  await (
+    await findBlock(actor, '198.51.100.31')
+  )
+    .getByRole('button', { name: 'Unblock 198.51.100.31' })
+    .click();
   await expect(page.getByRole('button', { name: /new since you opened this/ })).toBeVisible();
 });
 
@@ -41,7 +48,10 @@ test('older entries are one page further', EXTRA, async ({ watch }) => {
 test('an entry opens the whole console at its moment, and so does a date', EXTRA, async ({ watch }) => {
   const page = await watch.open('/events');
   await loaded(page);
-  await page.getByRole('link', { name: /^The console after entry/ }).first().click();
+  await page
+    .getByRole('link', { name: /^The console after entry/ })
+    .first()
+    .click();
   await expect(page).toHaveURL(/\/\?at=\d+$/);
   await expect(page.getByRole('region', { name: 'You are looking at the past' })).toBeVisible();
   // Until the dashboard is loaded, the previous page stays, and its fields are then replaced.
@@ -54,8 +64,12 @@ test('an entry opens the whole console at its moment, and so does a date', EXTRA
   await expect(page.getByText(/^The log begins at/)).toBeVisible();
   // The field takes whole minutes, and on a quick machine the log began within this one.
   const [oldest] = (await read(page, '/log?sort=index&per=1')).items;
-  await expect.poll(() => new Date().setSeconds(0, 0), { timeout: 75_000 }).toBeGreaterThan(Date.parse(oldest.at));
-  const now = await page.evaluate(() => new Date(Date.now() - new Date().getTimezoneOffset() * 60_000).toISOString().slice(0, 16));
+  await expect
+    .poll(() => new Date().setSeconds(0, 0), { timeout: 75_000 })
+    .toBeGreaterThan(Date.parse(oldest.at));
+  const now = await page.evaluate(() =>
+    new Date(Date.now() - new Date().getTimezoneOffset() * 60_000).toISOString().slice(0, 16),
+  );
   await moment.fill(now);
   await page.getByRole('button', { name: 'Open the console then' }).click();
   await expect(page).toHaveURL(/\/\?at=2\d{3}-/);

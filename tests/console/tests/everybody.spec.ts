@@ -36,13 +36,17 @@ const PAGES = [
 ];
 
 for (const { name, path, heading, options = {} } of PAGES) {
-  test(`${name} passes the checks of axe in both themes, and fits a phone`, name === CHECKED_IN_CI ? {} : EXTRA, async ({ watch }) => {
-    watch.expectError(/status of 401/);
-    const page = await watch.open(path, { ...options, colorScheme: 'light', reducedMotion: 'reduce' });
-    await expect(page.getByRole('heading', { name: heading, level: 1 })).toBeVisible();
-    await checkWithAxe(page, name);
-    await checkFitsPhone(page, name);
-  });
+  test(
+    `${name} passes the checks of axe in both themes, and fits a phone`,
+    name === CHECKED_IN_CI ? {} : EXTRA,
+    async ({ watch }) => {
+      watch.expectError(/status of 401/);
+      const page = await watch.open(path, { ...options, colorScheme: 'light', reducedMotion: 'reduce' });
+      await expect(page.getByRole('heading', { name: heading, level: 1 })).toBeVisible();
+      await checkWithAxe(page, name);
+      await checkFitsPhone(page, name);
+    },
+  );
 }
 
 test('every page of the menu opens without an error, and fits a phone', async ({ watch }) => {
@@ -53,20 +57,29 @@ test('every page of the menu opens without an error, and fits a phone', async ({
 });
 
 for (const locale of ['en', 'de']) {
-  test(`the menu and the active blocks fit a laptop, ${locale}`, locale === 'de' ? {} : EXTRA, async ({ watch }) => {
-    // A browser's own bars leave so much of 1366 by 768.
-    const page = await watch.open('/blocks', { locale, viewport: { width: 1366, height: 640 } });
-    await loaded(page);
-    expect(await page.getByRole('complementary').evaluate((menu) => menu.scrollHeight - menu.clientHeight)).toBe(0);
-    await expect(page.getByRole('row').nth(1).getByRole('button').last()).toBeInViewport({ ratio: 1 });
-  });
+  test(
+    `the menu and the active blocks fit a laptop, ${locale}`,
+    locale === 'de' ? {} : EXTRA,
+    async ({ watch }) => {
+      // A browser's own bars leave so much of 1366 by 768.
+      const page = await watch.open('/blocks', { locale, viewport: { width: 1366, height: 640 } });
+      await loaded(page);
+      expect(
+        await page.getByRole('complementary').evaluate((menu) => menu.scrollHeight - menu.clientHeight),
+      ).toBe(0);
+      await expect(page.getByRole('row').nth(1).getByRole('button').last()).toBeInViewport({ ratio: 1 });
+    },
+  );
 }
 
 test('on a phone the menu opens as a sheet', async ({ watch }) => {
   const page = await watch.open('/', { viewport: { width: 390, height: 844 } });
   await page.getByRole('button', { name: 'Menu' }).click();
   await picture(page, 'sheet-phone');
-  await page.getByRole('navigation', { name: 'Menu' }).getByRole('link', { name: 'Blocks and lists' }).click();
+  await page
+    .getByRole('navigation', { name: 'Menu' })
+    .getByRole('link', { name: 'Blocks and lists' })
+    .click();
   await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeFocused();
   await expect(page.getByRole('navigation', { name: 'Menu' })).toBeHidden();
 });

@@ -20,9 +20,11 @@ async function answerFeeds(page: Page, feeds: Feed[]): Promise<void> {
     const request = route.request();
     const wish = request.method() === 'POST' ? (request.postDataJSON() as Feed | null) : null;
     const name = wish?.name ?? request.url().split('/').at(-1);
-    if (request.method() !== 'GET') feeds = [...feeds.filter((feed) => feed.name !== name), ...(wish === null ? [] : [wish])];
+    if (request.method() !== 'GET')
+      feeds = [...feeds.filter((feed) => feed.name !== name), ...(wish === null ? [] : [wish])];
     const items = feeds.map((feed) => ({ ...feed, by: 'ana', file, failure }));
-    const answer = request.method() === 'GET' ? { items, total: items.length, as_of: 1, now: at } : { log_index: 1 };
+    const answer =
+      request.method() === 'GET' ? { items, total: items.length, as_of: 1, now: at } : { log_index: 1 };
     await route.fulfill({ json: answer });
   });
 }

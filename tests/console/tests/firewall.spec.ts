@@ -69,7 +69,10 @@ test('if someone else saves first, the own changes go on top', EXTRA, async ({ w
 
 test('the preview says which addresses changed rules would have blocked', async ({ watch }) => {
   const page = await watch.open(`${SETTINGS}?part=rules`);
-  await page.getByRole('group', { name: 'bad registrations', exact: true }).getByRole('radio', { name: 'Off' }).check();
+  await page
+    .getByRole('group', { name: 'bad registrations', exact: true })
+    .getByRole('radio', { name: 'Off' })
+    .check();
   await expect(bar(page)).toContainText('Rule “bad registrations”: Off instead of Enforced');
   await bar(page).getByRole('link', { name: 'Preview' }).click();
   await expect(page.getByText('Last 24 hours with these settings:')).toBeVisible();
@@ -89,13 +92,19 @@ test('countries that would lock the user out are tried for two minutes', async (
     if (request.method() === 'GET') {
       const response = await forward(route);
       const settings = await response.json();
-      const geo = { ...settings.geo, confirm_until: tried ? new Date(Date.now() + 100_000).toISOString() : null };
+      const geo = {
+        ...settings.geo,
+        confirm_until: tried ? new Date(Date.now() + 100_000).toISOString() : null,
+      };
       return route.fulfill({ response, json: { ...settings, geo } });
     }
     expect(request.postDataJSON().geo).toEqual({ enabled: true, policy: 'deny', countries: ['PL'] });
     tried = request.url().endsWith('?confirm=true');
     if (tried) return route.fulfill({ json: { version: 0, log_index: 0 } });
-    return route.fulfill({ status: 409, json: { code: 'would_lock_out', detail: '', address: '192.0.2.1', sessions: 0, registered_sources: 3 } });
+    return route.fulfill({
+      status: 409,
+      json: { code: 'would_lock_out', detail: '', address: '192.0.2.1', sessions: 0, registered_sources: 3 },
+    });
   });
   await page.getByRole('radio', { name: 'Block some' }).check();
   await page.getByLabel('Countries to block').fill('pola');
@@ -119,9 +128,14 @@ test('a country database is uploaded, and asked about if many addresses change',
     const request = route.request();
     sent.push(`${new URL(request.url()).search} ${request.headers()['content-type']} ${request.postData()}`);
     if (sent.length > 1) return route.fulfill({ json: {} });
-    return route.fulfill({ status: 409, json: { code: 'countries_change', detail: '31 % of addresses would change' } });
+    return route.fulfill({
+      status: 409,
+      json: { code: 'countries_change', detail: '31 % of addresses would change' },
+    });
   });
-  await page.getByLabel('Country database, an .mmdb file').setInputFiles({ name: 'new.mmdb', mimeType: '', buffer: Buffer.from('data') });
+  await page
+    .getByLabel('Country database, an .mmdb file')
+    .setInputFiles({ name: 'new.mmdb', mimeType: '', buffer: Buffer.from('data') });
   await page.getByRole('dialog').getByRole('button', { name: 'Use it anyway' }).click();
   await expect(page.getByText('The new country database is in use.')).toBeVisible();
   expect(sent).toEqual([' application/octet-stream data', '?confirm=true application/octet-stream data']);

@@ -5,7 +5,10 @@ import { expect, holdUndo, loaded, picture, test } from '../support/test.ts';
 
 test('health begins with one sentence, and shows every member', EXTRA, async ({ watch }) => {
   const page = await watch.open('/cluster');
-  if (HOSTS === 3) await expect(page.getByText('Three hosts, all in step. The cluster survives the loss of one more.')).toBeVisible();
+  if (HOSTS === 3)
+    await expect(
+      page.getByText('Three hosts, all in step. The cluster survives the loss of one more.'),
+    ).toBeVisible();
   await expect(page.getByRole('table', { name: 'Members' }).getByRole('row')).toHaveCount(HOSTS + 1);
   await expect(page.getByRole('heading', { name: 'Background tasks of this host' })).toBeVisible();
   await picture(page, 'health');
@@ -13,7 +16,8 @@ test('health begins with one sentence, and shows every member', EXTRA, async ({ 
 
 test('leadership moves to another host and back', async ({ watch }) => {
   const page = await watch.open('/cluster');
-  const rows = (role: string) => page.getByRole('row').filter({ has: page.getByRole('cell', { name: role, exact: true }) });
+  const rows = (role: string) =>
+    page.getByRole('row').filter({ has: page.getByRole('cell', { name: role, exact: true }) });
   const leader = rows('Leader').getByRole('rowheader');
   await loaded(page);
   const before = (await leader.getByRole('link').innerText()).trim();
@@ -40,17 +44,24 @@ test('a rebuild confirms what the host derived from the log', EXTRA, async ({ wa
 test('without a leader the page says what still works', EXTRA, async ({ watch }) => {
   const page = await watch.open('about:blank');
   // The stream would bring the real hosts back.
-  await page.route('**/api/v1/events', (route) => route.fulfill({ contentType: 'text/event-stream', body: ': nothing\n\n' }));
+  await page.route('**/api/v1/events', (route) =>
+    route.fulfill({ contentType: 'text/event-stream', body: ': nothing\n\n' }),
+  );
   await page.route('**/api/v1/cluster', async (route) => {
     const answer = await forward(route);
     const cluster = await answer.json();
     const silent = { status: 'unknown', role: 'unknown', unknown_since: cluster.now };
-    const hosts = cluster.hosts.map((host: { this: boolean }) => (host.this ? { ...host, role: 'candidate' } : { ...host, ...silent }));
+    const hosts = cluster.hosts.map((host: { this: boolean }) =>
+      host.this ? { ...host, role: 'candidate' } : { ...host, ...silent },
+    );
     await route.fulfill({ response: answer, json: { ...cluster, leader: null, hosts } });
   });
   await page.goto('/cluster');
   await expect(page.getByText(/^No leader: .* cannot be reached\./)).toBeVisible();
   await expect(page.getByText('Every host keeps all blocks and lists that it has.')).toBeVisible();
-  await expect(page.getByRole('button', { name: /^Make .* the leader$/ }).first()).toHaveAttribute('aria-disabled', 'true');
+  await expect(page.getByRole('button', { name: /^Make .* the leader$/ }).first()).toHaveAttribute(
+    'aria-disabled',
+    'true',
+  );
   await picture(page, 'health-no-leader');
 });

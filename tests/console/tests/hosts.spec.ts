@@ -57,7 +57,9 @@ test('a test shows whether the telephone systems of a host are protected', EXTRA
     expect(await wasTesting()).toBe(true);
   }).toPass();
   await expect(page.getByRole('button', { name: 'Test now' })).toBeVisible({ timeout: 60_000 });
-  await expect(page.getByRole('list', { name: 'Are its telephone systems protected?' })).toContainText('last passed');
+  await expect(page.getByRole('list', { name: 'Are its telephone systems protected?' })).toContainText(
+    'last passed',
+  );
 });
 
 test('a new host gets the whole command, and its token can be revoked', async ({ watch }) => {
@@ -73,7 +75,9 @@ test('a new host gets the whole command, and its token can be revoked', async ({
   await dialog.getByLabel('Its address').fill('10.0.0.4');
   await dialog.getByRole('button', { name: 'Make the command' }).click();
   await expect(dialog.getByText(/^J1\.\S+$/)).toBeVisible();
-  await expect(dialog.getByText(/cluster join --via \S+ --name proc4 --address 10\.0\.0\.4:\d+ --device eth0/)).toBeVisible();
+  await expect(
+    dialog.getByText(/cluster join --via \S+ --name proc4 --address 10\.0\.0\.4:\d+ --device eth0/),
+  ).toBeVisible();
   await picture(page, 'add-a-host');
   await dialog.getByRole('button', { name: 'Close' }).click();
   const revoke = page.getByRole('button', { name: /^Revoke token/ });

@@ -9,7 +9,10 @@ test('the page of an attacker says why it is blocked, where, and what happened',
   test.skip(ATTACKER === undefined, 'needs an address that attacked');
   const page = await watch.open(`/ip/${ATTACKER}`, { timezoneId: 'Asia/Tokyo' });
   await expect(page.getByRole('heading', { name: /^Blocked .*for another \d+/ })).toBeVisible();
-  await expect(page.getByRole('list', { name: 'Where it is enforced' }).getByText('drops it')).toHaveCount(ENFORCING, SOON);
+  await expect(page.getByRole('list', { name: 'Where it is enforced' }).getByText('drops it')).toHaveCount(
+    ENFORCING,
+    SOON,
+  );
   await expect(page.getByRole('table', { name: 'Latest attacks' }).getByRole('row').nth(1)).toBeVisible();
   await picture(page, 'address');
   await loaded(page);
@@ -41,7 +44,9 @@ test('the page follows what others do with the address', EXTRA, async ({ watch }
   const actor = await watch.open('/blocks?q=198.51.100.46');
   await blockByHand(actor, '198.51.100.46');
   await expect(reader.getByRole('heading', { name: /^Blocked for another/ })).toBeVisible(SOON);
-  await rowOf(actor, '198.51.100.46').getByRole('button', { name: /^Unblock/ }).click();
+  await rowOf(actor, '198.51.100.46')
+    .getByRole('button', { name: /^Unblock/ })
+    .click();
   await expect(reader.getByRole('heading', { name: 'Not blocked' })).toBeVisible(SOON);
 });
 

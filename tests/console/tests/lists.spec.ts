@@ -13,13 +13,20 @@ async function typeLines(page: Page, lines: string, effect: RegExp) {
 
 async function removeFound(page: Page): Promise<void> {
   await page.getByRole('checkbox', { name: 'Select all on this page' }).check();
-  await page.getByRole('group', { name: /selected$/ }).getByRole('button', { name: 'Remove' }).click();
+  await page
+    .getByRole('group', { name: /selected$/ })
+    .getByRole('button', { name: 'Remove' })
+    .click();
   await expect(page.getByText(/^Off the (deny|allow)list/)).toBeVisible();
 }
 
 test('pasted lines are denied, and the form says first which ones cannot be', async ({ watch }) => {
   const page = await watch.open('/deny?q=198.51.100.4');
-  const dialog = await typeLines(page, '198.51.100.40 # noisy\n198.51.100.44/30\nnonsense\n127.0.0.1', /^2 new · 2 left out$/);
+  const dialog = await typeLines(
+    page,
+    '198.51.100.40 # noisy\n198.51.100.44/30\nnonsense\n127.0.0.1',
+    /^2 new · 2 left out$/,
+  );
   await expect(dialog.getByRole('list', { name: '2 left out' })).toContainText('Line 3');
   await expect(dialog).toContainText('5 addresses in all');
   await dialog.getByLabel('Ends').selectOption({ label: 'In 1 day' });
@@ -67,7 +74,10 @@ test('an entry says which one of the other list decides instead', EXTRA, async (
   const denylist = await watch.open('/deny?q=198.51.100.56');
   const denying = await typeLines(denylist, '198.51.100.56/31', /^1 new$/);
   await denying.getByRole('button', { name: 'Deny', exact: true }).click();
-  const shadow = rowOf(denylist, '198.51.100.56/31').getByRole('link', { name: '198.51.100.56', exact: true });
+  const shadow = rowOf(denylist, '198.51.100.56/31').getByRole('link', {
+    name: '198.51.100.56',
+    exact: true,
+  });
   await expect(shadow).toHaveAttribute('href', '/allow?q=198.51.100.56');
   await removeFound(denylist);
   await removeFound(allowlist);
@@ -77,7 +87,9 @@ test('a file is compared with the list before it is imported', async ({ watch })
   const page = await watch.open('/deny?q=198.51.100.6');
   await page.getByRole('button', { name: 'Import a file' }).click();
   const dialog = page.getByRole('dialog', { name: 'Import networks to deny' });
-  const buffer = Buffer.from('network,expires,note\n198.51.100.60,,one\n198.51.100.61,,two\n198.51.100.61,,again\n');
+  const buffer = Buffer.from(
+    'network,expires,note\n198.51.100.60,,one\n198.51.100.61,,two\n198.51.100.61,,again\n',
+  );
   await dialog.getByLabel('File').setInputFiles({ name: 'bad.csv', mimeType: 'text/csv', buffer });
   await expect(dialog.getByRole('status')).toHaveText('2 new · 1 left out');
   await expect(dialog).toContainText('Read as CSV');
@@ -91,7 +103,10 @@ test('a file with a private network asks before it counts that', EXTRA, async ({
   const page = await watch.open('/deny');
   await page.getByRole('button', { name: 'Import a file' }).click();
   const dialog = page.getByRole('dialog', { name: 'Import networks to deny' });
-  const choose = (text: string) => dialog.getByLabel('File').setInputFiles({ name: 'bans', mimeType: 'text/plain', buffer: Buffer.from(text) });
+  const choose = (text: string) =>
+    dialog
+      .getByLabel('File')
+      .setInputFiles({ name: 'bans', mimeType: 'text/plain', buffer: Buffer.from(text) });
   await choose('the list follows tomorrow\n');
   await expect(dialog).toContainText('the file has no IP address');
   await choose('add one 198.51.100.62\nadd one 192.168.200.0/24\n');
@@ -105,8 +120,14 @@ test('denying your own address is asked about first', EXTRA, async ({ watch }) =
   const page = await watch.open('/deny?q=198.51.100.70');
   // A client on loopback cannot lock itself out, so the first response is made here.
   await page.route('**/api/v1/lists/deny', async (route) => {
-    if (route.request().method() !== 'POST' || route.request().postDataJSON().confirm === true) return route.continue();
-    const body = JSON.stringify({ status: 409, code: 'would_lock_out', title: 'Conflict', detail: 'you are connected from 198.51.100.70' });
+    if (route.request().method() !== 'POST' || route.request().postDataJSON().confirm === true)
+      return route.continue();
+    const body = JSON.stringify({
+      status: 409,
+      code: 'would_lock_out',
+      title: 'Conflict',
+      detail: 'you are connected from 198.51.100.70',
+    });
     return route.fulfill({ status: 409, contentType: 'application/problem+json', body });
   });
   const dialog = await typeLines(page, '198.51.100.70', /^1 new$/);

@@ -28,17 +28,35 @@ test.afterEach(async ({ request }) => {
   await expect(await request.put('/api/v1/notifications', { headers, data: found })).toBeOK();
 });
 
-test('a mail server is set, tested and removed, and its password is never shown', async ({ watch, request }) => {
+test('a mail server is set, tested and removed, and its password is never shown', async ({
+  watch,
+  request,
+}) => {
   const page = await watch.open(PAGE);
-  const trial = { accepted: false, to: 'ana@example.com', host: 'zagreb', error: HOSTILE, dialogue: ['> RCPT TO:<ana@example.com>', `< ${HOSTILE}`] };
+  const trial = {
+    accepted: false,
+    to: 'ana@example.com',
+    host: 'zagreb',
+    error: HOSTILE,
+    dialogue: ['> RCPT TO:<ana@example.com>', `< ${HOSTILE}`],
+  };
   await page.route('**/api/v1/mail/test', (route) => route.fulfill({ json: trial }));
   const form = page.getByRole('form', { name: 'Mail server' });
   await form.getByLabel('Encryption').selectOption('starttls');
   await expect(form.getByLabel('Port')).toHaveValue('587');
-  await fill(form, { Host: 'mail.example.invalid', User: 'pbx', Password: 'not to be shown', 'From address': 'pbx@example.com' });
+  await fill(form, {
+    Host: 'mail.example.invalid',
+    User: 'pbx',
+    Password: 'not to be shown',
+    'From address': 'pbx@example.com',
+  });
   await save(form);
   await expect(form.getByLabel('Password')).toHaveValue('');
-  expect((await read(request, '/mail/server')).server).toMatchObject({ encryption: 'starttls', port: 587, has_password: true });
+  expect((await read(request, '/mail/server')).server).toMatchObject({
+    encryption: 'starttls',
+    port: 587,
+    has_password: true,
+  });
 
   await press(page, 'Send a test mail');
   await expect(page.getByText(`The test on zagreb failed: ${HOSTILE}`)).toBeVisible();
@@ -53,38 +71,68 @@ test('a mail server is set, tested and removed, and its password is never shown'
   await expect(page.getByText('No mail is sent until a mail server is set.')).toBeVisible();
 });
 
-test('Microsoft 365 and Google bring their server, and their secrets are never shown', EXTRA, async ({ watch, request }) => {
-  const page = await watch.open(PAGE);
-  const form = page.getByRole('form', { name: 'Mail server' });
-  await form.getByLabel('Sign-in').selectOption('Microsoft 365');
-  const application = { 'Tenant (ID or domain)': 'example.invalid', 'Application (client) ID': '1234', 'Client secret': 'not to be shown' };
-  await fill(form, { 'Address of the mailbox': 'pbx@example.com', ...application, 'From address': 'pbx@example.com' });
-  await expect(form.getByLabel('Host', { exact: true })).toHaveValue('smtp.office365.com');
-  // No host is to reach a real provider.
-  await fill(form, { Host: 'mail.example.invalid', 'Token URL': 'https://login.example.invalid/token' });
-  await save(form);
-  await fill(form, { 'Name in the greeting (EHLO)': 'pbx.example.net' });
-  await save(form);
-  await expect(form.getByLabel('Client secret')).toHaveValue('');
-  expect((await read(request, '/mail/server')).server).toMatchObject({ port: 587, has_password: true, ehlo_name: 'pbx.example.net', oauth: { provider: 'microsoft', client_id: '1234' } });
-  await checkLooks(page, 'mail-microsoft');
+test(
+  'Microsoft 365 and Google bring their server, and their secrets are never shown',
+  EXTRA,
+  async ({ watch, request }) => {
+    const page = await watch.open(PAGE);
+    const form = page.getByRole('form', { name: 'Mail server' });
+    await form.getByLabel('Sign-in').selectOption('Microsoft 365');
+    const application = {
+      'Tenant (ID or domain)': 'example.invalid',
+      'Application (client) ID': '1234',
+      'Client secret': 'not to be shown',
+    };
+    await fill(form, {
+      'Address of the mailbox': 'pbx@example.com',
+      ...application,
+      'From address': 'pbx@example.com',
+    });
+    await expect(form.getByLabel('Host', { exact: true })).toHaveValue('smtp.office365.com');
+    // No host is to reach a real provider.
+    await fill(form, { Host: 'mail.example.invalid', 'Token URL': 'https://login.example.invalid/token' });
+    await save(form);
+    await fill(form, { 'Name in the greeting (EHLO)': 'pbx.example.net' });
+    await save(form);
+    await expect(form.getByLabel('Client secret')).toHaveValue('');
+    expect((await read(request, '/mail/server')).server).toMatchObject({
+      port: 587,
+      has_password: true,
+      ehlo_name: 'pbx.example.net',
+      oauth: { provider: 'microsoft', client_id: '1234' },
+    });
+    await checkLooks(page, 'mail-microsoft');
 
-  await form.getByLabel('Sign-in').selectOption('Google');
-  await fill(form, { Host: 'mail.example.invalid', 'Token URL': 'https://login.example.invalid/token' });
-  await press(form, 'Save');
-  await expect(form.getByRole('alert').filter({ hasText: 'Choose the key file.' })).toBeVisible();
-  const key = { type: 'authorized_user', client_id: 'a', client_secret: 'b', refresh_token: 'c' };
-  await form.getByLabel('Key file').setInputFiles({ name: 'key.json', mimeType: 'application/json', buffer: Buffer.from(JSON.stringify(key)) });
-  await expect(form.getByLabel('Key file')).toHaveAttribute('aria-invalid', 'false');
-  await save(form);
-  await expect(form).toContainText('A key is stored.');
-  expect((await read(request, '/mail/server')).server.oauth.provider).toBe('google');
-});
+    await form.getByLabel('Sign-in').selectOption('Google');
+    await fill(form, { Host: 'mail.example.invalid', 'Token URL': 'https://login.example.invalid/token' });
+    await press(form, 'Save');
+    await expect(form.getByRole('alert').filter({ hasText: 'Choose the key file.' })).toBeVisible();
+    const key = { type: 'authorized_user', client_id: 'a', client_secret: 'b', refresh_token: 'c' };
+    await form
+      .getByLabel('Key file')
+      .setInputFiles({
+        name: 'key.json',
+        mimeType: 'application/json',
+        buffer: Buffer.from(JSON.stringify(key)),
+      });
+    await expect(form.getByLabel('Key file')).toHaveAttribute('aria-invalid', 'false');
+    await save(form);
+    await expect(form).toContainText('A key is stored.');
+    expect((await read(request, '/mail/server')).server.oauth.provider).toBe('google');
+  },
+);
 
-test('reports and the form of the webhook are chosen, and a mail is read before it is sent', async ({ watch, request }) => {
+test('reports and the form of the webhook are chosen, and a mail is read before it is sent', async ({
+  watch,
+  request,
+}) => {
   const page = await watch.open(EMPTY, { timezoneId: 'Europe/Berlin' });
-  await page.route('**/api/v1/settings/firewall', (route) => route.fulfill({ json: { webhook: 'https://chat.example.invalid/in' } }));
-  await page.route('**/api/v1/webhook/test', (route) => route.fulfill({ json: { accepted: true, to: 'the webhook', host: 'zagreb', error: null, dialogue: [] } }));
+  await page.route('**/api/v1/settings/firewall', (route) =>
+    route.fulfill({ json: { webhook: 'https://chat.example.invalid/in' } }),
+  );
+  await page.route('**/api/v1/webhook/test', (route) =>
+    route.fulfill({ json: { accepted: true, to: 'the webhook', host: 'zagreb', error: null, dialogue: [] } }),
+  );
   await page.goto(`${PAGE}?part=reports`);
   const form = page.getByRole('form', { name: 'Reports' });
   const { origin } = new URL(page.url());
@@ -99,7 +147,14 @@ test('reports and the form of the webhook are chosen, and a mail is read before 
   await press(page, 'Send a test');
   await expect(page.getByText('The webhook accepted the message from zagreb.')).toBeVisible();
   const recipients = ['ana@example.com', 'noc@example.com'];
-  expect(await read(request, '/notifications')).toMatchObject({ recipients, each_attack: false, daily_at: '06:30', time_zone: 'Europe/Berlin', console_url: origin, webhook_form: 'discord' });
+  expect(await read(request, '/notifications')).toMatchObject({
+    recipients,
+    each_attack: false,
+    daily_at: '06:30',
+    time_zone: 'Europe/Berlin',
+    console_url: origin,
+    webhook_form: 'discord',
+  });
 
   await page.getByRole('link', { name: 'Preview' }).click();
   await page.getByRole('combobox', { name: 'Mail' }).selectOption('daily-summary');
@@ -110,11 +165,26 @@ test('reports and the form of the webhook are chosen, and a mail is read before 
 test('the dashboard leads to a failed mail, which is read and retried', async ({ watch }) => {
   const page = await watch.open(EMPTY, { reducedMotion: 'reduce' });
   const now = new Date().toISOString();
-  const failed = { id: 7, channel: 'mail', kind: 'attack', to: 'ana@example.com', state: 'failed', queued_at: now, attempts: 1, host: null, next_attempt_at: null, ended_at: now, error: HOSTILE, log_index: 1 };
+  const failed = {
+    id: 7,
+    channel: 'mail',
+    kind: 'attack',
+    to: 'ana@example.com',
+    state: 'failed',
+    queued_at: now,
+    attempts: 1,
+    host: null,
+    next_attempt_at: null,
+    ended_at: now,
+    error: HOSTILE,
+    log_index: 1,
+  };
   const idle = { waiting: 0, failed: 0, error: null };
   let outbox = { items: [failed], total: 1, mail: { ...idle, failed: 1 }, webhook: idle, as_of: 1 };
   await page.route(/\/api\/v1\/outbox\?/, (route) => route.fulfill({ json: outbox }));
-  await page.route('**/api/v1/outbox/7', (route) => route.fulfill({ json: { subject: 'An attack', text: 'User agent: <b>sipsak</b>', html: '' } }));
+  await page.route('**/api/v1/outbox/7', (route) =>
+    route.fulfill({ json: { subject: 'An attack', text: 'User agent: <b>sipsak</b>', html: '' } }),
+  );
   await page.route('**/api/v1/outbox/retry', (route) => {
     outbox = { ...outbox, items: [{ ...failed, state: 'sent' }], mail: idle };
     return route.fulfill({ json: { log_index: 1 } });
@@ -137,11 +207,19 @@ test('the link of a new user stays in sight when it cannot be mailed', EXTRA, as
   const page = await watch.open(EMPTY);
   const link = { path: '/set-password#secret', expires_at: new Date().toISOString() };
   const mailed: unknown[] = [];
-  await page.route('**/api/v1/notifications', (route) => route.fulfill({ json: { ...found, has_mail_server: true } }));
-  await page.route('**/api/v1/users', (route) => route.fulfill({ json: { user: { id: '9', email: 'eve@example.com', status: 'active' }, link } }));
+  await page.route('**/api/v1/notifications', (route) =>
+    route.fulfill({ json: { ...found, has_mail_server: true } }),
+  );
+  await page.route('**/api/v1/users', (route) =>
+    route.fulfill({ json: { user: { id: '9', email: 'eve@example.com', status: 'active' }, link } }),
+  );
   await page.route('**/api/v1/users/9/login-mail', (route) => {
     const isFirst = mailed.push(route.request().postDataJSON()) === 1;
-    return route.fulfill(isFirst ? { status: 409, json: { code: 'no_mail_server', detail: 'the cluster has no mail server' } } : { json: { log_index: 1 } });
+    return route.fulfill(
+      isFirst
+        ? { status: 409, json: { code: 'no_mail_server', detail: 'the cluster has no mail server' } }
+        : { json: { log_index: 1 } },
+    );
   });
   await page.goto('/users?add=viewer');
   const dialog = page.getByRole('dialog');
@@ -158,23 +236,31 @@ test('the link of a new user stays in sight when it cannot be mailed', EXTRA, as
 test('the link in a summary shows its day after signing in', EXTRA, async ({ watch, request }) => {
   watch.expectError(/status of 401/);
   const day = '/attacks?since=2026-12-24T00:00:00%2B01:00&until=2026-12-25T00:00:00%2B01:00';
-  const page = await watch.open(day, { storageState: { cookies: [], origins: [] }, timezoneId: 'Europe/Berlin' });
+  const page = await watch.open(day, {
+    storageState: { cookies: [], origins: [] },
+    timezoneId: 'Europe/Berlin',
+  });
   await fill(page, { Password: 'any' });
   // The shared session stands in for a new one, which would use up a one-time password.
   const session = await read(request, '/session');
   await page.context().addCookies(JSON.parse(readFileSync(SESSION_FILE, 'utf8')).cookies);
   await page.route('**/api/v1/session', (route) => route.fulfill({ json: session }));
-  const asked = page.waitForResponse(/\/api\/v1\/attacks\?.*since=2026-12-24T00%3A00%3A00%2B01%3A00&until=2026-12-25T00/);
+  const asked = page.waitForResponse(
+    /\/api\/v1\/attacks\?.*since=2026-12-24T00%3A00%3A00%2B01%3A00&until=2026-12-25T00/,
+  );
   await press(page, 'Sign in');
   expect((await asked).status()).toBe(200);
   await expect(page.getByLabel('From', { exact: true })).toHaveValue('2026-12-24T00:00');
 });
 
-const press = (within: Page | Locator, name: string) => within.getByRole('button', { name, exact: true }).click();
-const read = async (request: APIRequestContext, path: string) => (await get(request, `/api/v1${path}`)).json();
+const press = (within: Page | Locator, name: string) =>
+  within.getByRole('button', { name, exact: true }).click();
+const read = async (request: APIRequestContext, path: string) =>
+  (await get(request, `/api/v1${path}`)).json();
 
 async function fill(within: Page | Locator, fields: Record<string, string>): Promise<void> {
-  for (const [label, text] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(text);
+  for (const [label, text] of Object.entries(fields))
+    await within.getByLabel(label, { exact: true }).fill(text);
 }
 
 async function save(form: Locator): Promise<void> {

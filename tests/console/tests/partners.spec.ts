@@ -6,8 +6,25 @@ test('a partner is found, and removed after a question', async ({ watch }) => {
   const page = await watch.open('/blocks', { colorScheme: 'light', reducedMotion: 'reduce' });
   // Only a sensor can give standing, so the test answers for the host.
   const [since, until] = [new Date().toISOString(), new Date(Date.now() + 30 * 86_400_000).toISOString()];
-  const common = { customer: null, accounts: 0, shared_port: null, trunk: false, partner: false, removed_by: null, why: '', since, until };
-  const phones = { ...common, source: '198.51.100.90', system: '192.0.2.10', system_name: 'Reception', accounts: 8, shared_port: 5060 };
+  const common = {
+    customer: null,
+    accounts: 0,
+    shared_port: null,
+    trunk: false,
+    partner: false,
+    removed_by: null,
+    why: '',
+    since,
+    until,
+  };
+  const phones = {
+    ...common,
+    source: '198.51.100.90',
+    system: '192.0.2.10',
+    system_name: 'Reception',
+    accounts: 8,
+    shared_port: 5060,
+  };
   let carrier: object = { ...phones, source: '198.51.100.91', accounts: 0, shared_port: null, partner: true };
   await page.route('**/api/v1/partners?*', (route) => {
     const items = route.request().url().includes('q=198.51.100.91') ? [carrier] : [phones, carrier];
@@ -19,7 +36,9 @@ test('a partner is found, and removed after a question', async ({ watch }) => {
   });
 
   await openTab(page, 'Blocks and lists', 'Partners');
-  await expect(rowOf(page, '198.51.100.90')).toContainText('8 or more accounts work from it, several from port 5060');
+  await expect(rowOf(page, '198.51.100.90')).toContainText(
+    '8 or more accounts work from it, several from port 5060',
+  );
   await checkLooks(page, 'partners');
   await page.getByPlaceholder('Address, telephone system or customer').fill('198.51.100.91');
   await expect(rowOf(page, '198.51.100.90')).toBeHidden();

@@ -4,7 +4,9 @@ import { openTab } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
 
-test('the page shows how far the host has read its log, and then the alerts of that time', async ({ watch }) => {
+test('the page shows how far the host has read its log, and then the alerts of that time', async ({
+  watch,
+}) => {
   const page = await watch.open('/account');
   const { as_of: at } = await read(page, '/summary');
   let isRead = false;
@@ -25,11 +27,16 @@ test('the page shows how far the host has read its log, and then the alerts of t
 test('users and tokens have a past, and the sessions say that they have none', EXTRA, async ({ watch }) => {
   const page = await watch.open('/account');
   const { as_of: at } = await read(page, '/summary');
-  const asked = ['users', 'tokens'].map((list) => page.waitForResponse((answer) => answer.url().includes(`/${list}?at=${at}`) && answer.ok()));
+  const asked = ['users', 'tokens'].map((list) =>
+    page.waitForResponse((answer) => answer.url().includes(`/${list}?at=${at}`) && answer.ok()),
+  );
   await page.goto(`/users?at=${at}`);
   const banner = page.getByRole('region', { name: 'You are looking at the past' });
   await expect(banner.getByLabel('Moment')).toBeVisible();
-  await expect(page.getByRole('button', { name: 'Add a user' })).toHaveAttribute('title', 'Nothing can be changed in the past');
+  await expect(page.getByRole('button', { name: 'Add a user' })).toHaveAttribute(
+    'title',
+    'Nothing can be changed in the past',
+  );
   await checkLooks(page, 'past-users');
   await openTab(page, 'Users and access', 'API tokens');
   await Promise.all(asked);

@@ -54,7 +54,9 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   // Other browsers invite while the version is 0.
   expect((await read(page, '/settings/firewall')).version).toBeGreaterThan(0);
   await expect(page.getByRole('link', { name: 'Test the protection' })).toBeVisible();
-  await write(page, 'POST', '/lists/allow/remove', { items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }] });
+  await write(page, 'POST', '/lists/allow/remove', {
+    items: [{ network: '192.0.2.77' }, { network: '192.0.2.78' }],
+  });
   await page.getByRole('link', { name: 'To the dashboard' }).click();
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
 });
@@ -64,7 +66,9 @@ test('on a phone the first run fits, and one tap skips it', EXTRA, async ({ watc
   await page.route('**/api/v1/setup', (route) => route.fulfill({ json: FOUND }));
   await page.goto('/setup?step=devices');
   await expect(page.getByText('Step 2 of 8')).toBeVisible();
-  expect(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)).toBe(0);
+  expect(
+    await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
+  ).toBe(0);
   await page.getByRole('link', { name: 'Skip, keep the settings' }).click();
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeVisible();
 });

@@ -18,11 +18,19 @@ let asAna: BrowserContextOptions = {};
 
 test.describe.configure({ mode: 'serial' });
 
-test('a one-time password leads to the first administrator, who signs in with the keyboard', async ({ watch }) => {
+test('a one-time password leads to the first administrator, who signs in with the keyboard', async ({
+  watch,
+}) => {
   watch.expectError(/status of 401/);
   const page = await watch.open('/');
   await link(page, 'Add the first administrator').click();
-  await fill(dialog(page), { 'E-mail': ANA, 'First name': 'Ana', 'Last name': '<b>Marić</b>', 'New password': PASSWORD, 'Repeat the password': 'another' });
+  await fill(dialog(page), {
+    'E-mail': ANA,
+    'First name': 'Ana',
+    'Last name': '<b>Marić</b>',
+    'New password': PASSWORD,
+    'Repeat the password': 'another',
+  });
   await press(page, 'Add');
   await expect(page.getByRole('alert')).toHaveText('The two passwords differ.');
   await expect(page.getByLabel('Repeat the password')).toBeFocused();
@@ -83,7 +91,10 @@ test('a colleague is invited to one partition, and sees nothing outside it', asy
   await expect(ben.getByRole('alert')).toContainText('used or expired');
 });
 
-test('a script gets a read-only token for a week, even if an answer is lost; ten is the limit', async ({ watch, request }) => {
+test('a script gets a read-only token for a week, even if an answer is lost; ten is the limit', async ({
+  watch,
+  request,
+}) => {
   watch.expectError(/ERR_FAILED|status of 409/);
   const page = await watch.open('/account/tokens', asAna);
   const own = page.getByRole('region', { name: 'Your tokens' });
@@ -93,7 +104,9 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   await page.getByLabel('Read-only').check();
   await page.getByLabel('Expires').selectOption({ label: 'after 7 days' });
   await picture(page, 'token-form');
-  await page.route('**/me/tokens', (route) => (route.request().method() === 'POST' ? forward(route).then(() => route.abort()) : route.continue()));
+  await page.route('**/me/tokens', (route) =>
+    route.request().method() === 'POST' ? forward(route).then(() => route.abort()) : route.continue(),
+  );
   await press(page, 'Create');
   await expect(page.getByRole('alert')).toHaveText('This host does not answer.');
   await page.unrouteAll({ behavior: 'wait' });
@@ -106,7 +119,8 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   expect((Date.parse(token.expires_at) - Date.parse(token.created_at)) / 86_400_000).toBeCloseTo(7);
   await checkLooks(page, 'tokens');
 
-  for (let more = 2; more <= 10; more += 1) await write(page, 'POST', '/me/tokens', { name: `script ${more}` });
+  for (let more = 2; more <= 10; more += 1)
+    await write(page, 'POST', '/me/tokens', { name: `script ${more}` });
   await page.reload();
   await expect(own).toContainText('10 of 10');
   await expect(button(page, 'Create a token')).toBeDisabled();
@@ -161,12 +175,18 @@ test('a role can require a second factor, whose step names the e-mail address', 
   const page = await watch.open('/roles', asAna);
   await press(page, 'Add a role');
   await fill(page, { Name: 'helpdesk' });
-  for (const label of ['See attacks', 'Block and unblock', 'Requires a second factor']) await page.getByLabel(label).check();
+  for (const label of ['See attacks', 'Block and unblock', 'Requires a second factor'])
+    await page.getByLabel(label).check();
   await picture(page, 'role-form');
   await press(page, 'Add');
   await expect(rowOf(page, 'helpdesk')).toContainText('Block and unblock addresses');
   await checkLooks(page, 'roles');
-  await write(page, 'POST', '/users', { email: DAN, role: 'helpdesk', partitions: ['system'], password: PASSWORD });
+  await write(page, 'POST', '/users', {
+    email: DAN,
+    role: 'helpdesk',
+    partitions: ['system'],
+    password: PASSWORD,
+  });
 
   watch.expectError(/status of 422/);
   const dan = await openAs(watch, DAN, '/blocks');
@@ -190,7 +210,11 @@ test('a role can require a second factor, whose step names the e-mail address', 
   await checkLooks(dan, 'sign-in-code');
   await fill(dan, { Code: codeOf(seed, 1) });
   await press(dan, 'Change the password');
-  await fill(dan, { 'Current password': PASSWORD, 'New password': `${PASSWORD}!`, 'Repeat the password': `${PASSWORD}!` });
+  await fill(dan, {
+    'Current password': PASSWORD,
+    'New password': `${PASSWORD}!`,
+    'Repeat the password': `${PASSWORD}!`,
+  });
   await press(dan, 'Save');
   await expect(dan.getByText('Your password is changed.')).toBeVisible();
   await signInAgain(dan, DAN, `${PASSWORD}!`);
@@ -205,9 +229,14 @@ test('a role can require a second factor, whose step names the e-mail address', 
   await expect(page.getByText('off', { exact: true })).toBeVisible();
 });
 
-test('rights are explained and changed, and all is taken back from a user who left', async ({ watch, request }) => {
+test('rights are explained and changed, and all is taken back from a user who left', async ({
+  watch,
+  request,
+}) => {
   const page = await watch.open('/users', asAna);
-  const headers = { authorization: `Bearer ${(await write(page, 'POST', `/users/${CLEO}/tokens`, { name: 'reports' })).token}` };
+  const headers = {
+    authorization: `Bearer ${(await write(page, 'POST', `/users/${CLEO}/tokens`, { name: 'reports' })).token}`,
+  };
   const cleo = await openAs(watch, CLEO, '/account');
   await expect(heading(cleo)).toHaveText('Your account');
   await link(page, CLEO).click();
@@ -231,7 +260,10 @@ test('rights are explained and changed, and all is taken back from a user who le
   await expect(rowOf(page, CLEO)).toBeHidden();
 
   await page.goto(`/audit?q=${CLEO}&user=${ANA}`);
-  await page.getByRole('button', { name: /^Details of the record/ }).nth(1).click();
+  await page
+    .getByRole('button', { name: /^Details of the record/ })
+    .nth(1)
+    .click();
   await expect(page.getByRole('table', { name: 'Changes' })).toContainText(/status\s*active\s*suspended/);
   await checkLooks(page, 'audit');
   await expect(cleo.getByText('Your session has ended.')).toBeVisible();
@@ -244,7 +276,8 @@ const button = (within: Page | Locator, name: string) => within.getByRole('butto
 const press = (within: Page | Locator, name: string) => button(within, name).click();
 
 async function fill(within: Page | Locator, fields: Record<string, string>): Promise<void> {
-  for (const [label, text] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(text);
+  for (const [label, text] of Object.entries(fields))
+    await within.getByLabel(label, { exact: true }).fill(text);
 }
 
 /** Reads what is shown once, and closes it. */

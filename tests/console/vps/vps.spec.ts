@@ -54,7 +54,9 @@ test('a clone gets the next free address and its choice about backups', async ({
   await dialog(page).getByLabel('Exclude from backup').selectOption('Always');
   await submit(page, 'Clone');
   await expect(servers(page).filter({ hasText: 'pbx2' })).toContainText(free);
-  await expect(page.getByRole('table', { name: 'Tasks' }).getByRole('row', { name: /^Clone pbx2/ })).toContainText('Completed');
+  await expect(
+    page.getByRole('table', { name: 'Tasks' }).getByRole('row', { name: /^Clone pbx2/ }),
+  ).toContainText('Completed');
   expect(await read(page, '/vps/pbx2')).toMatchObject({ address: free, exclude_from_backup: 'always' });
 });
 
@@ -76,7 +78,9 @@ test('a MAC conflict names the other server', async ({ watch }) => {
   await expect(page.getByRole('definition').filter({ hasText: generated })).toBeVisible();
 });
 
-test('the edit dialog shows the pool of a server and its sizes; its processors and addresses can be changed', async ({ watch }) => {
+test('the edit dialog shows the pool of a server and its sizes; its processors and addresses can be changed', async ({
+  watch,
+}) => {
   const page = await watch.open('/vps/pbx1');
   const { pool, address: primary } = await read(page, '/vps/pbx1');
   await press(page, 'Edit pbx1');
@@ -99,7 +103,10 @@ test('the edit dialog shows the pool of a server and its sizes; its processors a
   await press(page, 'Remove 10.77.0.202');
   await expect(dialog(page)).toContainText('Phones that use 10.77.0.202 lose');
   await submit(page, 'Remove');
-  await expect(page.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader')).toHaveText([`${primary} primary`, '10.77.0.203']);
+  await expect(page.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader')).toHaveText([
+    `${primary} primary`,
+    '10.77.0.203',
+  ]);
 });
 
 test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {
@@ -115,12 +122,19 @@ test('a server keeps its row in the list through a rename and a move', async ({ 
   await choose(page, 'Move', 'office');
   await dialog(page).getByLabel('To host').selectOption('host2');
   await submit(page, 'Move');
-  await expect(servers(page)).toContainText([/pbx1.*10\.77\.0\..*and 1 more.*Running.*host1/s, /office.*10\.77\.0\..*host2/s]);
+  await expect(servers(page)).toContainText([
+    /pbx1.*10\.77\.0\..*and 1 more.*Running.*host1/s,
+    /office.*10\.77\.0\..*host2/s,
+  ]);
   await expect(servers(page)).toHaveCount(2);
-  expect(await row?.evaluate((element) => element.isConnected && element.textContent)).toMatch(/office.*host2/s);
+  expect(await row?.evaluate((element) => element.isConnected && element.textContent)).toMatch(
+    /office.*host2/s,
+  );
 });
 
-test('the search finds a customer, whose ticked servers are stopped and started together', async ({ watch }) => {
+test('the search finds a customer, whose ticked servers are stopped and started together', async ({
+  watch,
+}) => {
   const page = await watch.open('/');
   await write(page, 'PATCH', '/vps/office', { grace_seconds: 1 });
   await loaded(page);
@@ -140,24 +154,35 @@ test('the search finds a customer, whose ticked servers are stopped and started 
   await expect(row).toContainText('Running');
 });
 
-test('a server without SIP says why its phones are unknown, and can get another check', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps/office');
-  await expect(page.getByRole('region', { name: 'Service' })).toContainText(/Running\.\s+Phones and calls are unknown\..*has not spoken SIP/s);
-  await loaded(page);
-  await checkLooks(page, 'overview');
-  await press(page, 'Change the check');
-  await dialog(page).getByLabel('Check', { exact: true }).selectOption('A command inside');
-  await press(page, 'Save');
-  await expect(dialog(page).getByRole('alert')).toHaveText('Enter a command.');
-  await dialog(page).getByLabel('Command').fill('true');
-  await dialog(page).getByLabel('Restart it when it stays silent').check();
-  await submit(page, 'Save');
-  await expect(page.getByRole('definition')).toContainText(['Command: true', 'Alert and restart']);
-  expect(await read(page, '/vps/office')).toMatchObject({ check: 'command:true', restart_when_silent: true });
-  await write(page, 'PATCH', '/vps/office', { check: 'auto', restart_when_silent: false });
-});
+test(
+  'a server without SIP says why its phones are unknown, and can get another check',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps/office');
+    await expect(page.getByRole('region', { name: 'Service' })).toContainText(
+      /Running\.\s+Phones and calls are unknown\..*has not spoken SIP/s,
+    );
+    await loaded(page);
+    await checkLooks(page, 'overview');
+    await press(page, 'Change the check');
+    await dialog(page).getByLabel('Check', { exact: true }).selectOption('A command inside');
+    await press(page, 'Save');
+    await expect(dialog(page).getByRole('alert')).toHaveText('Enter a command.');
+    await dialog(page).getByLabel('Command').fill('true');
+    await dialog(page).getByLabel('Restart it when it stays silent').check();
+    await submit(page, 'Save');
+    await expect(page.getByRole('definition')).toContainText(['Command: true', 'Alert and restart']);
+    expect(await read(page, '/vps/office')).toMatchObject({
+      check: 'command:true',
+      restart_when_silent: true,
+    });
+    await write(page, 'PATCH', '/vps/office', { check: 'auto', restart_when_silent: false });
+  },
+);
 
-test('a job is measured before it is added, and the panel of its run warns of a low rate', async ({ watch }) => {
+test('a job is measured before it is added, and the panel of its run warns of a low rate', async ({
+  watch,
+}) => {
   const page = await watch.open('/replication', { timezoneId: 'Europe/Berlin' });
   await press(page, 'Add a replication job');
   await dialog(page).getByLabel('Name').fill('offsite');
@@ -171,7 +196,9 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await dialog(page).getByLabel('Initial replication').fill(at);
   await dialog(page).getByLabel('Time zone').fill('UTC');
   await press(page, 'Measure the link');
-  await expect(dialog(page).getByRole('status')).toContainText(/The link from host1 to host2 carries .*The first copy has/s);
+  await expect(dialog(page).getByRole('status')).toContainText(
+    /The link from host1 to host2 carries .*The first copy has/s,
+  );
   await submit(page, 'Add');
   await expect(page.getByRole('table', { name: 'Jobs' })).toContainText(`from ${at} UTC`);
 
@@ -186,7 +213,9 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(panel).toContainText((await read(page, '/schedules/offsite')).last_run.id);
   // The job also copies the server that has moved to its target, back to that server's former host.
   const copy = panel.getByRole('listitem').filter({ hasText: 'pbx1' });
-  await expect(copy).toHaveText([/pbx1\s+FULL.*Completed.*10\.77\.0\.\d+, 10\.77\.0\.203.*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s]);
+  await expect(copy).toHaveText([
+    /pbx1\s+FULL.*Completed.*10\.77\.0\.\d+, 10\.77\.0\.203.*Memory.*Template.*Data transferred.*Transfer rate.*Duration.*Low transfer rate\./s,
+  ]);
   await checkLooks(page, 'run');
   await submit(page, 'Close');
 
@@ -195,10 +224,17 @@ test('a job is measured before it is added, and the panel of its run warns of a 
   await expect(copy).toHaveText([/pbx1\s+INCR/]);
 });
 
-test('the list of backups follows the chosen dataset, even if an earlier answer comes late', async ({ watch }) => {
+test('the list of backups follows the chosen dataset, even if an earlier answer comes late', async ({
+  watch,
+}) => {
   const page = await watch.open('/backups');
   for (const name of ['full', 'empty']) await write(page, 'POST', '/datasets', { name, host: 'host1' });
-  await write(page, 'POST', '/schedules', { name: 'nightly', dataset: 'full', every_minutes: 1440, enabled: false });
+  await write(page, 'POST', '/schedules', {
+    name: 'nightly',
+    dataset: 'full',
+    every_minutes: 1440,
+    enabled: false,
+  });
   await write(page, 'POST', '/schedules/nightly/runs', {});
   await expect.poll(async () => (await read(page, '/schedules/nightly')).last_run?.state).toBe('completed');
   await page.goto('/backups?dataset=full');
@@ -229,7 +265,9 @@ test('the list of backups follows the chosen dataset, even if an earlier answer 
   expect(await list.getByRole('row').count()).toBe(0);
 });
 
-test('the past shows a server and a run as they were, without live data and without actions', async ({ watch }) => {
+test('the past shows a server and a run as they were, without live data and without actions', async ({
+  watch,
+}) => {
   const page = await watch.open('/vps');
   const { as_of: before } = await read(page, '/vps');
   await write(page, 'PATCH', '/vps/office', { name: 'renamed' });
@@ -254,10 +292,14 @@ test('a server that has lost its jobs needs attention', async ({ watch }) => {
   await checkLooks(page, 'unprotected');
 });
 
-test('a file that is changed in the terminal comes back from a snapshot, by a download and by a rollback', async ({ watch }) => {
+test('a file that is changed in the terminal comes back from a snapshot, by a download and by a rollback', async ({
+  watch,
+}) => {
   const page = await watch.open('/vps/pbx1?part=snapshots');
   await press(page, 'Upload a file');
-  await dialog(page).getByLabel('File', { exact: true }).setInputFiles({ name: 'dialplan', mimeType: 'text/plain', buffer: Buffer.from('it works') });
+  await dialog(page)
+    .getByLabel('File', { exact: true })
+    .setInputFiles({ name: 'dialplan', mimeType: 'text/plain', buffer: Buffer.from('it works') });
   await dialog(page).getByLabel('Path in the server').fill('/etc/');
   await submit(page, 'Upload');
   await press(page, 'Take a snapshot');
@@ -268,7 +310,11 @@ test('a file that is changed in the terminal comes back from a snapshot, by a do
 
   await page.getByRole('link', { name: 'Terminal' }).click();
   // xterm.js sets a 24-bit colour through an inline style, and all else through style elements.
-  await runInTerminal(page, String.raw`echo broken > /etc/dialplan; printf '\033[38;2;255;200;0m<b>%s\033[0m\n' $(cat /etc/dialplan)`, '<b>broken');
+  await runInTerminal(
+    page,
+    String.raw`echo broken > /etc/dialplan; printf '\033[38;2;255;200;0m<b>%s\033[0m\n' $(cat /etc/dialplan)`,
+    '<b>broken',
+  );
   await expect(page.locator('.xterm-rows').getByText('<b>broken')).toHaveCSS('color', 'rgb(255, 200, 0)');
   await expect(page.locator('.xterm-rows')).toHaveCSS('font-size', '13px');
   await page.keyboard.type('exit 3\n');
@@ -293,111 +339,148 @@ test('a file that is changed in the terminal comes back from a snapshot, by a do
   await checkLooks(page, 'output');
 });
 
-test('the terminal follows the window, gives a guest no link, and lets the keyboard leave', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps/pbx1?part=terminal');
-  await runInTerminal(page, String.raw`printf '\033]8;;https://example.com\007%s\033]8;;\007\n' $((1111 * 3))`, '3333');
-  // A link would open a dialog of the browser, which fails the test.
-  await page.locator('.xterm-rows').getByText('3333').click({ force: true, position: { x: 10, y: 8 } });
-  await page.setViewportSize({ width: 800, height: 600 });
-  const rows = page.locator('.xterm-rows > div');
-  await expect.poll(() => rows.count()).toBeLessThan(24);
-  await runInTerminal(page, 'echo size $(stty size)', `size ${await rows.count()} `);
-  await page.keyboard.press('Shift+Tab');
-  await expect(page.getByLabel('Screen reader mode')).toBeFocused();
-});
+test(
+  'the terminal follows the window, gives a guest no link, and lets the keyboard leave',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps/pbx1?part=terminal');
+    await runInTerminal(
+      page,
+      String.raw`printf '\033]8;;https://example.com\007%s\033]8;;\007\n' $((1111 * 3))`,
+      '3333',
+    );
+    // A link would open a dialog of the browser, which fails the test.
+    await page
+      .locator('.xterm-rows')
+      .getByText('3333')
+      .click({ force: true, position: { x: 10, y: 8 } });
+    await page.setViewportSize({ width: 800, height: 600 });
+    const rows = page.locator('.xterm-rows > div');
+    await expect.poll(() => rows.count()).toBeLessThan(24);
+    await runInTerminal(page, 'echo size $(stty size)', `size ${await rows.count()} `);
+    await page.keyboard.press('Shift+Tab');
+    await expect(page.getByLabel('Screen reader mode')).toBeFocused();
+  },
+);
 
-test('a restart ends the shell; a backup gives one file, and replaces the state of its server', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps/pbx1?part=terminal');
-  await write(page, 'PATCH', '/vps/pbx1', { grace_seconds: 2 });
-  await runInTerminal(page, 'cat /etc/dialplan', 'it works');
-  await press(page, 'Restart pbx1');
-  await submit(page, 'Restart');
-  await expect(page.getByText('Restart pbx1: completed.')).toBeVisible();
-  await expect(page.getByRole('button', { name: 'Reconnect' })).toBeVisible();
-  await picture(page, 'terminal-ended');
+test(
+  'a restart ends the shell; a backup gives one file, and replaces the state of its server',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps/pbx1?part=terminal');
+    await write(page, 'PATCH', '/vps/pbx1', { grace_seconds: 2 });
+    await runInTerminal(page, 'cat /etc/dialplan', 'it works');
+    await press(page, 'Restart pbx1');
+    await submit(page, 'Restart');
+    await expect(page.getByText('Restart pbx1: completed.')).toBeVisible();
+    await expect(page.getByRole('button', { name: 'Reconnect' })).toBeVisible();
+    await picture(page, 'terminal-ended');
 
-  await page.getByRole('link', { name: 'Recovery and backups' }).click();
-  const backups = page.getByRole('table', { name: 'Backups' });
-  await backups.getByRole('button', { name: /^More about/ }).click();
-  await backups.getByRole('button', { name: /^Download a file/ }).click();
-  expect(readFileSync(await (await download(page, '/etc/passwd')).path(), 'utf8')).toMatch(/^root:/);
-  await backups.getByRole('button', { name: /^Restore/ }).click();
-  await dialog(page).getByLabel('Restore as').selectOption('The state of pbx1 itself');
-  await checkLooks(page, 'replace-form');
-  await submit(page, 'Replace its state');
-  await expect(page.getByText('Roll back pbx1: completed.')).toBeVisible();
-  await page.getByRole('link', { name: 'Terminal' }).click();
-  await press(page, 'Reconnect');
-  await runInTerminal(page, 'cat /etc/dialplan', 'No such file');
+    await page.getByRole('link', { name: 'Recovery and backups' }).click();
+    const backups = page.getByRole('table', { name: 'Backups' });
+    await backups.getByRole('button', { name: /^More about/ }).click();
+    await backups.getByRole('button', { name: /^Download a file/ }).click();
+    expect(readFileSync(await (await download(page, '/etc/passwd')).path(), 'utf8')).toMatch(/^root:/);
+    await backups.getByRole('button', { name: /^Restore/ }).click();
+    await dialog(page).getByLabel('Restore as').selectOption('The state of pbx1 itself');
+    await checkLooks(page, 'replace-form');
+    await submit(page, 'Replace its state');
+    await expect(page.getByText('Roll back pbx1: completed.')).toBeVisible();
+    await page.getByRole('link', { name: 'Terminal' }).click();
+    await press(page, 'Reconnect');
+    await runInTerminal(page, 'cat /etc/dialplan', 'No such file');
 
-  await page.getByRole('link', { name: 'Files and snapshots' }).click();
-  await press(page, 'Remove before-rollback-1');
-  await submit(page, 'Remove');
-  await expect(page.getByRole('table', { name: 'Snapshots' }).getByRole('rowheader')).toHaveText(['before-rollback-2', 'good']);
-});
+    await page.getByRole('link', { name: 'Files and snapshots' }).click();
+    await press(page, 'Remove before-rollback-1');
+    await submit(page, 'Remove');
+    await expect(page.getByRole('table', { name: 'Snapshots' }).getByRole('rowheader')).toHaveText([
+      'before-rollback-2',
+      'good',
+    ]);
+  },
+);
 
-test('the files of a server become an image, from which another server is made', EXTRA, async ({ watch }, { outputDir }) => {
-  watch.expectError(/status of 404/);
-  const page = await watch.open('/vps/pbx1?part=snapshots');
-  await press(page, 'Download a file: good');
-  await dialog(page).getByLabel('Path in the server').fill('/no/such/file');
-  await press(page, 'Download');
-  await expect(dialog(page).getByRole('alert')).toContainText('/no/such/file');
-  await dialog(page).getByLabel('As a tar archive').check();
-  const archive = `${outputDir}/root.tar`;
-  await (await download(page, '/')).saveAs(archive);
+test(
+  'the files of a server become an image, from which another server is made',
+  EXTRA,
+  async ({ watch }, { outputDir }) => {
+    watch.expectError(/status of 404/);
+    const page = await watch.open('/vps/pbx1?part=snapshots');
+    await press(page, 'Download a file: good');
+    await dialog(page).getByLabel('Path in the server').fill('/no/such/file');
+    await press(page, 'Download');
+    await expect(dialog(page).getByRole('alert')).toContainText('/no/such/file');
+    await dialog(page).getByLabel('As a tar archive').check();
+    const archive = `${outputDir}/root.tar`;
+    await (await download(page, '/')).saveAs(archive);
 
-  await page.getByRole('link', { name: 'Storage and networks' }).click();
-  await press(page, 'Add an image');
-  await dialog(page).getByLabel('Name').fill('own');
-  await dialog(page).getByLabel('Source').fill(archive);
-  await checkLooks(page, 'image-form');
-  await submit(page, 'Add');
-  const images = page.getByRole('table', { name: 'Images' });
-  await expect(images).toContainText(/own.*host1.*no customer/s);
-  await press(page, 'Offer own');
-  await dialog(page).getByLabel('Offer it to all customers').check();
-  await submit(page, 'Save');
-  await expect(images).toContainText('all customers');
-  await press(page, 'Edit LAN');
-  await dialog(page).getByLabel('Name servers').fill('10.77.0.53, 10.77.0.54');
-  await submit(page, 'Save');
-  await expect(page.getByRole('table', { name: 'Networks' })).toContainText('DNS 10.77.0.53, 10.77.0.54');
-  await checkLooks(page, 'images');
+    await page.getByRole('link', { name: 'Storage and networks' }).click();
+    await press(page, 'Add an image');
+    await dialog(page).getByLabel('Name').fill('own');
+    await dialog(page).getByLabel('Source').fill(archive);
+    await checkLooks(page, 'image-form');
+    await submit(page, 'Add');
+    const images = page.getByRole('table', { name: 'Images' });
+    await expect(images).toContainText(/own.*host1.*no customer/s);
+    await press(page, 'Offer own');
+    await dialog(page).getByLabel('Offer it to all customers').check();
+    await submit(page, 'Save');
+    await expect(images).toContainText('all customers');
+    await press(page, 'Edit LAN');
+    await dialog(page).getByLabel('Name servers').fill('10.77.0.53, 10.77.0.54');
+    await submit(page, 'Save');
+    await expect(page.getByRole('table', { name: 'Networks' })).toContainText('DNS 10.77.0.53, 10.77.0.54');
+    await checkLooks(page, 'images');
 
-  await page.getByRole('link', { name: 'Servers', exact: true }).click();
-  await press(page, 'Create a server');
-  await dialog(page).getByLabel('Name').fill('pbx3');
-  await dialog(page).getByLabel('Template').selectOption('own');
-  await dialog(page).getByLabel('Password of root').fill('seven herons');
-  await dialog(page).getByLabel('Time zone').fill('Europe/Berlin');
-  await dialog(page).getByLabel('Start it now').uncheck();
-  await checkLooks(page, 'create-form');
-  await submit(page, 'Create');
-  await expect(servers(page).filter({ hasText: 'pbx3' })).toContainText('Stopped');
-  expect((await read(page, '/vps/pbx3')).time_zone).toBe('Europe/Berlin');
-  await page.goBack();
-  await press(page, 'Remove own');
-  await submit(page, 'Remove');
-  await expect(images).toBeHidden();
-});
+    await page.getByRole('link', { name: 'Servers', exact: true }).click();
+    await press(page, 'Create a server');
+    await dialog(page).getByLabel('Name').fill('pbx3');
+    await dialog(page).getByLabel('Template').selectOption('own');
+    await dialog(page).getByLabel('Password of root').fill('seven herons');
+    await dialog(page).getByLabel('Time zone').fill('Europe/Berlin');
+    await dialog(page).getByLabel('Start it now').uncheck();
+    await checkLooks(page, 'create-form');
+    await submit(page, 'Create');
+    await expect(servers(page).filter({ hasText: 'pbx3' })).toContainText('Stopped');
+    expect((await read(page, '/vps/pbx3')).time_zone).toBe('Europe/Berlin');
+    await page.goBack();
+    await press(page, 'Remove own');
+    await submit(page, 'Remove');
+    await expect(images).toBeHidden();
+  },
+);
 
-test('the accounts of a new telephone system stay in sight until they are confirmed', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps');
-  const { id, address } = await read(page, '/vps/pbx1');
-  // Only a template from Debian's mirror has accounts, so the test answers for the host.
-  const created = { log_index: 1, task: null, vps: id, accounts: [{ number: '101', password: 'first-secret' }, { number: '102', password: 'second-secret' }], echo_number: '600' };
-  await page.route('**/api/v1/vps', (route) => route.fulfill({ status: 202, json: created }));
-  await press(page, 'Create a server');
-  await dialog(page).getByLabel('Name').fill('phones');
-  await press(page, 'Create');
-  const accounts = page.getByRole('dialog', { name: 'SIP accounts of phones' });
-  await expect(accounts).toContainText(`Server: ${address} Account: 101 Password: first-secret Account: 102 Password: second-secret Echo number: 600`);
-  for (let presses = 0; presses < 3; presses += 1) await page.keyboard.press('Escape');
-  await checkLooks(page, 'accounts');
-  await press(page, 'Done');
-  await expect(accounts).toBeHidden();
-});
+test(
+  'the accounts of a new telephone system stay in sight until they are confirmed',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps');
+    const { id, address } = await read(page, '/vps/pbx1');
+    // Only a template from Debian's mirror has accounts, so the test answers for the host.
+    const created = {
+      log_index: 1,
+      task: null,
+      vps: id,
+      accounts: [
+        { number: '101', password: 'first-secret' },
+        { number: '102', password: 'second-secret' },
+      ],
+      echo_number: '600',
+    };
+    await page.route('**/api/v1/vps', (route) => route.fulfill({ status: 202, json: created }));
+    await press(page, 'Create a server');
+    await dialog(page).getByLabel('Name').fill('phones');
+    await press(page, 'Create');
+    const accounts = page.getByRole('dialog', { name: 'SIP accounts of phones' });
+    await expect(accounts).toContainText(
+      `Server: ${address} Account: 101 Password: first-secret Account: 102 Password: second-secret Echo number: 600`,
+    );
+    for (let presses = 0; presses < 3; presses += 1) await page.keyboard.press('Escape');
+    await checkLooks(page, 'accounts');
+    await press(page, 'Done');
+    await expect(accounts).toBeHidden();
+  },
+);
 
 test('a server gets a limit and an allowed address', async ({ watch }) => {
   const page = await watch.open('/vps/pbx1?part=limits');
@@ -408,18 +491,29 @@ test('a server gets a limit and an allowed address', async ({ watch }) => {
   await dialog(page).getByLabel('Allowed addresses').fill('10.77.0.240/29');
   await submit(page, 'Save');
   await expect(page.getByRole('definition')).toContainText(['2,048', '10.77.0.240/29']);
-  expect(await read(page, '/vps/pbx1')).toMatchObject({ processes: 2048, allowed_addresses: ['10.77.0.240/29'] });
+  expect(await read(page, '/vps/pbx1')).toMatchObject({
+    processes: 2048,
+    allowed_addresses: ['10.77.0.240/29'],
+  });
   await checkLooks(page, 'limits');
 });
 
 test('a forged address leads from the dashboard to the button that allows it', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps/pbx1?part=terminal');
-  await runInTerminal(page, 'ip address add 10.77.0.250/32 dev eth0; ping -c 1 -W 1 -I 10.77.0.250 10.77.0.1; echo $((7 * 11))th', '77th');
-  await expect.poll(async () => (await read(page, '/vps/pbx1')).filtered).toContainEqual(expect.objectContaining({ value: '10.77.0.250' }));
+  await runInTerminal(
+    page,
+    'ip address add 10.77.0.250/32 dev eth0; ping -c 1 -W 1 -I 10.77.0.250 10.77.0.1; echo $((7 * 11))th',
+    '77th',
+  );
+  await expect
+    .poll(async () => (await read(page, '/vps/pbx1')).filtered)
+    .toContainEqual(expect.objectContaining({ value: '10.77.0.250' }));
   await page.goto('/');
   await loaded(page);
   // Other alerts may have pushed it into the folded part of the list.
-  const need = page.locator('li').filter({ hasText: 'pbx1 sends packets that the address filter does not allow.' });
+  const need = page
+    .locator('li')
+    .filter({ hasText: 'pbx1 sends packets that the address filter does not allow.' });
   await page.goto((await need.locator('a', { hasText: 'See its filter' }).getAttribute('href')) ?? '');
   const row = page.getByRole('row', { name: /^Packets from the address 10\.77\.0\.250/ });
   await expect(row).toContainText('Dropped');
@@ -430,74 +524,94 @@ test('a forged address leads from the dashboard to the button that allows it', E
   expect((await read(page, '/vps/pbx1')).allowed_addresses).toContain('10.77.0.250');
 });
 
-test('a customer sees the quotas, and is offered nothing that only the provider may do', EXTRA, async ({ watch }) => {
-  watch.expectError(/status of (401|409)/);
-  const page = await watch.open('/vps');
-  const ben = { email: 'ben@example.com', password: 'seven herons on a wire' };
-  await write(page, 'POST', '/partitions', { name: 'acme' });
-  await write(page, 'POST', '/users', { email: 'ana@example.com', role: 'administrator', password: ben.password });
-  await write(page, 'POST', '/users', { ...ben, role: 'partition-admin', partitions: ['acme'] });
-  await page.goto('/partitions');
-  await press(page, 'Quotas of acme');
-  await dialog(page).getByLabel('Servers').fill('1');
-  await checkLooks(page, 'quota-form');
-  await submit(page, 'Save');
+test(
+  'a customer sees the quotas, and is offered nothing that only the provider may do',
+  EXTRA,
+  async ({ watch }) => {
+    watch.expectError(/status of (401|409)/);
+    const page = await watch.open('/vps');
+    const ben = { email: 'ben@example.com', password: 'seven herons on a wire' };
+    await write(page, 'POST', '/partitions', { name: 'acme' });
+    await write(page, 'POST', '/users', {
+      email: 'ana@example.com',
+      role: 'administrator',
+      password: ben.password,
+    });
+    await write(page, 'POST', '/users', { ...ben, role: 'partition-admin', partitions: ['acme'] });
+    await page.goto('/partitions');
+    await press(page, 'Quotas of acme');
+    await dialog(page).getByLabel('Servers').fill('1');
+    await checkLooks(page, 'quota-form');
+    await submit(page, 'Save');
 
-  await page.getByRole('link', { name: 'Servers', exact: true }).click();
-  await press(page, 'Create a server');
-  await dialog(page).getByLabel('Name').fill('shop');
-  await dialog(page).getByLabel('Customer', { exact: true }).selectOption('acme');
-  await dialog(page).getByLabel('Start it now').uncheck();
-  const fold = dialog(page).getByText('Limits and filter');
-  await fold.click();
-  await dialog(page).getByLabel('Bandwidth').fill('fast');
-  await fold.click();
-  await press(page, 'Create');
-  await expect(dialog(page).getByLabel('Bandwidth')).toBeFocused();
-  await dialog(page).getByLabel('Bandwidth').fill('100');
-  await submit(page, 'Create');
-  await expect(servers(page).filter({ hasText: 'shop' })).toContainText('Stopped');
+    await page.getByRole('link', { name: 'Servers', exact: true }).click();
+    await press(page, 'Create a server');
+    await dialog(page).getByLabel('Name').fill('shop');
+    await dialog(page).getByLabel('Customer', { exact: true }).selectOption('acme');
+    await dialog(page).getByLabel('Start it now').uncheck();
+    const fold = dialog(page).getByText('Limits and filter');
+    await fold.click();
+    await dialog(page).getByLabel('Bandwidth').fill('fast');
+    await fold.click();
+    await press(page, 'Create');
+    await expect(dialog(page).getByLabel('Bandwidth')).toBeFocused();
+    await dialog(page).getByLabel('Bandwidth').fill('100');
+    await submit(page, 'Create');
+    await expect(servers(page).filter({ hasText: 'shop' })).toContainText('Stopped');
 
-  const customer = await watch.open('/partitions', { storageState: { cookies: [], origins: [] } });
-  await customer.getByLabel('E-mail').fill(ben.email);
-  await customer.getByLabel('Password', { exact: true }).fill(ben.password);
-  await press(customer, 'Sign in');
-  await expect(customer.getByRole('definition').first()).toHaveText('1 of 1');
-  await expect(customer.getByRole('button', { name: 'Quotas of acme' })).toBeHidden();
-  await checkLooks(customer, 'quotas');
-  await customer.goto('/vps/shop?part=network');
-  await press(customer, 'Add an address');
-  await expect(dialog(customer)).toContainText('only the provider chooses one');
-  await expect(dialog(customer).getByRole('textbox')).toHaveCount(0);
-  await submit(customer, 'Add');
-  await expect(customer.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader')).toHaveCount(2);
-  await expect(customer.getByRole('button', { name: 'Change the MAC address' })).toBeHidden();
-  await customer.getByRole('link', { name: 'Limits and filter' }).click();
-  await press(customer, 'Change the limits');
-  await dialog(customer).getByLabel('Bandwidth').fill('');
-  await press(customer, 'Save');
-  await expect(dialog(customer).getByRole('alert')).toHaveText('Bandwidth: only the provider can allow more than 100 Mbps.');
-  await dialog(customer).getByLabel('Bandwidth').fill('50');
-  await submit(customer, 'Save');
-  await expect(customer.getByRole('button', { name: 'Change the filter' })).toBeHidden();
-  await press(customer, 'Clone shop');
-  await expect(dialog(customer)).toContainText('only the provider chooses one');
-  await press(customer, 'Clone');
-  await expect(dialog(customer).getByRole('alert')).toContainText('Over quota: the quota of acme for servers is 1');
+    const customer = await watch.open('/partitions', { storageState: { cookies: [], origins: [] } });
+    await customer.getByLabel('E-mail').fill(ben.email);
+    await customer.getByLabel('Password', { exact: true }).fill(ben.password);
+    await press(customer, 'Sign in');
+    await expect(customer.getByRole('definition').first()).toHaveText('1 of 1');
+    await expect(customer.getByRole('button', { name: 'Quotas of acme' })).toBeHidden();
+    await checkLooks(customer, 'quotas');
+    await customer.goto('/vps/shop?part=network');
+    await press(customer, 'Add an address');
+    await expect(dialog(customer)).toContainText('only the provider chooses one');
+    await expect(dialog(customer).getByRole('textbox')).toHaveCount(0);
+    await submit(customer, 'Add');
+    await expect(
+      customer.getByRole('table', { name: 'Addresses of eth0' }).getByRole('rowheader'),
+    ).toHaveCount(2);
+    await expect(customer.getByRole('button', { name: 'Change the MAC address' })).toBeHidden();
+    await customer.getByRole('link', { name: 'Limits and filter' }).click();
+    await press(customer, 'Change the limits');
+    await dialog(customer).getByLabel('Bandwidth').fill('');
+    await press(customer, 'Save');
+    await expect(dialog(customer).getByRole('alert')).toHaveText(
+      'Bandwidth: only the provider can allow more than 100 Mbps.',
+    );
+    await dialog(customer).getByLabel('Bandwidth').fill('50');
+    await submit(customer, 'Save');
+    await expect(customer.getByRole('button', { name: 'Change the filter' })).toBeHidden();
+    await press(customer, 'Clone shop');
+    await expect(dialog(customer)).toContainText('only the provider chooses one');
+    await press(customer, 'Clone');
+    await expect(dialog(customer).getByRole('alert')).toContainText(
+      'Over quota: the quota of acme for servers is 1',
+    );
 
-  await page.goto('/partitions');
-  await press(page, 'Quotas of acme');
-  await dialog(page).getByLabel('Servers').fill('');
-  await submit(page, 'Save');
-  await expect(page.getByRole('definition').filter({ hasText: '1 of 100' })).toBeVisible();
-});
+    await page.goto('/partitions');
+    await press(page, 'Quotas of acme');
+    await dialog(page).getByLabel('Servers').fill('');
+    await submit(page, 'Save');
+    await expect(page.getByRole('definition').filter({ hasText: '1 of 100' })).toBeVisible();
+  },
+);
 
 test('a network gets a VLAN, a range for its servers, and neighbours', EXTRA, async ({ watch }) => {
   const page = await watch.open('/vps');
   for (const name of ['bank', 'clinic']) await write(page, 'POST', '/partitions', { name });
   await page.goto('/storage');
   await press(page, 'Add a network');
-  for (const [label, text] of Object.entries({ Name: 'VOICE', Range: '10.78.0.0/24', Bridge: 'br0', VLAN: '20', 'Addresses for servers': '10.78.0.20-10.78.0.99' })) {
+  for (const [label, text] of Object.entries({
+    Name: 'VOICE',
+    Range: '10.78.0.0/24',
+    Bridge: 'br0',
+    VLAN: '20',
+    'Addresses for servers': '10.78.0.20-10.78.0.99',
+  })) {
     await dialog(page).getByLabel(label, { exact: true }).fill(text);
   }
   await dialog(page).getByLabel('Customer', { exact: true }).selectOption('bank');
@@ -514,35 +628,42 @@ test('a network gets a VLAN, a range for its servers, and neighbours', EXTRA, as
   await expect(row).not.toContainText('Gives');
 });
 
-test('a pool is added, grown and removed, and the overbooking decides what a host has left', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps');
-  await page.goto('/storage');
-  await press(page, 'Add a pool: host2');
-  await expect(dialog(page).getByLabel('Location')).toHaveValue('loop');
-  await dialog(page).getByLabel('Name').fill('spare');
-  await dialog(page).getByLabel('Location').selectOption('existing');
-  await dialog(page).getByLabel('Path').fill('/no/such/folder');
-  await press(page, 'Add');
-  await expect(dialog(page).getByRole('alert')).toContainText('The host has no such folder.');
-  await dialog(page).getByLabel('Location').selectOption('loop');
-  await dialog(page).getByLabel('Size').fill('256M');
-  await checkLooks(page, 'pool-form');
-  await submit(page, 'Add');
-  const pool = page.getByRole('table', { name: 'Pools of host2' }).getByRole('row', { name: /^spare/ });
-  await press(page, 'Grow spare on host2');
-  await dialog(page).getByLabel('New size').fill('512M');
-  await submit(page, 'Grow');
-  await expect(page.getByText('spare has grown.')).toBeVisible();
-  await expect(pool).toContainText(/free of [3-5]\d\d[.\d]*\sMiB/);
-  await press(page, 'Remove spare on host2');
-  await submit(page, 'Remove');
-  await expect(pool).toBeHidden();
+test(
+  'a pool is added, grown and removed, and the overbooking decides what a host has left',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps');
+    await page.goto('/storage');
+    await press(page, 'Add a pool: host2');
+    await expect(dialog(page).getByLabel('Location')).toHaveValue('loop');
+    await dialog(page).getByLabel('Name').fill('spare');
+    await dialog(page).getByLabel('Location').selectOption('existing');
+    await dialog(page).getByLabel('Path').fill('/no/such/folder');
+    await press(page, 'Add');
+    await expect(dialog(page).getByRole('alert')).toContainText('The host has no such folder.');
+    await dialog(page).getByLabel('Location').selectOption('loop');
+    await dialog(page).getByLabel('Size').fill('256M');
+    await checkLooks(page, 'pool-form');
+    await submit(page, 'Add');
+    const pool = page.getByRole('table', { name: 'Pools of host2' }).getByRole('row', { name: /^spare/ });
+    await press(page, 'Grow spare on host2');
+    await dialog(page).getByLabel('New size').fill('512M');
+    await submit(page, 'Grow');
+    await expect(page.getByText('spare has grown.')).toBeVisible();
+    await expect(pool).toContainText(/free of [3-5]\d\d[.\d]*\sMiB/);
+    await press(page, 'Remove spare on host2');
+    await submit(page, 'Remove');
+    await expect(pool).toBeHidden();
 
-  await press(page, 'Change the overbooking');
-  await dialog(page).getByLabel('Bookable memory').fill('100');
-  await submit(page, 'Save');
-  const cells = page.getByRole('table', { name: 'Memory of the hosts' }).getByRole('row', { name: /^host1/ }).getByRole('cell');
-  await expect(cells.first()).toHaveText(/\d\s[GT]iB/);
-  await expect(cells.nth(1)).toContainText(`of ${await cells.first().innerText()}`);
-  await checkLooks(page, 'capacity');
-});
+    await press(page, 'Change the overbooking');
+    await dialog(page).getByLabel('Bookable memory').fill('100');
+    await submit(page, 'Save');
+    const cells = page
+      .getByRole('table', { name: 'Memory of the hosts' })
+      .getByRole('row', { name: /^host1/ })
+      .getByRole('cell');
+    await expect(cells.first()).toHaveText(/\d\s[GT]iB/);
+    await expect(cells.nth(1)).toContainText(`of ${await cells.first().innerText()}`);
+    await checkLooks(page, 'capacity');
+  },
+);

@@ -10,12 +10,22 @@ import { expect, loaded, test } from '../support/test.ts';
 const REGISTRAR = '10.77.0.90';
 
 const service = (page: Page) => page.getByRole('region', { name: 'Service' });
-const row = (page: Page) => page.getByRole('table', { name: 'Servers' }).getByRole('row').filter({ hasText: 'desk' });
+const row = (page: Page) =>
+  page.getByRole('table', { name: 'Servers' }).getByRole('row').filter({ hasText: 'desk' });
 
 test('an account leads to its server, whose blocked office is unblocked there', async ({ watch }) => {
   const page = await watch.open('/');
-  await write(page, 'POST', '/vps', { name: 'desk', template: 'registrar', host: 'host1', network: 'LAN', address: REGISTRAR, grace_seconds: 1 });
-  await expect.poll(async () => (await read(page, '/vps/desk')).service).toMatchObject({ state: 'answering', phones: 3 });
+  await write(page, 'POST', '/vps', {
+    name: 'desk',
+    template: 'registrar',
+    host: 'host1',
+    network: 'LAN',
+    address: REGISTRAR,
+    grace_seconds: 1,
+  });
+  await expect
+    .poll(async () => (await read(page, '/vps/desk')).service)
+    .toMatchObject({ state: 'answering', phones: 3 });
   const office = (await read(page, '/vps/desk/phones')).items[0].address;
   await loaded(page);
   await page.keyboard.press('Control+k');
@@ -49,7 +59,11 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
   await page.goto('/');
   await expect(page.getByText('desk does not answer.')).toBeVisible();
   await checkLooks(page, 'dashboard-with-alert');
-  await page.getByRole('listitem').filter({ hasText: 'desk does not answer.' }).getByRole('link', { name: 'See the server' }).click();
+  await page
+    .getByRole('listitem')
+    .filter({ hasText: 'desk does not answer.' })
+    .getByRole('link', { name: 'See the server' })
+    .click();
   await expect(service(page)).toContainText('Does not answer.');
   await checkLooks(page, 'frozen');
   await page.getByRole('listitem').getByRole('button', { name: 'Restart' }).click();
@@ -62,7 +76,10 @@ test('a frozen server leads from the dashboard to the button that restarts it', 
 
 test('the alerts of a row are silenced together, and the row says until when', async ({ watch }) => {
   const page = await watch.open('/');
-  const silenced = async () => (await read(page, '/alerts')).items.filter((alert: { silenced_until: string | null }) => alert.silenced_until !== null);
+  const silenced = async () =>
+    (await read(page, '/alerts')).items.filter(
+      (alert: { silenced_until: string | null }) => alert.silenced_until !== null,
+    );
   // None of the three hosts has a country database.
   const alert = page.locator('li').filter({ hasText: 'The country database of' });
   const choose = async (name: string) => {
@@ -79,18 +96,24 @@ test('the alerts of a row are silenced together, and the row says until when', a
   await expect.poll(silenced).toEqual([]);
 });
 
-test('a server has graphs of its figures, and its host names its busiest processes', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps');
-  // A point is written when its minute is over.
-  await expect.poll(async () => (await read(page, '/vps/desk/history')).items, { timeout: 150_000 }).toContainEqual(expect.objectContaining({ phones: 3 }));
-  await page.goto('/vps/desk');
-  const history = page.getByRole('region', { name: 'History' });
-  await expect(history.getByRole('img')).toHaveCount(6);
-  await expect(history.getByRole('img', { name: 'Phones: at most 3' })).toBeVisible();
-  await expect(history.getByRole('img', { name: /^Memory: at most \d/ })).toBeVisible();
-  await checkLooks(page, 'history');
-  await page.goto(`/hosts?open=${(await read(page, '/vps/desk')).host.id}`);
-  await expect(page.getByRole('definition').filter({ hasText: /\d\s% of \d+ processors?$/ })).toBeVisible();
-  await expect(page.getByRole('table', { name: 'Top processes' }).getByRole('rowheader')).toHaveCount(5);
-  await checkLooks(page, 'host-load');
-});
+test(
+  'a server has graphs of its figures, and its host names its busiest processes',
+  EXTRA,
+  async ({ watch }) => {
+    const page = await watch.open('/vps');
+    // A point is written when its minute is over.
+    await expect
+      .poll(async () => (await read(page, '/vps/desk/history')).items, { timeout: 150_000 })
+      .toContainEqual(expect.objectContaining({ phones: 3 }));
+    await page.goto('/vps/desk');
+    const history = page.getByRole('region', { name: 'History' });
+    await expect(history.getByRole('img')).toHaveCount(6);
+    await expect(history.getByRole('img', { name: 'Phones: at most 3' })).toBeVisible();
+    await expect(history.getByRole('img', { name: /^Memory: at most \d/ })).toBeVisible();
+    await checkLooks(page, 'history');
+    await page.goto(`/hosts?open=${(await read(page, '/vps/desk')).host.id}`);
+    await expect(page.getByRole('definition').filter({ hasText: /\d\s% of \d+ processors?$/ })).toBeVisible();
+    await expect(page.getByRole('table', { name: 'Top processes' }).getByRole('rowheader')).toHaveCount(5);
+    await checkLooks(page, 'host-load');
+  },
+);

@@ -18,7 +18,10 @@ test.use({ actionTimeout: 60_000 });
 async function fromTheOffice(baseURL = '') {
   const server = createServer((near) => {
     const far = connect({ host: '127.0.0.1', port: Number(new URL(baseURL).port), localAddress: OFFICE });
-    near.on('error', () => far.destroy()).pipe(far.on('error', () => near.destroy())).pipe(near);
+    near
+      .on('error', () => far.destroy())
+      .pipe(far.on('error', () => near.destroy()))
+      .pipe(near);
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -40,7 +43,12 @@ test('the provider adds a customer with a working telephone system in one form',
   await dialog.getByRole('button', { name: 'Done' }).click();
   await expect(page.getByRole('heading', { level: 1 })).toHaveText('dental-care');
   // A host asks the template `registrar` only once it has spoken SIP.
-  await expect.poll(() => read(page, '/vps/dental-care-pbx')).toMatchObject({ state: 'running', ...(TEMPLATE !== 'registrar' && { service: { state: 'answering' } }) });
+  await expect
+    .poll(() => read(page, '/vps/dental-care-pbx'))
+    .toMatchObject({
+      state: 'running',
+      ...(TEMPLATE !== 'registrar' && { service: { state: 'answering' } }),
+    });
   await expect(page.getByRole('table', { name: 'Servers' })).toContainText('dental-care-pbx');
   await expect(page.getByRole('table', { name: 'Users' })).toContainText('mia@dental.example');
   await checkLooks(page, 'customer');
@@ -53,7 +61,11 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   watch.expectError(/status of 401/);
   const provider = await watch.open('/partitions');
   await write(provider, 'POST', '/blocks', { address: OFFICE, seconds: 3600 });
-  const page = await watch.open(link, { baseURL: await fromTheOffice(baseURL), storageState: { cookies: [], origins: [] }, viewport: { width: 390, height: 844 } });
+  const page = await watch.open(link, {
+    baseURL: await fromTheOffice(baseURL),
+    storageState: { cookies: [], origins: [] },
+    viewport: { width: 390, height: 844 },
+  });
   await page.getByLabel('New password').fill(PASSWORD);
   await page.getByLabel('Repeat the password').fill(PASSWORD);
   await page.keyboard.press('Enter');
@@ -62,12 +74,24 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   await checkLooks(page, 'own-address-blocked');
   await page.getByRole('button', { name: `Unblock ${OFFICE}` }).click();
   await expect(page.getByText(`Your address ${OFFICE} is blocked.`)).toBeHidden();
-  expect((await read(provider, `/ip/${OFFICE}`)).partitions).toMatchObject([{ partition: 'dental-care', outcome: 'unblocked' }]);
+  expect((await read(provider, `/ip/${OFFICE}`)).partitions).toMatchObject([
+    { partition: 'dental-care', outcome: 'unblocked' },
+  ]);
   expect((await read(provider, '/blocks')).items).toMatchObject([{ address: OFFICE }]);
 
   await page.getByRole('button', { name: 'Menu' }).click();
   const menu = page.getByRole('navigation', { name: 'Menu' }).getByRole('link');
-  await expect(menu).toHaveText(['Servers', 'Protection', 'Backups', 'Users', 'Roles', 'Quota and usage', 'API tokens', 'Sessions', 'Audit log']);
+  await expect(menu).toHaveText([
+    'Servers',
+    'Protection',
+    'Backups',
+    'Users',
+    'Roles',
+    'Quota and usage',
+    'API tokens',
+    'Sessions',
+    'Audit log',
+  ]);
   await picture(page, 'own-menu');
   await menu.filter({ hasText: 'Protection' }).click();
   await page.getByRole('button', { name: 'Deny addresses' }).click();
@@ -84,7 +108,18 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   await page.setViewportSize({ width: 1280, height: 900 });
   await checkLooks(page, 'own-protection');
   // No page of the menu makes a request that is refused.
-  for (const path of RUNS_ALL ? ['/backups', '/users', '/roles', '/partitions/dental-care', '/account/tokens', '/audit', '/account', '/vps/dental-care-pbx?part=attacks'] : []) {
+  for (const path of RUNS_ALL
+    ? [
+        '/backups',
+        '/users',
+        '/roles',
+        '/partitions/dental-care',
+        '/account/tokens',
+        '/audit',
+        '/account',
+        '/vps/dental-care-pbx?part=attacks',
+      ]
+    : []) {
     await page.goto(path);
     await checkLooks(page, `own${path.replace(/\W+/g, '-')}`);
   }
@@ -103,7 +138,10 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
   await checkLooks(page, 'add-user-notifications');
   await dialog.getByRole('button', { name: 'Add', exact: true }).click();
   await dialog.getByRole('button', { name: 'Done' }).click();
-  expect(await read(page, '/users/desk@dental.example/notifications')).toMatchObject({ each_attack: false, daily_summary: true });
+  expect(await read(page, '/users/desk@dental.example/notifications')).toMatchObject({
+    each_attack: false,
+    daily_summary: true,
+  });
 
   const state = async () => (await read(page, '/vps/dental-care-pbx')).state;
   await page.goto('/partitions/dental-care');

@@ -10,7 +10,9 @@ import { EXTRA } from '../support/share.ts';
 import { expect, test } from '../support/test.ts';
 
 /** A boot sector that answers each byte on the serial console with the next one of the alphabet. */
-const ECHO = [0xba, 0xfd, 0x03, 0xec, 0xa8, 0x01, 0x74, 0xf8, 0xba, 0xf8, 0x03, 0xec, 0xfe, 0xc0, 0xee, 0xeb, 0xef];
+const ECHO = [
+  0xba, 0xfd, 0x03, 0xec, 0xa8, 0x01, 0x74, 0xf8, 0xba, 0xf8, 0x03, 0xec, 0xfe, 0xc0, 0xee, 0xeb, 0xef,
+];
 
 /** A boot sector that prints the text behind it, and then shows each key and sends it to the serial console. */
 const INSTALLER = [
@@ -60,8 +62,27 @@ test('a machine is made from a raw disk, and its serial console takes keys', EXT
 test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ watch }) => {
   const folder = mkdtempSync(join(tmpdir(), 'iso-'));
   mkdirSync(join(folder, 'cd'));
-  writeFileSync(join(folder, 'cd/sector'), Buffer.concat([Buffer.from(INSTALLER), Buffer.from('\r\nThe installer asks for a name: ')], 512));
-  execFileSync('xorriso', ['-as', 'mkisofs', '-quiet', '-o', 'small.iso', '-b', 'sector', '-no-emul-boot', '-boot-load-size', '1', 'cd'], { cwd: folder, stdio: 'ignore' });
+  writeFileSync(
+    join(folder, 'cd/sector'),
+    Buffer.concat([Buffer.from(INSTALLER), Buffer.from('\r\nThe installer asks for a name: ')], 512),
+  );
+  execFileSync(
+    'xorriso',
+    [
+      '-as',
+      'mkisofs',
+      '-quiet',
+      '-o',
+      'small.iso',
+      '-b',
+      'sector',
+      '-no-emul-boot',
+      '-boot-load-size',
+      '1',
+      'cd',
+    ],
+    { cwd: folder, stdio: 'ignore' },
+  );
   chmodSync(folder, 0o755);
   const page = await watch.open('/vps');
   await write(page, 'POST', '/storage/pools', { host: 'host1', name: 'installed', kind: 'qcow2' });
@@ -85,12 +106,19 @@ test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ w
 
   await page.goto('/vps/installed?part=screen');
   await expect(page.getByText('Connected to the screen of installed.')).toBeVisible();
-  const picture = () => page.locator('canvas').evaluate((canvas: HTMLCanvasElement) => `${canvas.width} ${canvas.toDataURL().length}`);
+  const picture = () =>
+    page
+      .locator('canvas')
+      .evaluate((canvas: HTMLCanvasElement) => `${canvas.width} ${canvas.toDataURL().length}`);
   await expect.poll(picture).toMatch(/^720 /);
   // The BIOS takes the keys that come before the boot.
   await expect(async () => {
     await page.keyboard.type('pbx1 ', { delay: 30 });
-    await expect.poll(() => page.evaluate(async () => (await fetch('/api/v1/vps/installed/logs')).text()), { timeout: 3000 }).toContain('pbx1 ');
+    await expect
+      .poll(() => page.evaluate(async () => (await fetch('/api/v1/vps/installed/logs')).text()), {
+        timeout: 3000,
+      })
+      .toContain('pbx1 ');
   }).toPass();
   await checkLooks(page, 'machine-screen');
   await page.keyboard.press('Shift+Tab');

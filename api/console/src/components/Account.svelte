@@ -41,13 +41,29 @@
   <fieldset>
     <legend class="dim small">{words.account.theme}</legend>
     {#each THEMES as { theme, name } (theme)}
-      <label><input type="radio" name="theme" checked={themes.chosen === theme} onchange={() => themes.choose(theme)} /> {name}</label>
+      <label>
+        <input
+          type="radio"
+          name="theme"
+          checked={themes.chosen === theme}
+          onchange={() => themes.choose(theme)}
+        />
+        {name}
+      </label>
     {/each}
   </fieldset>
   <fieldset>
     <legend class="dim small">{words.account.language}</legend>
     {#each LANGUAGES as language (language)}
-      <label lang={language}><input type="radio" name="language" checked={words.locale === language} onchange={() => chooseLanguage(language)} /> {LANGUAGE_NAMES[language]}</label>
+      <label lang={language}>
+        <input
+          type="radio"
+          name="language"
+          checked={words.locale === language}
+          onchange={() => chooseLanguage(language)}
+        />
+        {LANGUAGE_NAMES[language]}
+      </label>
     {/each}
   </fieldset>
   <button type="button" class="button" onclick={leave}>{words.account.signOut}</button>

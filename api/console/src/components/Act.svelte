@@ -30,4 +30,13 @@
   }
 </script>
 
-<button type="button" class={[kind !== 'item' && 'button', kind]} aria-label={label} aria-disabled={reason !== null} title={reason} onclick={act}>{@render children()}</button>
+<button
+  type="button"
+  class={[kind !== 'item' && 'button', kind]}
+  aria-label={label}
+  aria-disabled={reason !== null}
+  title={reason}
+  onclick={act}
+>
+  {@render children()}
+</button>

@@ -24,11 +24,32 @@
   {#if !isNetwork}<p class="dim small said">{said === null ? '…' : visible(said.sentence)}</p>{/if}
   {#if !isNetwork}<a class="item" href="/ip/{address}">{words.addressMenu.why}</a>{/if}
   {#if !isNetwork && may('sip.block')}
-    <button type="button" class="item" aria-disabled={hosts.writesRefused !== null || (said !== null && !blocked)} onclick={() => addresses.unblock(address)}>{words.blocks.unblock}</button>
+    <button
+      type="button"
+      class="item"
+      aria-disabled={hosts.writesRefused !== null || (said !== null && !blocked)}
+      onclick={() => addresses.unblock(address)}
+    >
+      {words.blocks.unblock}
+    </button>
   {/if}
   {#if may('sip.lists')}
-    <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => addresses.list('allow', address)}>{words.addressMenu.allow}</button>
-    <button type="button" class="item" aria-disabled={hosts.writesRefused !== null} onclick={() => addresses.list('deny', address)}>{words.addressMenu.deny}</button>
+    <button
+      type="button"
+      class="item"
+      aria-disabled={hosts.writesRefused !== null}
+      onclick={() => addresses.list('allow', address)}
+    >
+      {words.addressMenu.allow}
+    </button>
+    <button
+      type="button"
+      class="item"
+      aria-disabled={hosts.writesRefused !== null}
+      onclick={() => addresses.list('deny', address)}
+    >
+      {words.addressMenu.deny}
+    </button>
   {/if}
   <a class="item" href="/attacks?q={encodeURIComponent(`from:${address}`)}">{words.addressMenu.attacks}</a>
   <button type="button" class="item" onclick={copy}>{words.addressMenu.copy}</button>

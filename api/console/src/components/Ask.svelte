@@ -21,7 +21,9 @@
     <form onsubmit={go}>
       <p>{question.text}</p>
       {#if question.typed !== undefined}
-        <label>{words.ask.type(question.typed)}<input class="field mono" autocomplete="off" bind:value={typed} /></label>
+        <label>
+          {words.ask.type(question.typed)}<input class="field mono" autocomplete="off" bind:value={typed} />
+        </label>
       {/if}
       <div class="buttons">
         <button type="button" class="button" onclick={() => question.answer(false)}>{words.ask.no}</button>

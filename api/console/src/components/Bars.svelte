@@ -12,7 +12,11 @@
     title?: string;
   }
 
-  const { bars, label, tone = 'accent' }: { bars: readonly Bar[]; label: string; tone?: 'accent' | 'bad' } = $props();
+  const {
+    bars,
+    label,
+    tone = 'accent',
+  }: { bars: readonly Bar[]; label: string; tone?: 'accent' | 'bad' } = $props();
 
   const most = $derived(Math.max(1, ...bars.map((bar) => bar.value)));
 </script>
@@ -21,8 +25,16 @@
   {#each bars as bar (bar.key)}
     <li>
       <a href={bar.href} title={bar.title}>
-        <span class="name"><bdi>{bar.name}</bdi>{#if bar.about}<bdi class="dim small mono">{bar.about}</bdi>{/if}</span>
-        <svg aria-hidden="true" viewBox="0 0 100 10" preserveAspectRatio="none"><rect width="100" height="10" class="rest" /><rect width={(bar.value / most) * 100} height="10" class="part" /></svg>
+        <span class="name">
+          <bdi>{bar.name}</bdi>{#if bar.about}<bdi class="dim small mono">{bar.about}</bdi>{/if}
+        </span>
+        <svg aria-hidden="true" viewBox="0 0 100 10" preserveAspectRatio="none">
+          <rect width="100" height="10" class="rest" /><rect
+            width={(bar.value / most) * 100}
+            height="10"
+            class="part"
+          />
+        </svg>
         <span class="figures value">{formatNumber(bar.value)}</span>
       </a>
     </li>

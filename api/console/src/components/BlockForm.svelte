@@ -44,14 +44,24 @@
     const confirmed = problem?.lockOut ?? false;
     busy = true;
     try {
-      await api.block({ address: wanted, seconds, note: note.trim(), ...(confirmed ? { confirm: true } : {}) }, key);
-      toasts.say(wanted, words.lists.blocks.blockedToast(wanted), { label: words.lists.blocks.undoBlock, run: () => onunblock(wanted) });
+      await api.block(
+        { address: wanted, seconds, note: note.trim(), ...(confirmed ? { confirm: true } : {}) },
+        key,
+      );
+      toasts.say(wanted, words.lists.blocks.blockedToast(wanted), {
+        label: words.lists.blocks.undoBlock,
+        run: () => onunblock(wanted),
+      });
       onblocked();
       onclose();
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
       const lockOut = cause.code === 'would_lock_out';
-      problem = { text: lockOut ? (serverWarning(cause) ?? text.lockOutWarning(wanted)) : cause.message, of: 'form', lockOut };
+      problem = {
+        text: lockOut ? (serverWarning(cause) ?? text.lockOutWarning(wanted)) : cause.message,
+        of: 'form',
+        lockOut,
+      };
       if (lockOut) key = api.newIdempotencyKey();
     } finally {
       busy = false;
@@ -87,12 +97,22 @@
   <div>
     <label for="block-duration">{text.duration}</label>
     <select id="block-duration" class="field" bind:value={seconds} onchange={change}>
-      {#each text.durations as choice (choice.seconds)}<option value={choice.seconds}>{choice.text}</option>{/each}
+      {#each text.durations as choice (choice.seconds)}<option value={choice.seconds}>
+          {choice.text}
+        </option>{/each}
     </select>
   </div>
   <div>
     <label for="block-note">{text.note}</label>
-    <input id="block-note" class="field" autocomplete="off" maxlength={MAX_NOTE} aria-describedby="block-note-hint" bind:value={note} oninput={change} />
+    <input
+      id="block-note"
+      class="field"
+      autocomplete="off"
+      maxlength={MAX_NOTE}
+      aria-describedby="block-note-hint"
+      bind:value={note}
+      oninput={change}
+    />
     <p id="block-note-hint" class="dim small">{text.noteHint}</p>
   </div>
 </DialogForm>

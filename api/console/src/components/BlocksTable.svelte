@@ -30,7 +30,12 @@
 
   /** A network can be free again only if people denied it. */
   function reason(block: Block): string | null {
-    return refused ?? (block.address.includes('/') && block.sanction !== 'permanent' ? words.lists.blocks.networkRefused : null);
+    return (
+      refused ??
+      (block.address.includes('/') && block.sanction !== 'permanent'
+        ? words.lists.blocks.networkRefused
+        : null)
+    );
   }
 
   /** Stands in place of the countdown while an address is being unblocked. */
@@ -43,7 +48,9 @@
   }
 </script>
 
-{#snippet none()}<span class="dim" aria-hidden="true">–</span><span class="unseen">{words.lists.blocks.notApplicable}</span>{/snippet}
+{#snippet none()}<span class="dim" aria-hidden="true">–</span><span class="unseen">
+    {words.lists.blocks.notApplicable}
+  </span>{/snippet}
 
 <table>
   <caption class="unseen">{words.lists.blocks.caption}</caption>
@@ -68,10 +75,15 @@
       {@const why = reason(block)}
       {@const key = blockKey(block)}
       <tr class:gone={row.gone !== null} class:picked={selection.has(key)}>
-        <td class="pick">{#if keys.includes(key)}<Pick {selection} {key} {keys} name={key} />{/if}</td>
+        <td class="pick">
+          {#if keys.includes(key)}<Pick {selection} {key} {keys} name={key} />{/if}
+        </td>
         <th scope="row" class="address">
-          {#if block.country !== undefined}<span class="country">{#if block.country !== null}<Country code={block.country} />{/if}</span>{/if}
-          <Address address={block.address} strong />{#if block.port !== null} <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}
+          {#if block.country !== undefined}<span class="country">
+              {#if block.country !== null}<Country code={block.country} />{/if}
+            </span>{/if}
+          <Address address={block.address} strong />{#if block.port !== null}
+            <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}
         </th>
         <td class="why"><Why {block} /></td>
         {#if block.rule === null}
@@ -81,12 +93,16 @@
           <td class="agent"><UserAgent text={block.user_agent} known={block.known_user_agent} /></td>
           <td class="number figures" data-label={words.lists.blocks.hits}>{formatNumber(block.count)}</td>
         {/if}
-        <td class="strikes" class:none={block.rule === null} data-label={words.lists.blocks.strikes}><Strikes strikes={block.strikes} threshold={block.threshold} /></td>
+        <td class="strikes" class:none={block.rule === null} data-label={words.lists.blocks.strikes}>
+          <Strikes strikes={block.strikes} threshold={block.threshold} />
+        </td>
         <td class="left">
           {#if leaving !== null}<span class="leaving">{leaving}</span>
           {:else}<TimeLeft since={block.since} until={block.until} />{/if}
         </td>
-        <td class="hosts" data-label={words.blocks.hosts}>{#if leaving === null && may('host.read')}<Lamps {block} />{:else}{@render none()}{/if}</td>
+        <td class="hosts" data-label={words.blocks.hosts}>
+          {#if leaving === null && may('host.read')}<Lamps {block} />{:else}{@render none()}{/if}
+        </td>
         <td class="since"><When at={block.since} stacked /></td>
         <td class="act">
           {#if may('sip.block')}
@@ -96,8 +112,10 @@
               aria-label={words.blocks.unblockNamed(block.address)}
               aria-disabled={why !== null || leaving !== null}
               title={why}
-              onclick={() => why === null && leaving === null && onunblock(block)}>{words.blocks.unblock}</button
+              onclick={() => why === null && leaving === null && onunblock(block)}
             >
+              {words.blocks.unblock}
+            </button>
           {/if}
         </td>
       </tr>

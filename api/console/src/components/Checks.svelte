@@ -2,7 +2,19 @@
 <script lang="ts" generics="Name extends string">
   import Check from './Check.svelte';
 
-  let { legend, hint = '', names, texts, chosen = $bindable() }: { legend: string; hint?: string; names: readonly Name[]; texts?: Record<Name, string>; chosen: Name[] } = $props();
+  let {
+    legend,
+    hint = '',
+    names,
+    texts,
+    chosen = $bindable(),
+  }: {
+    legend: string;
+    hint?: string;
+    names: readonly Name[];
+    texts?: Record<Name, string>;
+    chosen: Name[];
+  } = $props();
 
   function set(name: Name, checked: boolean): void {
     chosen = checked ? [...chosen, name] : chosen.filter((other) => other !== name);
@@ -12,7 +24,10 @@
 <fieldset>
   <legend>{legend}</legend>
   <div class:flow={texts === undefined}>
-    {#each names as name (name)}<Check label={texts?.[name] ?? name} bind:checked={() => chosen.includes(name), (checked) => set(name, checked)} />{/each}
+    {#each names as name (name)}<Check
+        label={texts?.[name] ?? name}
+        bind:checked={() => chosen.includes(name), (checked) => set(name, checked)}
+      />{/each}
   </div>
   {#if hint !== ''}<p class="dim small">{hint}</p>{/if}
 </fieldset>

@@ -22,7 +22,8 @@
   <select
     class="field"
     {value}
-    onchange={({ currentTarget }) => route.filter({ [name]: currentTarget.value === choices[0]?.value ? null : currentTarget.value })}
+    onchange={({ currentTarget }) =>
+      route.filter({ [name]: currentTarget.value === choices[0]?.value ? null : currentTarget.value })}
   >
     {#each choices as choice (choice.value)}<option value={choice.value}>{choice.text}</option>{/each}
   </select>

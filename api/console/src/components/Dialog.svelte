@@ -19,7 +19,13 @@
   }
 </script>
 
-<dialog aria-labelledby={id} closedby={ignoresEscape ? 'none' : undefined} oncancel={(event) => ignoresEscape && event.preventDefault()} {@attach open} {onclose}>
+<dialog
+  aria-labelledby={id}
+  closedby={ignoresEscape ? 'none' : undefined}
+  oncancel={(event) => ignoresEscape && event.preventDefault()}
+  {@attach open}
+  {onclose}
+>
   <h2 {id}>{title}</h2>
   {@render children()}
 </dialog>

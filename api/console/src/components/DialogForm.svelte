@@ -18,7 +18,16 @@
     children: Snippet;
   }
 
-  const { title, submit, refused = null, busy = false, problem = '', onsubmit, onclose, children }: Props = $props();
+  const {
+    title,
+    submit,
+    refused = null,
+    busy = false,
+    problem = '',
+    onsubmit,
+    onclose,
+    children,
+  }: Props = $props();
 
   function send(event: SubmitEvent): void {
     event.preventDefault();
@@ -32,7 +41,9 @@
     <p class="problem" role="alert">{visible(problem)}</p>
     <div class="buttons">
       <button type="button" class="button" onclick={onclose}>{words.ask.no}</button>
-      <button type="submit" class="button main" aria-disabled={busy || refused !== null} title={refused}>{submit}</button>
+      <button type="submit" class="button main" aria-disabled={busy || refused !== null} title={refused}>
+        {submit}
+      </button>
     </div>
   </form>
 </Dialog>

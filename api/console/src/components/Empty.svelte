@@ -22,7 +22,9 @@
   <h2>{words.dashboard.quietTitle(all.length)}</h2>
   <p>{words.dashboard.quiet}</p>
   <pre><code>{command}</code></pre>
-  <p><button type="button" class="button small" onclick={copy}>{copied ? words.copied : words.copy}</button></p>
+  <p>
+    <button type="button" class="button small" onclick={copy}>{copied ? words.copied : words.copy}</button>
+  </p>
   <p class="dim">{words.dashboard.quietAfter}</p>
 </section>
 

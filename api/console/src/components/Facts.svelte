@@ -7,7 +7,10 @@
 
 <dl>
   {#each facts as [name, value] (name)}
-    {#if value}<div><dt class="dim small">{name}</dt><dd><bdi>{visible(value)}</bdi></dd></div>{/if}
+    {#if value}<div>
+        <dt class="dim small">{name}</dt>
+        <dd><bdi>{visible(value)}</bdi></dd>
+      </div>{/if}
   {/each}
 </dl>
 

@@ -29,7 +29,18 @@
 
 <div>
   <label for={id}>{label}</label>
-  <input {id} {name} class="field" autocomplete="off" spellcheck="false" aria-invalid={sending.isWrong(name)} aria-describedby={hint === '' ? undefined : `${id}-hint`} {...rest} bind:value bind:this={input} />
+  <input
+    {id}
+    {name}
+    class="field"
+    autocomplete="off"
+    spellcheck="false"
+    aria-invalid={sending.isWrong(name)}
+    aria-describedby={hint === '' ? undefined : `${id}-hint`}
+    {...rest}
+    bind:value
+    bind:this={input}
+  />
   {#if hint !== ''}<p id="{id}-hint" class="dim small">{hint}</p>{/if}
 </div>
 

@@ -14,7 +14,9 @@
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
   const wanted = $derived(route.params.get('country'));
   /** The chosen country stays a choice when its last address is free. */
-  const codes = $derived([...new Set([...(wanted === null ? [] : [wanted]), ...countries.flatMap(({ country }) => country ?? [])])]);
+  const codes = $derived([
+    ...new Set([...(wanted === null ? [] : [wanted]), ...countries.flatMap(({ country }) => country ?? [])]),
+  ]);
   const addresses = $derived(new Map(countries.map((one) => [one.country, one.addresses])));
 
   function nameOf(code: string): string {
@@ -25,18 +27,43 @@
 
 <search class="filters">
   <Search hint={words.lists.blocks.searchHint} />
-  <Choice name="type" label={words.blocks.type} choices={[{ value: '', text: words.blocks.allTypes }, ...ATTACK_TYPES.map((type) => ({ value: type, text: type }))]} />
+  <Choice
+    name="type"
+    label={words.blocks.type}
+    choices={[
+      { value: '', text: words.blocks.allTypes },
+      ...ATTACK_TYPES.map((type) => ({ value: type, text: type })),
+    ]}
+  />
   <Choice
     name="sanction"
     label={words.lists.blocks.kind}
-    choices={[{ value: '', text: words.lists.blocks.allKinds }, ...SANCTIONS.map((kind) => ({ value: kind, text: words.lists.blocks.kinds[kind] }))]}
+    choices={[
+      { value: '', text: words.lists.blocks.allKinds },
+      ...SANCTIONS.map((kind) => ({ value: kind, text: words.lists.blocks.kinds[kind] })),
+    ]}
   />
   {#if codes.length > 0}
-    <Choice name="country" label={words.lists.blocks.country} choices={[{ value: '', text: words.lists.blocks.allCountries }, ...codes.map((code) => ({ value: code, text: nameOf(code) }))]} />
+    <Choice
+      name="country"
+      label={words.lists.blocks.country}
+      choices={[
+        { value: '', text: words.lists.blocks.allCountries },
+        ...codes.map((code) => ({ value: code, text: nameOf(code) })),
+      ]}
+    />
   {/if}
   <Reset />
   <span class="rows">
-    <Choice name="per" label={words.blocks.perPage} shown choices={PER_PAGE.map((per) => ({ value: per === DEFAULT_PER_PAGE ? '' : String(per), text: String(per) }))} />
+    <Choice
+      name="per"
+      label={words.blocks.perPage}
+      shown
+      choices={PER_PAGE.map((per) => ({
+        value: per === DEFAULT_PER_PAGE ? '' : String(per),
+        text: String(per),
+      }))}
+    />
   </span>
 </search>
 

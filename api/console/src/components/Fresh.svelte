@@ -6,7 +6,9 @@
 </script>
 
 {#if count > 0}
-  <button type="button" onclick={onshow}><strong>{words.blocks.fresh(count)}</strong> <span>{words.blocks.show}</span></button>
+  <button type="button" onclick={onshow}>
+    <strong>{words.blocks.fresh(count)}</strong> <span>{words.blocks.show}</span>
+  </button>
 {/if}
 
 <style>

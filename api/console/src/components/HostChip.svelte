@@ -9,14 +9,21 @@
   const { host }: { host: Host } = $props();
 
   const say = words.cluster;
-  const FIREWALLS: Record<FirewallMode, string> = { enforcing: say.blocking, 'watch-only': say.watchOnly, failing: say.failing, unknown: say.unknownFirewall };
+  const FIREWALLS: Record<FirewallMode, string> = {
+    enforcing: say.blocking,
+    'watch-only': say.watchOnly,
+    failing: say.failing,
+    unknown: say.unknownFirewall,
+  };
   /** A healthy host is a few entries behind at times. */
   const FAR_BEHIND = 100;
 
   const silent = $derived(!isHeard(host));
   const state = $derived.by(() => {
     if (host.unknown_since !== null) return say.unknownSince(shortTime(host.unknown_since, clock.now));
-    return silent ? say.noAnswer : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${say.catchingUp}` : '');
+    return silent
+      ? say.noAnswer
+      : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${say.catchingUp}` : '');
   });
   const explanation = $derived.by(() => {
     if (host.unknown_since === null) return (!silent && host.firewall.reason) || undefined;

@@ -17,12 +17,19 @@
   {:else}
     <table class="rows" aria-labelledby="latest-attacks">
       <thead class="unseen">
-        <tr><th>{words.dashboard.attacker}</th><th>{words.blocks.type}</th><th>{words.blocks.userAgent}</th><th>{words.dashboard.time}</th></tr>
+        <tr>
+          <th>{words.dashboard.attacker}</th><th>{words.blocks.type}</th><th>{words.blocks.userAgent}</th><th>
+            {words.dashboard.time}
+          </th>
+        </tr>
       </thead>
       <tbody>
         {#each attacks as attack (attack.id)}
           <tr>
-            <td class="first nowrap"><Address address={attack.source} />{#if attack.country !== null} <Country code={attack.country} />{/if}</td>
+            <td class="first nowrap">
+              <Address address={attack.source} />{#if attack.country !== null}
+                <Country code={attack.country} />{/if}
+            </td>
             <td><Type type={attack.type} /></td>
             <td class="cut agent"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
             <td class="when" title={words.dashboard.seenBy(attack.host.name)}><When at={attack.at} /></td>

@@ -20,12 +20,19 @@
   {:else}
     <table class="rows" aria-labelledby="latest-blocks">
       <thead class="unseen">
-        <tr><th>{words.blocks.address}</th><th>{words.blocks.why}</th><th>{words.blocks.hosts}</th><th>{words.blocks.unblocksIn}</th></tr>
+        <tr>
+          <th>{words.blocks.address}</th><th>{words.blocks.why}</th><th>{words.blocks.hosts}</th><th>
+            {words.blocks.unblocksIn}
+          </th>
+        </tr>
       </thead>
       <tbody>
         {#each blocks as block (`${blockKey(block)} ${block.block_id}`)}
           <tr>
-            <td class="first"><Address address={block.address} strong />{#if block.port !== null} <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}</td>
+            <td class="first">
+              <Address address={block.address} strong />{#if block.port !== null}
+                <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}
+            </td>
             <td class="why"><Why {block} short /></td>
             <td class="hosts"><Lamps {block} /></td>
             <td class="left"><TimeLeft since={block.since} until={block.until} /></td>

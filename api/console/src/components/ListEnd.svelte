@@ -12,13 +12,18 @@
 
 {#if list.problem !== null}
   <p class="state" role="alert">
-    {words.blocks.failed} {list.problem.message}
+    {words.blocks.failed}
+    {list.problem.message}
     <button type="button" class="button small" onclick={() => list.reload()}>{words.blocks.retry}</button>
   </p>
 {:else if list.answer === null}
   <div class="skeleton" aria-busy="true"></div>
 {:else if list.answer.items.length > 0}
-  <Pager page={list.page} pages={list.pages} onturn={(page) => route.go(route.with({ page: page === 1 ? null : page }))} />
+  <Pager
+    page={list.page}
+    pages={list.pages}
+    onturn={(page) => route.go(route.with({ page: page === 1 ? null : page }))}
+  />
 {:else if list.filtered}
   <p class="state">{words.blocks.nothing} <a href={route.path}>{words.blocks.clear}</a></p>
 {:else}

@@ -8,7 +8,10 @@
 </script>
 
 {#if of.problem !== null}
-  <p role="alert">{visible(of.problem.message)} <button type="button" class="button small" onclick={() => of.load()}>{words.blocks.retry}</button></p>
+  <p role="alert">
+    {visible(of.problem.message)}
+    <button type="button" class="button small" onclick={() => of.load()}>{words.blocks.retry}</button>
+  </p>
 {:else if of.value === null}
   <p aria-busy="true"></p>
 {/if}

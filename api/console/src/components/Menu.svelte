@@ -30,7 +30,9 @@
   }
 </script>
 
-<div {id} popover aria-label={label} role="group" bind:this={menu} ontoggle={place} onclickcapture={close}>{@render children()}</div>
+<div {id} popover aria-label={label} role="group" bind:this={menu} ontoggle={place} onclickcapture={close}>
+  {@render children()}
+</div>
 
 <style>
   div {

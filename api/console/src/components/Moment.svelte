@@ -24,7 +24,9 @@
   }
 
   function local(time: number): string {
-    return Number.isNaN(time) ? '' : new Date(time - new Date(time).getTimezoneOffset() * MINUTE).toISOString().slice(0, 16);
+    return Number.isNaN(time)
+      ? ''
+      : new Date(time - new Date(time).getTimezoneOffset() * MINUTE).toISOString().slice(0, 16);
   }
 </script>
 
@@ -33,12 +35,21 @@
   <!-- Only Events has the numbers of entries. -->
   {#if isEntry && route.path === '/events'}
     <span class="figures">{words.past.entry(Number(at))}</span>
-    <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) - 1 }))}>{words.past.entryBack}</button>
-    <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) + 1 }))}>{words.past.entryOn}</button>
+    <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) - 1 }))}>
+      {words.past.entryBack}
+    </button>
+    <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) + 1 }))}>
+      {words.past.entryOn}
+    </button>
   {:else if time !== null}
     <label>
       <span class="unseen">{words.past.time}</span>
-      <input class="field" type="datetime-local" value={local(time)} onchange={({ currentTarget }) => currentTarget.value !== '' && show(Date.parse(currentTarget.value))} />
+      <input
+        class="field"
+        type="datetime-local"
+        value={local(time)}
+        onchange={({ currentTarget }) => currentTarget.value !== '' && show(Date.parse(currentTarget.value))}
+      />
     </label>
     {#each STEPS as { ms, text } (ms)}
       <button type="button" class="button small" onclick={() => show(time + ms)}>{text}</button>
@@ -47,7 +58,11 @@
   <span class="dim small note">{words.past.readOnly}.</span>
   <a class="button small now" data-now href={route.with({ at: null })}>{words.past.back}</a>
   {#if past.progress !== null}
-    <label class="reading">{words.past.reading}<progress value={past.progress}></progress><span class="figures" aria-hidden="true">{percent.format(past.progress)}</span></label>
+    <label class="reading">
+      {words.past.reading}<progress value={past.progress}></progress><span class="figures" aria-hidden="true">
+        {percent.format(past.progress)}
+      </span>
+    </label>
   {/if}
 </div>
 

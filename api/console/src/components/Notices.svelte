@@ -30,37 +30,52 @@
       <span>{live.heardAt === null ? words.live.staleNever : words.live.stale(timeOfDay(live.heardAt))}</span>
     </Notice>
   {:else if hosts.cluster?.removed}
-    <Notice tone="bad"><strong>{words.cluster.removed}</strong> <span>{words.cluster.removedMore}</span></Notice>
+    <Notice tone="bad">
+      <strong>{words.cluster.removed}</strong> <span>{words.cluster.removedMore}</span>
+    </Notice>
   {:else if hosts.cluster !== null && hosts.cluster.leader === null}
-    <Notice tone="bad"><strong>{words.cluster.noLeader}</strong> <span>{words.cluster.noLeaderMore}</span></Notice>
+    <Notice tone="bad">
+      <strong>{words.cluster.noLeader}</strong> <span>{words.cluster.noLeaderMore}</span>
+    </Notice>
   {/if}
   {#if hosts.cluster !== null && hosts.cluster.diverged.length > 0}
     <Notice tone="bad">
-      <strong>{words.cluster.diverged(list.format(hosts.cluster.diverged))}</strong> <span>{words.cluster.divergedMore}</span>
+      <strong>{words.cluster.diverged(list.format(hosts.cluster.diverged))}</strong>
+      <span>{words.cluster.divergedMore}</span>
     </Notice>
   {/if}
   {#if sessions.me?.user === null && !sessions.me.has_administrator && may('user.edit') && ['/', '/users', '/account'].includes(route.path)}
-    <Notice tone="plain"><span>{words.account.noAdministrator}</span> <a href="/users?add=administrator">{words.account.addAdministrator}</a></Notice>
+    <Notice tone="plain">
+      <span>{words.account.noAdministrator}</span>
+      <a href="/users?add=administrator">{words.account.addAdministrator}</a>
+    </Notice>
   {/if}
   {#if isCustomer && ownAddress.Component !== null}<ownAddress.Component />{/if}
   {#if live.outdated}
     <Notice tone="plain">
       <span>{words.live.newVersion}</span>
-      <button type="button" class="button small" onclick={() => location.reload()}>{words.live.reload}</button>
+      <button type="button" class="button small" onclick={() => location.reload()}>
+        {words.live.reload}
+      </button>
     </Notice>
   {/if}
   {#if live.paused}
     <Notice tone="plain">
       <span>{words.live.pausedNote}</span>
-      <button type="button" class="button small" onclick={() => (live.paused = false)}>{words.live.resume}</button>
+      <button type="button" class="button small" onclick={() => (live.paused = false)}>
+        {words.live.resume}
+      </button>
     </Notice>
   {/if}
   {#each notices as notice (notice.kind + notice.hosts[0]?.id)}
     {#if notice.kind === 'silent'}
       <Notice tone="bad">
-        <strong>{words.cluster.silent(names(notice), notice.hosts.length)}</strong> <span>{words.cluster.silentMore}</span>
+        <strong>{words.cluster.silent(names(notice), notice.hosts.length)}</strong>
+        <span>{words.cluster.silentMore}</span>
         {#if may('vps.read') && route.path !== '/vps'}
-          {#each notice.hosts as { id, name } (id)}<a href="/vps?host={id}">{words.cluster.itsServers(name)}</a>{/each}
+          {#each notice.hosts as { id, name } (id)}<a href="/vps?host={id}">
+              {words.cluster.itsServers(name)}
+            </a>{/each}
         {/if}
       </Notice>
     {:else if notice.kind === 'failing'}

@@ -14,7 +14,14 @@
 <div class="options">
   {#each options as option (option.value)}
     <label class:chosen={option.value === value}>
-      <input type="radio" name={id} value={option.value} checked={option.value === value} aria-describedby="{id}-{option.value}" onchange={() => onchange(option.value)} />
+      <input
+        type="radio"
+        name={id}
+        value={option.value}
+        checked={option.value === value}
+        aria-describedby="{id}-{option.value}"
+        onchange={() => onchange(option.value)}
+      />
       <span class="name">{option.name}</span>
       <span id="{id}-{option.value}" class="about dim">{option.about}</span>
     </label>

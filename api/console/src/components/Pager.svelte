@@ -10,9 +10,13 @@
 
 {#if pages > 1}
   <nav aria-label={words.blocks.pages}>
-    <button type="button" class="button small" aria-disabled={page <= 1} onclick={() => turn(page - 1)}>{words.blocks.previous}</button>
+    <button type="button" class="button small" aria-disabled={page <= 1} onclick={() => turn(page - 1)}>
+      {words.blocks.previous}
+    </button>
     <span class="figures">{words.blocks.page(page, pages)}</span>
-    <button type="button" class="button small" aria-disabled={page >= pages} onclick={() => turn(page + 1)}>{words.blocks.next}</button>
+    <button type="button" class="button small" aria-disabled={page >= pages} onclick={() => turn(page + 1)}>
+      {words.blocks.next}
+    </button>
   </nav>
 {/if}
 

@@ -30,14 +30,42 @@
   const wanted = $derived(text.trim().toLowerCase());
   const found = $derived.by((): Target[] => {
     const matches = ({ name, about }: Target) => `${name} ${about}`.toLowerCase().includes(wanted);
-    const pages = groups().flatMap((group) => group.entries.flatMap((entry) => entry.places.map(({ name, path }): Target => ({ name, about: entry.name === name ? group.name : entry.name, href: path }))));
-    const own = wanted === '' ? [] : [...customersFound(servers, wanted), ...serversFound(servers, wanted), ...phonesFound(phones, wanted)].slice(0, MOST);
+    const pages = groups().flatMap((group) =>
+      group.entries.flatMap((entry) =>
+        entry.places.map(({ name, path }): Target => ({
+          name,
+          about: entry.name === name ? group.name : entry.name,
+          href: path,
+        })),
+      ),
+    );
+    const own =
+      wanted === ''
+        ? []
+        : [
+            ...customersFound(servers, wanted),
+            ...serversFound(servers, wanted),
+            ...phonesFound(phones, wanted),
+          ].slice(0, MOST);
     if (!may('sip.read')) return [...pages.filter(matches), ...own];
     const isOne = isAddress(wanted);
     const address = isOne ? [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }] : [];
-    const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({ name: host.name, about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}` }));
+    const all = (hosts.cluster?.hosts ?? []).map((host): Target => ({
+      name: host.name,
+      about: words.titles.attacks,
+      href: `/attacks?q=${encodeURIComponent(`host:${host.name}`)}`,
+    }));
     const matching = [...pages.filter(matches), ...own, ...all.filter(matches)];
-    const log = wanted === '' || isOne ? [] : [{ name: words.palette.search(text.trim()), about: words.titles.attacks, href: `/attacks?q=${encodeURIComponent(text.trim())}` }];
+    const log =
+      wanted === '' || isOne
+        ? []
+        : [
+            {
+              name: words.palette.search(text.trim()),
+              about: words.titles.attacks,
+              href: `/attacks?q=${encodeURIComponent(text.trim())}`,
+            },
+          ];
     return [...address, ...matching.slice(0, MOST), ...log];
   });
 
@@ -94,7 +122,9 @@
   }
 
   function isTyping(target: EventTarget | null): boolean {
-    return target instanceof HTMLElement && (target.matches('input, select, textarea') || target.isContentEditable);
+    return (
+      target instanceof HTMLElement && (target.matches('input, select, textarea') || target.isContentEditable)
+    );
   }
 
   /** Keys of the whole page: Ctrl K, `/` for the search of the page, `g` and a letter for a page. */
@@ -104,14 +134,24 @@
       open();
       return;
     }
-    if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target) || document.querySelector('dialog[open]') !== null) return;
+    if (
+      event.ctrlKey ||
+      event.metaKey ||
+      event.altKey ||
+      isTyping(event.target) ||
+      document.querySelector('dialog[open]') !== null
+    )
+      return;
     if (event.key === '/') {
       const field = document.querySelector<HTMLElement>('[data-search]');
       if (field === null) return;
       event.preventDefault();
       field.focus();
     } else if (event.timeStamp - chord < CHORD_MS) {
-      const place = groups().flatMap(({ entries }) => entries).flatMap(({ places }) => places).find(({ key }) => key === event.key);
+      const place = groups()
+        .flatMap(({ entries }) => entries)
+        .flatMap(({ places }) => places)
+        .find(({ key }) => key === event.key);
       chord = 0;
       if (place !== undefined) route.go(place.path);
     } else if (event.key === 'g') chord = event.timeStamp;
@@ -121,7 +161,9 @@
 <svelte:window onkeydown={listen} />
 
 <button type="button" class="open" aria-label={words.palette.open} onclick={open}>
-  <Search size={16} strokeWidth={1.75} /><span class="text">{words.palette.open}</span><kbd class="small">Ctrl K</kbd>
+  <Search size={16} strokeWidth={1.75} /><span class="text">{words.palette.open}</span><kbd class="small">
+    Ctrl K
+  </kbd>
 </button>
 
 <dialog aria-label={words.palette.open} bind:this={dialog}>
@@ -142,7 +184,13 @@
   <ul id="palette-found" role="listbox" aria-label={words.palette.found}>
     {#each found as target, place (`${target.href} ${target.name}`)}
       <!-- svelte-ignore a11y_click_events_have_key_events (the keys belong to the field above) -->
-      <li id="palette-{place}" role="option" aria-selected={place === at} onclick={() => go(target)} onpointermove={() => (at = place)}>
+      <li
+        id="palette-{place}"
+        role="option"
+        aria-selected={place === at}
+        onclick={() => go(target)}
+        onpointermove={() => (at = place)}
+      >
         <span>{target.name}</span><span class="dim small">{target.about}</span>
       </li>
     {/each}

@@ -22,15 +22,27 @@
     <h2 id="protection">{words.protection.title}</h2>
     <table class="rows" aria-labelledby="protection">
       <thead>
-        <tr><th>{words.protection.system}</th><th>{words.protection.host}</th><th>{words.protection.result}</th><th>{words.dashboard.lastPassed}</th></tr>
+        <tr>
+          <th>{words.protection.system}</th><th>{words.protection.host}</th><th>
+            {words.protection.result}
+          </th><th>{words.dashboard.lastPassed}</th>
+        </tr>
       </thead>
       <tbody>
         {#each rows as { host, test } (`${host.id} ${test.system}`)}
           <tr class:bad={test.outcome !== 'passed'}>
             <td class="first"><a class="mono" href={attacksOn(test.system)}>{test.system}</a></td>
             <td class="mono">{host.name}</td>
-            <td class="outcome"><span class="nowrap">{words.protection.outcomes[test.outcome]}</span>{#if test.detail !== ''}<span class="dim small">: {visible(test.detail)}</span>{/if}</td>
-            <td data-label={words.dashboard.lastPassed}>{#if test.passed_at === null}<span class="dim">{words.protection.never}</span>{:else}<When at={test.passed_at} />{/if}</td>
+            <td class="outcome">
+              <span class="nowrap">
+                {words.protection.outcomes[test.outcome]}
+              </span>{#if test.detail !== ''}<span class="dim small">: {visible(test.detail)}</span>{/if}
+            </td>
+            <td data-label={words.dashboard.lastPassed}>
+              {#if test.passed_at === null}<span class="dim">{words.protection.never}</span>{:else}<When
+                  at={test.passed_at}
+                />{/if}
+            </td>
           </tr>
         {/each}
       </tbody>

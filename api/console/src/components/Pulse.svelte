@@ -60,15 +60,35 @@
       {place === null ? most(peak) : words.dashboard.barAt(bars[place] ?? 0, at(since + place * step))}
     </span>
   </figcaption>
-  <div class="scale dim small figures" aria-hidden="true">{#each [top, top / 2, 0] as n, number (number)}<span>{formatNumber(n)}</span>{/each}</div>
-  <a href={link} aria-label={summary(total, peak)} onpointerdown={point} onpointermove={point} onpointerleave={() => (pointed = null)}>
-    <svg aria-hidden="true" viewBox="0 0 {Math.max(1, bars.length) * STEP - (STEP - BAR)} {HEIGHT}" preserveAspectRatio="none">
+  <div class="scale dim small figures" aria-hidden="true">
+    {#each [top, top / 2, 0] as n, number (number)}<span>{formatNumber(n)}</span>{/each}
+  </div>
+  <a
+    href={link}
+    aria-label={summary(total, peak)}
+    onpointerdown={point}
+    onpointermove={point}
+    onpointerleave={() => (pointed = null)}
+  >
+    <svg
+      aria-hidden="true"
+      viewBox="0 0 {Math.max(1, bars.length) * STEP - (STEP - BAR)} {HEIGHT}"
+      preserveAspectRatio="none"
+    >
       {#each bars as n, number (number)}
-        <rect class:pointed={number === place} x={number * STEP} y={HEIGHT - height(n)} width={BAR} height={height(n)} />
+        <rect
+          class:pointed={number === place}
+          x={number * STEP}
+          y={HEIGHT - height(n)}
+          width={BAR}
+          height={height(n)}
+        />
       {/each}
     </svg>
   </a>
-  <div class="axis dim small" aria-hidden="true">{#each axis as text, number (number)}<span>{text}</span>{/each}</div>
+  <div class="axis dim small" aria-hidden="true">
+    {#each axis as text, number (number)}<span>{text}</span>{/each}
+  </div>
 </figure>
 
 <style>

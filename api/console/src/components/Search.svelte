@@ -3,7 +3,11 @@
   import { words } from '../words';
   import { route } from '../state/route.svelte';
 
-  const { hint, name = 'q', label = words.blocks.search }: { hint: string; name?: string; label?: string } = $props();
+  const {
+    hint,
+    name = 'q',
+    label = words.blocks.search,
+  }: { hint: string; name?: string; label?: string } = $props();
 
   /** Waits until the user stops typing, to send one request. */
   const TYPING_MS = 200;
@@ -19,7 +23,15 @@
 
 <label>
   <span class="unseen">{label}</span>
-  <input class="field" type="search" data-search placeholder={hint} maxlength={LONGEST} value={route.params.get(name) ?? ''} oninput={type} />
+  <input
+    class="field"
+    type="search"
+    data-search
+    placeholder={hint}
+    maxlength={LONGEST}
+    value={route.params.get(name) ?? ''}
+    oninput={type}
+  />
 </label>
 
 <style>

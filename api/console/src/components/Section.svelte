@@ -2,7 +2,12 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
 
-  const { title, about = '', actions, children }: { title: string; about?: string; actions?: Snippet; children: Snippet } = $props();
+  const {
+    title,
+    about = '',
+    actions,
+    children,
+  }: { title: string; about?: string; actions?: Snippet; children: Snippet } = $props();
 
   const id = $props.id();
 </script>

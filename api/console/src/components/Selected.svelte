@@ -10,7 +10,8 @@
 
   /** The focus must not get lost with the button that had it. */
   $effect.pre(() => {
-    if (count === 0 && bar?.contains(document.activeElement)) document.querySelector<HTMLElement>('[data-pick-all]')?.focus();
+    if (count === 0 && bar?.contains(document.activeElement))
+      document.querySelector<HTMLElement>('[data-pick-all]')?.focus();
   });
 </script>
 
@@ -18,7 +19,9 @@
   <div bind:this={bar} class="selected" role="group" aria-label={words.blocks.selected(count)}>
     <strong class="figures" role="status">{words.blocks.selected(count)}</strong>
     {@render children()}
-    <button type="button" class="button small plain" onclick={() => selection.clear()}>{words.blocks.clearSelection}</button>
+    <button type="button" class="button small plain" onclick={() => selection.clear()}>
+      {words.blocks.clearSelection}
+    </button>
   </div>
 {/if}
 

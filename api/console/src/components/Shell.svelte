@@ -28,8 +28,18 @@
   });
 
   const isCurrent = ({ places }: Entry) => places.some(({ path }) => `${route.path}/`.startsWith(`${path}/`));
-  const current = $derived(groups().flatMap(({ entries }) => entries).find(isCurrent));
-  const tabs = $derived((current?.places ?? []).map(({ name, path }) => ({ text: name, href: path, current: route.path === path })));
+  const current = $derived(
+    groups()
+      .flatMap(({ entries }) => entries)
+      .find(isCurrent),
+  );
+  const tabs = $derived(
+    (current?.places ?? []).map(({ name, path }) => ({
+      text: name,
+      href: path,
+      current: route.path === path,
+    })),
+  );
 
   const moment = new Later(() => import('./Moment.svelte'));
   $effect(() => (route.at === null ? undefined : void moment.load()));
@@ -47,7 +57,11 @@
       {#each group.entries as entry (entry.name)}
         {@const path = entry.places[0]?.path}
         <li>
-          <a class="page" href={path} aria-current={route.path === path ? 'page' : isCurrent(entry) ? 'true' : undefined}>
+          <a
+            class="page"
+            href={path}
+            aria-current={route.path === path ? 'page' : isCurrent(entry) ? 'true' : undefined}
+          >
             <entry.Icon size={16} strokeWidth={1.75} />{entry.name}
           </a>
         </li>
@@ -65,7 +79,9 @@
   </aside>
 
   <header>
-    <button type="button" class="menu" popovertarget="sheet" aria-label={words.nav.menu}><Menu size={20} strokeWidth={1.75} /></button>
+    <button type="button" class="menu" popovertarget="sheet" aria-label={words.nav.menu}>
+      <Menu size={20} strokeWidth={1.75} />
+    </button>
     <Palette />
     <span class="host mono" title={words.cluster.thisHost}>{session.host}</span>
     <span class="space"></span>
@@ -80,7 +96,10 @@
         title={live.paused ? words.live.resume : words.live.pause}
         onclick={() => (live.paused = !live.paused)}
       >
-        {#if live.paused}<Play size={16} strokeWidth={1.75} />{:else}<Pause size={16} strokeWidth={1.75} />{/if}
+        {#if live.paused}<Play size={16} strokeWidth={1.75} />{:else}<Pause
+            size={16}
+            strokeWidth={1.75}
+          />{/if}
       </button>
     {/if}
     <Account {session} />
@@ -88,8 +107,12 @@
 
   <div class="page-area">
     {#if route.at === null}<Notices />{:else if moment.Component !== null}<moment.Component />{/if}
-    {#if current !== undefined && tabs.length > 1 && tabs.some((tab) => tab.current)}<div class="tabs"><Tabs label={current.name} {tabs} /></div>{/if}
-    <main id="content" tabindex="-1" class:stale={live.status === 'lost'} class:past={showsPast()}>{@render children()}</main>
+    {#if current !== undefined && tabs.length > 1 && tabs.some((tab) => tab.current)}<div class="tabs">
+        <Tabs label={current.name} {tabs} />
+      </div>{/if}
+    <main id="content" tabindex="-1" class:stale={live.status === 'lost'} class:past={showsPast()}>
+      {@render children()}
+    </main>
   </div>
 </div>
 

@@ -5,7 +5,12 @@
   import { copyText } from '../lib/clipboard';
   import Dialog from './Dialog.svelte';
 
-  const { title, secret, onclose, children }: { title: string; secret: string; onclose: () => void; children: Snippet } = $props();
+  const {
+    title,
+    secret,
+    onclose,
+    children,
+  }: { title: string; secret: string; onclose: () => void; children: Snippet } = $props();
 
   let copied = $state<boolean | null>(null);
 </script>
@@ -17,7 +22,9 @@
     {@render children()}
     {#if copied === false}<p role="alert">{words.shownOnce.notCopied}</p>{/if}
     <div class="buttons">
-      <button type="button" class="button main" onclick={async () => (copied = await copyText(secret))}>{copied ? words.copied : words.copy}</button>
+      <button type="button" class="button main" onclick={async () => (copied = await copyText(secret))}>
+        {copied ? words.copied : words.copy}
+      </button>
       <button type="button" class="button" onclick={onclose}>{words.shownOnce.done}</button>
     </div>
   </div>

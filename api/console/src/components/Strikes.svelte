@@ -10,7 +10,9 @@
 </script>
 
 {#if strikes === 0}
-  <span class="dim" title={words.lists.blocks.strikesNone}>–<span class="unseen">{words.lists.blocks.strikesNone}</span></span>
+  <span class="dim" title={words.lists.blocks.strikesNone}>
+    –<span class="unseen">{words.lists.blocks.strikesNone}</span>
+  </span>
 {:else if threshold === 0}
   <span class="figures">{strikes}</span>
 {:else}
@@ -18,7 +20,13 @@
     {#if pips > 0}
       <svg width={pips * 9} height="8" viewBox="0 0 {pips * 9} 8" aria-hidden="true">
         {#each { length: pips }, place (place)}
-          <circle class:struck={place < strikes} class:last={strikes >= threshold} cx={place * 9 + 4} cy="4" r="3" />
+          <circle
+            class:struck={place < strikes}
+            class:last={strikes >= threshold}
+            cx={place * 9 + 4}
+            cy="4"
+            r="3"
+          />
         {/each}
       </svg>
     {/if}

@@ -1,10 +1,15 @@
 <!-- Links to the parts of a page. -->
 <script lang="ts">
-  const { label, tabs }: { label: string; tabs: readonly { text: string; href: string; current: boolean }[] } = $props();
+  const {
+    label,
+    tabs,
+  }: { label: string; tabs: readonly { text: string; href: string; current: boolean }[] } = $props();
 </script>
 
 <nav aria-label={label}>
-  {#each tabs as { text, href, current } (text)}<a {href} aria-current={current ? 'page' : undefined}>{text}</a>{/each}
+  {#each tabs as { text, href, current } (text)}<a {href} aria-current={current ? 'page' : undefined}>
+      {text}
+    </a>{/each}
 </nav>
 
 <style>

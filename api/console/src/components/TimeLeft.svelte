@@ -16,7 +16,9 @@
   <span class="dim">{words.blocks.lifted}</span>
 {:else}
   <span class="left" class:soon={left.soon} title={until === null ? '' : fullTime(until)}>
-    <span class="figures nowrap">{left.text}{#if left.soon}<span class="unseen">, {words.blocks.soon}</span>{/if}</span>
+    <span class="figures nowrap">
+      {left.text}{#if left.soon}<span class="unseen">, {words.blocks.soon}</span>{/if}
+    </span>
     <svg class="hairline" viewBox="0 0 100 2" preserveAspectRatio="none" aria-hidden="true">
       <rect class="track" width="100" height="2" />
       <rect class="rest" width={left.share * 100} height="2" />

@@ -37,8 +37,22 @@
   </select>
 </label>
 {#if own}
-  <label><span class="dim">{words.range.from}</span><input class="field" type="datetime-local" value={local(route.params.get('since'))} onchange={({ currentTarget }) => bound('since', currentTarget.value)} /></label>
-  <label><span class="dim">{words.range.to}</span><input class="field" type="datetime-local" value={local(route.params.get('until'))} onchange={({ currentTarget }) => bound('until', currentTarget.value)} /></label>
+  <label>
+    <span class="dim">{words.range.from}</span><input
+      class="field"
+      type="datetime-local"
+      value={local(route.params.get('since'))}
+      onchange={({ currentTarget }) => bound('since', currentTarget.value)}
+    />
+  </label>
+  <label>
+    <span class="dim">{words.range.to}</span><input
+      class="field"
+      type="datetime-local"
+      value={local(route.params.get('until'))}
+      onchange={({ currentTarget }) => bound('until', currentTarget.value)}
+    />
+  </label>
 {/if}
 
 <style>

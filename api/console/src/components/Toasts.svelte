@@ -21,7 +21,9 @@
     <div class="toast" class:bad={toast.tone === 'bad'}>
       <span class="text">{toast.text}</span>
       {#if toast.action !== null}
-        <button type="button" class="button small figures" onclick={() => act(toast)}>{toast.action.label}</button>
+        <button type="button" class="button small figures" onclick={() => act(toast)}>
+          {toast.action.label}
+        </button>
       {/if}
       <button type="button" class="close" aria-label={words.nav.close} onclick={() => toasts.drop(toast.id)}>
         <X size={16} strokeWidth={1.75} />

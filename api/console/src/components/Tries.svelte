@@ -15,14 +15,21 @@
 </script>
 
 <section>
-  <div class="head"><h2>{words.dashboard.byType}</h2><span class="dim small">{words.dashboard.byTypeSpan}</span></div>
+  <div class="head">
+    <h2>{words.dashboard.byType}</h2>
+    <span class="dim small">{words.dashboard.byTypeSpan}</span>
+  </div>
   <ul>
     {#each rows as [type, n] (type)}
       <li>
         <a href="/attacks?type={type}&range=24h">
           <Type {type} />
           <svg viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">
-            <rect class="track" width="100" height="8" /><rect class="bar" width={(n / most) * 100} height="8" />
+            <rect class="track" width="100" height="8" /><rect
+              class="bar"
+              width={(n / most) * 100}
+              height="8"
+            />
           </svg>
           <span class="figures">{formatNumber(n)}</span>
         </a>

@@ -13,7 +13,9 @@
 {:else}
   <span class="agent" class:known title={known ? `${words.userAgent.known}: ${shown}` : shown}>
     {#if known}<span class="badge" role="img" aria-label={words.userAgent.known}>
-        <svg viewBox="0 0 12 12" width="12" height="12" aria-hidden="true"><path d="M6 1v10M1 6h10M2.5 2.5l7 7M9.5 2.5l-7 7" /></svg>
+        <svg viewBox="0 0 12 12" width="12" height="12" aria-hidden="true">
+          <path d="M6 1v10M1 6h10M2.5 2.5l7 7M9.5 2.5l-7 7" />
+        </svg>
       </span>{/if}<bdi>{shown}</bdi>
   </span>
 {/if}

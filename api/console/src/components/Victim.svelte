@@ -2,11 +2,22 @@
 <script lang="ts">
   import { visible } from '../lib/text';
 
-  const { address, name = null, customer = null }: { address: string; name?: string | null; customer?: string | null } = $props();
+  const {
+    address,
+    name = null,
+    customer = null,
+  }: { address: string; name?: string | null; customer?: string | null } = $props();
 </script>
 
-<a href="/attacks?q={encodeURIComponent(`to:${address}`)}" title={customer === null ? address : `${visible(customer)}, ${address}`}>
-  {#if name !== null}<bdi>{visible(name)}</bdi> <span class="mono dim small">{address}</span>{:else}<span class="mono">{address}</span>{/if}
+<a
+  href="/attacks?q={encodeURIComponent(`to:${address}`)}"
+  title={customer === null ? address : `${visible(customer)}, ${address}`}
+>
+  {#if name !== null}<bdi>{visible(name)}</bdi> <span class="mono dim small">{address}</span>{:else}<span
+      class="mono"
+    >
+      {address}
+    </span>{/if}
 </a>
 
 <style>

@@ -16,13 +16,22 @@
   <span class="why">
     <span class="line">
       {#if block.type !== null}<Type type={block.type} />{/if}
-      {#if !short}<span class="small" title={block.evidence === null ? undefined : words.evidenceTitle[block.evidence]}>{evidence} · {sanction}</span>{/if}
+      {#if !short}<span
+          class="small"
+          title={block.evidence === null ? undefined : words.evidenceTitle[block.evidence]}
+        >
+          {evidence} · {sanction}
+        </span>{/if}
     </span>
     <span class="dim small">{rule}</span>
   </span>
 {:else}
   <span class="why">
-    <span class="line"><span>{words.blocks.byHand}{#if block.by !== null}, {visible(block.by)}{/if}</span></span>
+    <span class="line">
+      <span>
+        {words.blocks.byHand}{#if block.by !== null}, {visible(block.by)}{/if}
+      </span>
+    </span>
     <span class="dim small note"><bdi>{block.note ? visible(block.note) : sanction}</bdi></span>
   </span>
 {/if}

@@ -7,12 +7,20 @@ const PER = 200;
 const MAX_PAGES = 21;
 
 /** Every row of a list. A row that moves to the next page meanwhile counts once. */
-export function getAll<Item extends { id?: string; name: string }>(path: string, signal?: AbortSignal): Promise<Item[]> {
+export function getAll<Item extends { id?: string; name: string }>(
+  path: string,
+  signal?: AbortSignal,
+): Promise<Item[]> {
   return getAllBy<Item>((item) => item.id ?? item.name, path, signal);
 }
 
 /** Every row of a list whose rows differ by this key. */
-export async function getAllBy<Item>(keyOf: (item: Item) => string, path: string, signal?: AbortSignal, params: api.Params = {}): Promise<Item[]> {
+export async function getAllBy<Item>(
+  keyOf: (item: Item) => string,
+  path: string,
+  signal?: AbortSignal,
+  params: api.Params = {},
+): Promise<Item[]> {
   const rows = new Map<string, Item>();
   for (let page = 1; page <= MAX_PAGES; page += 1) {
     const { items, total } = await api.get<Page<Item>>(path, { ...params, page, per: PER }, signal);

@@ -8,8 +8,14 @@ afterEach(() => {
 });
 
 test('a host that has not read the past yet is asked again, and its progress is reported', async () => {
-  const notYet = (code: string, more = {}) => Response.json({ code, title: code, detail: code, status: 503, ...more }, { status: 503 });
-  const answers = [notYet('busy'), notYet('still_folding', { folded: 10, upto: 40 }), notYet('still_folding', { folded: 30, upto: 40 }), Response.json({ total: 3 })];
+  const notYet = (code: string, more = {}) =>
+    Response.json({ code, title: code, detail: code, status: 503, ...more }, { status: 503 });
+  const answers = [
+    notYet('busy'),
+    notYet('still_folding', { folded: 10, upto: 40 }),
+    notYet('still_folding', { folded: 30, upto: 40 }),
+    Response.json({ total: 3 }),
+  ];
   const shares: (number | null)[] = [];
   connect({ onProgress: (share) => shares.push(share) });
   vi.stubGlobal('fetch', () => Promise.resolve(answers.shift()));

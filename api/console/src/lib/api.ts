@@ -7,7 +7,8 @@ import { words } from '../words';
 const PREFIX = '/api/v1';
 
 /** The address of a file that the browser downloads with its session. */
-export const download = (path: string, params: Params) => PREFIX + path + query({ at: hooks.at(path), ...params });
+export const download = (path: string, params: Params) =>
+  PREFIX + path + query({ at: hooks.at(path), ...params });
 
 export const EVENTS_URL = `${PREFIX}/events`;
 
@@ -30,7 +31,15 @@ interface Hooks {
   onSignedOut: () => void;
 }
 
-let hooks: Hooks = { csrfToken: () => '', at: () => null, isReadOnly: () => false, onServerTime: () => {}, onPastTime: () => {}, onProgress: () => {}, onSignedOut: () => {} };
+let hooks: Hooks = {
+  csrfToken: () => '',
+  at: () => null,
+  isReadOnly: () => false,
+  onServerTime: () => {},
+  onPastTime: () => {},
+  onProgress: () => {},
+  onSignedOut: () => {},
+};
 
 /** Connects the client with session and clock, once at start. */
 export function connect(to: Partial<Hooks>): void {
@@ -54,7 +63,7 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
   const url = path + (path.includes('?') ? more.replace('?', '&') : more);
   let isWaiting = false;
   try {
-    for (let busy = 0; ; ) {
+    for (let busy = 0; ;) {
       try {
         return await send<Answer>('GET', url, signal ? { signal } : {});
       } catch (problem) {
@@ -63,7 +72,8 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
         if (problem.code === 'still_folding') {
           isWaiting = true;
           hooks.onProgress(Number(problem.members['folded']) / Number(problem.members['upto']) || 0);
-        } else if (problem.code === 'busy' && ++busy < MAX_ASKED_AGAIN) seconds = problem.retryAfterSeconds ?? 1;
+        } else if (problem.code === 'busy' && ++busy < MAX_ASKED_AGAIN)
+          seconds = problem.retryAfterSeconds ?? 1;
         else throw problem;
         await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
         signal?.throwIfAborted();
@@ -75,17 +85,34 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
 }
 
 /** Changes something; a `Blob` goes as it is, anything else as JSON. The same key makes a repeated request take effect once. */
-export function write<Answer>(method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path: string, body?: unknown, headers: Record<string, string> = {}): Promise<Answer> {
+export function write<Answer>(
+  method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
+  path: string,
+  body?: unknown,
+  headers: Record<string, string> = {},
+): Promise<Answer> {
   const key = method === 'POST' ? { 'idempotency-key': newIdempotencyKey() } : {};
   return send<Answer>(method, path, { body, headers: { ...key, ...headers } });
 }
 
 /** Sends a file, which the browser reads from disk as it goes. */
-export const upload = <Answer>(method: 'POST' | 'PUT', path: string, params: Params, file: Blob, signal: AbortSignal) => send<Answer>(method, path + query(params), { body: file, signal });
+export const upload = <Answer>(
+  method: 'POST' | 'PUT',
+  path: string,
+  params: Params,
+  file: Blob,
+  signal: AbortSignal,
+) => send<Answer>(method, path + query(params), { body: file, signal });
 
 /** Reads an answer of the present piece by piece. Leaving the loop early ends the request. */
-export async function* stream(path: string, params: Params, signal: AbortSignal): AsyncGenerator<Uint8Array<ArrayBuffer>> {
-  const reader = (await request('GET', path + query(params), { headers: { accept: '*/*' }, signal })).body?.getReader();
+export async function* stream(
+  path: string,
+  params: Params,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array<ArrayBuffer>> {
+  const reader = (
+    await request('GET', path + query(params), { headers: { accept: '*/*' }, signal })
+  ).body?.getReader();
   if (reader === undefined) return;
   try {
     for (;;) {
@@ -100,16 +127,23 @@ export async function* stream(path: string, params: Params, signal: AbortSignal)
 }
 
 /** Turns the failure of a connection into a problem, unless the caller has aborted the request. */
-const unreachable = (signal: AbortSignal | undefined) => (cause: unknown): never => {
-  if (signal?.aborted) throw cause;
-  throw new Problem(0, 'unreachable', words.failure.unreachable);
-};
+const unreachable =
+  (signal: AbortSignal | undefined) =>
+  (cause: unknown): never => {
+    if (signal?.aborted) throw cause;
+    throw new Problem(0, 'unreachable', words.failure.unreachable);
+  };
 
 /** Returns the successful response; any other is thrown as a problem. */
-async function request(method: string, path: string, { body, headers = {}, signal }: Send): Promise<Response> {
+async function request(
+  method: string,
+  path: string,
+  { body, headers = {}, signal }: Send,
+): Promise<Response> {
   // A change would act on the present, which the user does not see.
   // Signing in and out and the preview of settings change nothing on a page.
-  if (method !== 'GET' && hooks.isReadOnly() && !/^\/(?:session$|settings\/firewall\/preview)/.test(path)) throw new Problem(0, 'past', `${words.past.readOnly}.`);
+  if (method !== 'GET' && hooks.isReadOnly() && !/^\/(?:session$|settings\/firewall\/preview)/.test(path))
+    throw new Problem(0, 'past', `${words.past.readOnly}.`);
   const response = await fetch(PREFIX + path, {
     method,
     credentials: 'same-origin',
@@ -117,7 +151,9 @@ async function request(method: string, path: string, { body, headers = {}, signa
     headers: {
       accept: 'application/json',
       ...(method === 'GET' ? {} : { 'x-csrf-token': hooks.csrfToken() }),
-      ...(body === undefined ? {} : { 'content-type': body instanceof Blob ? 'application/octet-stream' : 'application/json' }),
+      ...(body === undefined
+        ? {}
+        : { 'content-type': body instanceof Blob ? 'application/octet-stream' : 'application/json' }),
       ...headers,
     },
     ...(body === undefined ? {} : { body: body instanceof Blob ? body : JSON.stringify(body) }),
@@ -148,14 +184,17 @@ async function send<Answer>(method: string, path: string, options: Send = {}): P
 /** A query string; what is empty is left out. */
 export function query(params: Params): string {
   const search = new URLSearchParams();
-  for (const [name, value] of Object.entries(params)) if (value !== undefined && value !== null && value !== '') search.set(name, String(value));
+  for (const [name, value] of Object.entries(params))
+    if (value !== undefined && value !== null && value !== '') search.set(name, String(value));
   const text = search.toString();
   return text === '' ? '' : `?${text}`;
 }
 
 /** Sixteen random bytes as text. `crypto.randomUUID` would need a secure context. */
 export function newIdempotencyKey(): string {
-  return [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+  return [...crypto.getRandomValues(new Uint8Array(16))]
+    .map((byte) => byte.toString(16).padStart(2, '0'))
+    .join('');
 }
 
 export const signIn = (credentials: Credentials) => send<Session>('POST', '/session', { body: credentials });

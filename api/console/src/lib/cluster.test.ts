@@ -26,13 +26,22 @@ function cluster(hosts: Cluster['hosts']): Cluster {
 }
 
 test('a block holds where a firewall enforces and has come far enough', () => {
-  const hosts = [sampleHost(), sampleHost({ id: '2', enforced: 19 }), sampleHost({ id: '3', ...WATCHING }), sampleHost({ id: '4', enforced: null })];
+  const hosts = [
+    sampleHost(),
+    sampleHost({ id: '2', enforced: 19 }),
+    sampleHost({ id: '3', ...WATCHING }),
+    sampleHost({ id: '4', enforced: null }),
+  ];
   expect(enforcedOn(sampleBlock({ log_index: 20 }), cluster(hosts))).toEqual(['1']);
 });
 
 test('what a silent host did before is not counted as what it does', () => {
   const silent = { unknown_since: '2026-01-02T02:50:00.000000Z', last_heard_ms: 600_000 };
-  const hosts = [sampleHost(), sampleHost({ id: '2', status: 'unknown', ...silent }), sampleHost({ id: '3', status: 'inactive', ...silent })];
+  const hosts = [
+    sampleHost(),
+    sampleHost({ id: '2', status: 'unknown', ...silent }),
+    sampleHost({ id: '3', status: 'inactive', ...silent }),
+  ];
   expect(enforcedOn(sampleBlock({ log_index: 20 }), cluster(hosts))).toEqual(['1']);
   const unknown = hosts.filter((host) => !isHeard(host)).length;
   expect(words.cluster.sentence(3, blocking(hosts).length, unknown)).toBe('3 hosts, 1 blocking, 2 unknown');
@@ -41,9 +50,19 @@ test('what a silent host did before is not counted as what it does', () => {
 
 test('telephone systems that are not protected come first, and all of them', () => {
   const at = '2026-01-02T03:00:00.000000Z';
-  const tested = (system: string, outcome: 'passed' | 'unprotected') => ({ system, outcome, detail: '', tester: '2', tested_at: at, passed_at: at });
+  const tested = (system: string, outcome: 'passed' | 'unprotected') => ({
+    system,
+    outcome,
+    detail: '',
+    tester: '2',
+    tested_at: at,
+    passed_at: at,
+  });
   const passed = Array.from({ length: 9 }, (_, n) => tested(`192.0.2.${n}:5060`, 'passed'));
-  const hosts = [sampleHost({ protection: passed }), sampleHost({ id: '2', protection: [tested('192.0.2.99:5060', 'unprotected')] })];
+  const hosts = [
+    sampleHost({ protection: passed }),
+    sampleHost({ id: '2', protection: [tested('192.0.2.99:5060', 'unprotected')] }),
+  ];
   const rows = protection(hosts);
   expect(rows.map(({ host }) => host.id)).toEqual(['2', '1', '1', '1', '1', '1']);
   expect(rows[0]?.test.outcome).toBe('unprotected');
@@ -54,7 +73,10 @@ test('without word of the hosts the list itself tells', () => {
 });
 
 test('a host that only watches has unblocked once it has applied the release', () => {
-  const hosts = [sampleHost({ id: '2', applied: 20, enforced: 19 }), sampleHost({ id: '3', enforced: null, applied: 20, ...WATCHING })];
+  const hosts = [
+    sampleHost({ id: '2', applied: 20, enforced: 19 }),
+    sampleHost({ id: '3', enforced: null, applied: 20, ...WATCHING }),
+  ];
   expect(caughtUp(hosts, 20).map((host) => host.id)).toEqual(['3']);
 });
 
@@ -65,7 +87,9 @@ test('hosts that watch for one reason share one notice, a silent host is silent 
     sampleHost({ id: '3', ...WATCHING }),
     sampleHost({ id: '4', status: 'inactive', ...WATCHING }),
   ];
-  expect(hostNotices(hosts).map((notice) => [notice.kind, notice.hosts.map((host) => host.id), notice.reason])).toEqual([
+  expect(
+    hostNotices(hosts).map((notice) => [notice.kind, notice.hosts.map((host) => host.id), notice.reason]),
+  ).toEqual([
     ['watching', ['2', '3'], 'no CAP_NET_ADMIN'],
     ['silent', ['4'], null],
   ]);

@@ -12,9 +12,16 @@ test('invented, withdrawn and missing codes count as unknown places', () => {
 });
 
 test('the colours of the map span its numbers, however small or large', () => {
-  const ranges = (...numbers: number[]) => shades(numbers).map(({ least, most, heat }) => `${least}-${most}: ${heat}`);
+  const ranges = (...numbers: number[]) =>
+    shades(numbers).map(({ least, most, heat }) => `${least}-${most}: ${heat}`);
   expect(ranges(1, 3, 9)).toEqual(['1-1: 1', '2-2: 2', '3-3: 3', '4-5: 4', '6-9: 5']);
-  expect(ranges(1, 40, 99_999)).toEqual(['1-9: 1', '10-99: 2', '100-999: 3', '1000-9999: 4', '10000-99999: 5']);
+  expect(ranges(1, 40, 99_999)).toEqual([
+    '1-9: 1',
+    '10-99: 2',
+    '100-999: 3',
+    '1000-9999: 4',
+    '10000-99999: 5',
+  ]);
   expect(ranges(1, 2)).toEqual(['1-1: 1', '2-2: 5']);
   expect(ranges(7, 7)).toEqual(['7-7: 3']);
   expect(ranges()).toEqual([]);

@@ -44,7 +44,9 @@ export function shades(numbers: readonly number[]): Shade[] {
   if (numbers.length === 0) return [];
   const [min, max] = [Math.min(...numbers), Math.max(...numbers)];
   const from = Math.max(min, 1);
-  const steps = Array.from({ length: HEATS - 1 }, (_, step) => Math.round(Number((from * ((max + 1) / from) ** ((step + 1) / HEATS)).toPrecision(2))));
+  const steps = Array.from({ length: HEATS - 1 }, (_, step) =>
+    Math.round(Number((from * ((max + 1) / from) ** ((step + 1) / HEATS)).toPrecision(2))),
+  );
   const bounds = [min, ...new Set(steps.filter((step) => min < step && step <= max))];
   return bounds.map((least, place) => ({
     least,

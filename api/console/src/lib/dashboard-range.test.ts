@@ -5,8 +5,12 @@ const NOW = Date.parse('2026-01-02T03:00:00Z');
 
 test('links to the attack log keep the range of the dashboard', () => {
   expect(attacksLink(new URLSearchParams())).toBe('/attacks?range=24h');
-  expect(attacksLink(new URLSearchParams('range=7d'), { q: 'to:192.0.2.1' })).toBe('/attacks?q=to%3A192.0.2.1&range=7d');
-  expect(attacksLink(new URLSearchParams('since=2026-01-01T00:00:00Z'))).toBe('/attacks?since=2026-01-01T00%3A00%3A00Z');
+  expect(attacksLink(new URLSearchParams('range=7d'), { q: 'to:192.0.2.1' })).toBe(
+    '/attacks?q=to%3A192.0.2.1&range=7d',
+  );
+  expect(attacksLink(new URLSearchParams('since=2026-01-01T00:00:00Z'))).toBe(
+    '/attacks?since=2026-01-01T00%3A00%3A00Z',
+  );
 });
 
 test('a range of its own has about sixty bars of whole minutes', () => {
@@ -17,7 +21,12 @@ test('a range of its own has about sixty bars of whole minutes', () => {
 
 test('times without attacks have a bar as well', () => {
   const hour = 3_600_000;
-  const { since, bars } = fill([{ since: '2026-01-02T01:00:00Z', attacks: 4 }], NOW - 3.5 * hour, NOW + 1, hour);
+  const { since, bars } = fill(
+    [{ since: '2026-01-02T01:00:00Z', attacks: 4 }],
+    NOW - 3.5 * hour,
+    NOW + 1,
+    hour,
+  );
   expect(new Date(since).toISOString()).toBe('2026-01-01T23:00:00.000Z');
   expect(bars).toEqual([0, 0, 4, 0, 0]);
 });

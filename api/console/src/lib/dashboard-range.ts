@@ -9,7 +9,13 @@ export const USUAL: Range = '24h';
 const MINUTE = 60;
 const HOUR = 60 * MINUTE;
 /** The length of a bar, in seconds: each range has about sixty. */
-const STEPS: Record<Range, number> = { '1h': MINUTE, '24h': HOUR / 2, '7d': 3 * HOUR, '30d': 12 * HOUR, '90d': 36 * HOUR };
+const STEPS: Record<Range, number> = {
+  '1h': MINUTE,
+  '24h': HOUR / 2,
+  '7d': 3 * HOUR,
+  '30d': 12 * HOUR,
+  '90d': 36 * HOUR,
+};
 const BARS = 60;
 
 /** The chosen range; null: bounds of the user's own. */
@@ -27,7 +33,12 @@ export function stepOf(params: URLSearchParams, bounds: Between, now: number): n
 }
 
 /** A bar for each step from `since` to `until`: the API has none before the first attack and after the last. */
-export function fill(buckets: readonly { since: string; attacks: number }[], since: number, until: number, step: number): { since: number; bars: number[] } {
+export function fill(
+  buckets: readonly { since: string; attacks: number }[],
+  since: number,
+  until: number,
+  step: number,
+): { since: number; bars: number[] } {
   const first = Math.floor(since / step);
   const bars = Array<number>(Math.max(1, Math.ceil(until / step) - first)).fill(0);
   for (const bucket of buckets) {

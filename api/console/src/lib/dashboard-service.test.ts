@@ -6,8 +6,16 @@ import { sampleServer as server, sampleService as service } from './samples';
 const unknown = service({ state: 'unknown', phones: null, calls: null });
 
 test('a server of a dead host counts as not answering; a stopped or unchecked one does not', () => {
-  const servers = [server(), server({ state: 'unknown', service: unknown }), server({ service: unknown }), server({ state: 'stopped', wanted: 'stopped', service: unknown })];
-  expect(served(servers, [])).toMatchObject({ servers: { answering: 1, of: 2, unchecked: 1 }, phones: { value: 42, unknownFor: 2 } });
+  const servers = [
+    server(),
+    server({ state: 'unknown', service: unknown }),
+    server({ service: unknown }),
+    server({ state: 'stopped', wanted: 'stopped', service: unknown }),
+  ];
+  expect(served(servers, [])).toMatchObject({
+    servers: { answering: 1, of: 2, unchecked: 1 },
+    phones: { value: 42, unknownFor: 2 },
+  });
 });
 
 test('a sum of unknown counts is unknown, and named systems add to it', () => {

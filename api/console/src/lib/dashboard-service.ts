@@ -42,10 +42,17 @@ export function served(all: readonly Vps[], named: readonly Endpoint[]): Served 
 
 function share(states: readonly Service['state'][]): Share {
   const unchecked = states.filter((state) => state === 'unknown').length;
-  return { answering: states.filter((state) => state === 'answering').length, of: states.length - unchecked, unchecked };
+  return {
+    answering: states.filter((state) => state === 'answering').length,
+    of: states.length - unchecked,
+    unchecked,
+  };
 }
 
 function sum(counts: readonly (number | null)[]): Sum {
   const known = counts.filter((count) => count !== null);
-  return { value: known.length === 0 ? null : known.reduce((a, b) => a + b), unknownFor: counts.length - known.length };
+  return {
+    value: known.length === 0 ? null : known.reduce((a, b) => a + b),
+    unknownFor: counts.length - known.length,
+  };
 }

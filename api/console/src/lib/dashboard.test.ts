@@ -36,7 +36,10 @@ test('a renewed block stands once, at the top', () => {
 
 test('the list of latest blocks stays short', () => {
   const blocks = Array.from({ length: LATEST }, (_, n) => sampleBlock({ address: `198.51.100.${n}` }));
-  const after = reduceSummary(sampleSummary({ latest_blocks: blocks }), { kind: 'block', data: sampleBlock() });
+  const after = reduceSummary(sampleSummary({ latest_blocks: blocks }), {
+    kind: 'block',
+    data: sampleBlock(),
+  });
   expect(after.latest_blocks).toHaveLength(LATEST);
   expect(after.latest_blocks[0]?.address).toBe('203.0.113.9');
 });

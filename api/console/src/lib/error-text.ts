@@ -14,12 +14,16 @@ export async function errorText(code: string, detail: string): Promise<string> {
 }
 
 export function worded({ whole, leads, withDetail }: Words['errors'], code: string, detail: string): string {
-  const find = (texts: Record<string, string>) => Object.entries(texts).find(([codes]) => codes.split(' ').includes(code))?.[1];
+  const find = (texts: Record<string, string>) =>
+    Object.entries(texts).find(([codes]) => codes.split(' ').includes(code))?.[1];
   const lead = find(leads);
   return find(whole) ?? (lead === undefined ? detail : withDetail(lead, detail));
 }
 
 /** The first clause says what is wrong, and stays. */
 export function withoutShellAdvice(detail: string): string {
-  return detail.split('; ').filter((clause, place) => place === 0 || !SHELL_ADVICE.test(clause)).join('; ');
+  return detail
+    .split('; ')
+    .filter((clause, place) => place === 0 || !SHELL_ADVICE.test(clause))
+    .join('; ');
 }

@@ -7,11 +7,19 @@ import { instant } from './countdown';
 const number = new Intl.NumberFormat(words.locale);
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 const minute = new Intl.DateTimeFormat(undefined, { timeStyle: 'short' });
-const dayAndClock = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric', hour: '2-digit', minute: '2-digit' });
+const dayAndClock = new Intl.DateTimeFormat(undefined, {
+  month: 'short',
+  day: 'numeric',
+  hour: '2-digit',
+  minute: '2-digit',
+});
 const full = new Intl.DateTimeFormat(undefined, { dateStyle: 'full', timeStyle: 'long' });
 const zoneName = new Intl.DateTimeFormat(words.locale, { timeZoneName: 'short' });
 /** Narrow German has `m` for minutes, which reads as metres. */
-const relative = new Intl.RelativeTimeFormat(words.locale, { numeric: 'always', style: words.locale === 'en' ? 'narrow' : 'short' });
+const relative = new Intl.RelativeTimeFormat(words.locale, {
+  numeric: 'always',
+  style: words.locale === 'en' ? 'narrow' : 'short',
+});
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -38,7 +46,9 @@ export function minuteOfDay(at: number): string {
 /** Time of day for today, with the day before it otherwise. */
 export function shortTime(text: string, now: number): string {
   const at = instant(text);
-  return new Date(at).toDateString() === new Date(now).toDateString() ? clock.format(at) : dayAndClock.format(at);
+  return new Date(at).toDateString() === new Date(now).toDateString()
+    ? clock.format(at)
+    : dayAndClock.format(at);
 }
 
 export function fullTime(text: string): string {

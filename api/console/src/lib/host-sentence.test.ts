@@ -5,7 +5,9 @@ import { forPage } from './host-sentence';
 const NOW = Date.parse('2026-01-02T03:00:00Z');
 
 test('times are those of the reader, as everywhere on the page', () => {
-  expect(forPage('It is blocked until 2026-01-02 03:04:05 UTC.', NOW)).toBe(`It is blocked until ${shortTime('2026-01-02T03:04:05Z', NOW)}.`);
+  expect(forPage('It is blocked until 2026-01-02 03:04:05 UTC.', NOW)).toBe(
+    `It is blocked until ${shortTime('2026-01-02T03:04:05Z', NOW)}.`,
+  );
 });
 
 test('a command for the settings is left out', () => {

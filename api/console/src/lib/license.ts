@@ -31,7 +31,11 @@ export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
     warnings.push({ key: 'license expiry', what, why: `${joining} ${say.protects}` });
   }
   if (hosts > license.host_limit) {
-    warnings.push({ key: 'license limit', what: say.over(hosts, license.host_limit), why: `${say.noJoin} ${say.protects}` });
+    warnings.push({
+      key: 'license limit',
+      what: say.over(hosts, license.host_limit),
+      why: `${say.noJoin} ${say.protects}`,
+    });
   }
   return warnings;
 }

@@ -1,5 +1,15 @@
 import { expect, test } from 'vitest';
-import { catchUp, fromPage, hidesAll, LINGER_MS, matches, passTime, reduceList, uncover, type BlockList } from './list';
+import {
+  catchUp,
+  fromPage,
+  hidesAll,
+  LINGER_MS,
+  matches,
+  passTime,
+  reduceList,
+  uncover,
+  type BlockList,
+} from './list';
 import { NOW, sampleBlock } from './samples';
 import type { BlocksFilter } from './view';
 
@@ -11,7 +21,9 @@ function list(...addresses: string[]): BlockList {
 }
 
 function shown(of: BlockList): string[] {
-  return of.rows.map((row) => (row.gone === null ? row.block.address : `${row.block.address} ${row.gone.how}`));
+  return of.rows.map((row) =>
+    row.gone === null ? row.block.address : `${row.block.address} ${row.gone.how}`,
+  );
 }
 
 test('a new address is counted, not inserted', () => {
@@ -49,7 +61,12 @@ test('a block of a shown address changes its row in place, and brings it back', 
     NOW,
   );
   expect(shown(before)).toEqual(['203.0.113.8', '203.0.113.9 lifted']);
-  const after = reduceList(before, { kind: 'block', data: sampleBlock({ log_index: 22, strikes: 2 }) }, ALL, NOW);
+  const after = reduceList(
+    before,
+    { kind: 'block', data: sampleBlock({ log_index: 22, strikes: 2 }) },
+    ALL,
+    NOW,
+  );
   expect(shown(after)).toEqual(['203.0.113.8', '203.0.113.9']);
   expect(after.rows[1]?.block.strikes).toBe(2);
 });
@@ -71,14 +88,20 @@ test('ports of one address are rows of their own, and a release takes all of the
 
 test('a denial that is removed leaves, and the blocks behind it stay', () => {
   const denied = sampleBlock({ sanction: 'permanent', until: null, block_id: 'denied', log_index: 21 });
-  const both = { ...list('203.0.113.9'), rows: [sampleBlock(), denied].map((block) => ({ block, gone: null })) };
+  const both = {
+    ...list('203.0.113.9'),
+    rows: [sampleBlock(), denied].map((block) => ({ block, gone: null })),
+  };
   const data = { list: 'deny', network: '203.0.113.9', cause: 'manual', log_index: 22 } as const;
   const left = reduceList(both, { kind: 'delisted', data }, ALL, NOW);
   expect(left.rows.map((row) => row.gone?.how ?? 'blocked')).toEqual(['blocked', 'unblocked']);
 });
 
 test('a released row stays for the eye and then leaves', () => {
-  const event = { kind: 'release', data: { address: '203.0.113.9', cause: 'manual', log_index: 21 } } as const;
+  const event = {
+    kind: 'release',
+    data: { address: '203.0.113.9', cause: 'manual', log_index: 21 },
+  } as const;
   const released = reduceList(list('203.0.113.8', '203.0.113.9'), event, ALL, NOW);
   expect(shown(released)).toEqual(['203.0.113.8', '203.0.113.9 unblocked']);
   expect(shown(passTime(released, NOW + LINGER_MS - 1))).toHaveLength(2);
@@ -89,7 +112,10 @@ test('a released row stays for the eye and then leaves', () => {
 
 test('a release takes back what was new', () => {
   const fresh = { ...list('203.0.113.8'), fresh: ['198.51.100.7'] };
-  const event = { kind: 'release', data: { address: '198.51.100.7', cause: 'manual', log_index: 22 } } as const;
+  const event = {
+    kind: 'release',
+    data: { address: '198.51.100.7', cause: 'manual', log_index: 22 },
+  } as const;
   expect(reduceList(fresh, event, ALL, NOW).fresh).toEqual([]);
 });
 

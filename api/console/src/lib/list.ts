@@ -42,7 +42,12 @@ export function blockKey(block: Block): string {
 }
 
 export function fromPage(page: Page<Block>): BlockList {
-  return { rows: page.items.map((block) => ({ block, gone: null })), total: page.total, asOf: page.as_of, fresh: [] };
+  return {
+    rows: page.items.map((block) => ({ block, gone: null })),
+    total: page.total,
+    asOf: page.as_of,
+    fresh: [],
+  };
 }
 
 /** Whether nothing is shown although there is something to show. */
@@ -63,7 +68,12 @@ export function reduceList(list: BlockList, event: LiveEvent, filter: BlocksFilt
     case 'denied':
       return withBlock(list, event.data, filter);
     case 'release':
-      return withRelease(list, event.data.address, event.data.cause === 'expired' ? 'lifted' : 'unblocked', now);
+      return withRelease(
+        list,
+        event.data.address,
+        event.data.cause === 'expired' ? 'lifted' : 'unblocked',
+        now,
+      );
     case 'delisted':
       return event.data.list === 'deny' ? withoutDenial(list, event.data, now) : list;
     case 'hello':

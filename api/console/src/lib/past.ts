@@ -1,9 +1,11 @@
 /** Which documents of the API and which pages have a past. Pure. */
 
 /** Documents of the protection, whose past everybody gets who may read them. */
-const PROTECTION = /^\/(?:summary|blocks|lists|attacks|stats|endpoints|partners|ip|feeds|hosts$|join-tokens|license|settings|geo|log)\b/;
+const PROTECTION =
+  /^\/(?:summary|blocks|lists|attacks|stats|endpoints|partners|ip|feeds|hosts$|join-tokens|license|settings|geo|log)\b/;
 /** Documents whose past the host shows only to users who reach all partitions. */
-const PARTITIONED = /^\/(?:(?:users|roles|partitions|vps|vps-tasks|sites)(?:\/[^/]+)?|(?:me\/|users\/[^/]+\/)?tokens|vps\/[^/]+\/points|schedules.*|alerts|datasets|backups|networks|images|storage|capacity)$/;
+const PARTITIONED =
+  /^\/(?:(?:users|roles|partitions|vps|vps-tasks|sites)(?:\/[^/]+)?|(?:me\/|users\/[^/]+\/)?tokens|vps\/[^/]+\/points|schedules.*|alerts|datasets|backups|networks|images|storage|capacity)$/;
 
 /** Whether the host takes `at` for this path, which may have a query. */
 export function hasPast(url: string, reachesAll: boolean): boolean {
@@ -11,8 +13,10 @@ export function hasPast(url: string, reachesAll: boolean): boolean {
   return PROTECTION.test(path) || (reachesAll && PARTITIONED.test(path));
 }
 
-const PROTECTION_PAGES = /^\/(?:$|attacks|blocks|deny|allow|partners|ip|hosts|events|audit|settings\/(?:firewall|endpoints|feeds))/;
-const PARTITIONED_PAGES = /^\/(?:vps|backups|storage|sites|replication|partitions|users|roles|account\/tokens)/;
+const PROTECTION_PAGES =
+  /^\/(?:$|attacks|blocks|deny|allow|partners|ip|hosts|events|audit|settings\/(?:firewall|endpoints|feeds))/;
+const PARTITIONED_PAGES =
+  /^\/(?:vps|backups|storage|sites|replication|partitions|users|roles|account\/tokens)/;
 
 /** Whether the page at this path can show the past. */
 export function pageHasPast(path: string, reachesAll: boolean): boolean {

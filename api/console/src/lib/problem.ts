@@ -24,7 +24,11 @@ export async function readProblem(response: Response): Promise<Problem> {
   const own = text('detail') ?? text('title') ?? `HTTP ${response.status}`;
   // These two are answers that no page shows, so they fetch no words.
   const isQuiet = code === 'unauthenticated' || code === 'still_folding';
-  const said = words.failure.byCode[code] ?? (isQuiet ? own : await import('./error-text').then(({ errorText }) => errorText(code, own)).catch(() => own));
+  const said =
+    words.failure.byCode[code] ??
+    (isQuiet
+      ? own
+      : await import('./error-text').then(({ errorText }) => errorText(code, own)).catch(() => own));
   const id = text('request_id');
   // The id of an internal error leads to the host's log.
   const detail = response.status === 500 && id !== null ? `${said} (${words.failure.requestId(id)})` : said;

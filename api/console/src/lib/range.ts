@@ -4,7 +4,13 @@ export const RANGES = ['1h', '24h', '7d', '30d', '90d'] as const;
 export type Range = (typeof RANGES)[number];
 
 const HOUR = 3_600_000;
-const LENGTHS: Record<Range, number> = { '1h': HOUR, '24h': 24 * HOUR, '7d': 168 * HOUR, '30d': 720 * HOUR, '90d': 2160 * HOUR };
+const LENGTHS: Record<Range, number> = {
+  '1h': HOUR,
+  '24h': 24 * HOUR,
+  '7d': 168 * HOUR,
+  '30d': 720 * HOUR,
+  '90d': 2160 * HOUR,
+};
 
 export interface Between {
   since: string | null;

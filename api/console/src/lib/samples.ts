@@ -111,22 +111,75 @@ export function sampleSummary(change: Partial<Summary> = {}): Summary {
 }
 
 export function sampleService(change: Partial<Service> = {}): Service {
-  return { state: 'answering', phones: 42, addresses: 3, calls: 5, blocked_addresses: 0, failed_percent: 0, trunks: [], ...change };
+  return {
+    state: 'answering',
+    phones: 42,
+    addresses: 3,
+    calls: 5,
+    blocked_addresses: 0,
+    failed_percent: 0,
+    trunks: [],
+    ...change,
+  };
 }
 
 /** Only the members that tell how a server is. */
 export function sampleServer(change: Partial<Vps> = {}): Vps {
   const nics = [{ addresses: [{ address: '10.1.0.5' }] }];
-  const place = { partition: 'acme', host: { id: '1', name: 'host1' }, pool: 'fast', address: '10.1.0.5', nics };
-  return { id: 'v1', name: 'pbx1', ...place, state: 'running', wanted: 'running', check: 'auto', service: sampleService(), recovery: null, backup: null, ...change } as Vps;
+  const place = {
+    partition: 'acme',
+    host: { id: '1', name: 'host1' },
+    pool: 'fast',
+    address: '10.1.0.5',
+    nics,
+  };
+  return {
+    id: 'v1',
+    name: 'pbx1',
+    ...place,
+    state: 'running',
+    wanted: 'running',
+    check: 'auto',
+    service: sampleService(),
+    recovery: null,
+    backup: null,
+    ...change,
+  } as Vps;
 }
 
-export function sampleAlert(kind: string, type: Alert['subject']['type'], name: string, change: Partial<Alert> = {}): Alert {
+export function sampleAlert(
+  kind: string,
+  type: Alert['subject']['type'],
+  name: string,
+  change: Partial<Alert> = {},
+): Alert {
   const times = { since: null, ended_at: null, silenced_until: null };
-  return { id: `${kind} ${name}`, kind, severity: 'warning', subject: { type, id: name, name }, partition: null, host: null, servers: [], ...times, text: 'a text', remedy: '`a command`', ...change };
+  return {
+    id: `${kind} ${name}`,
+    kind,
+    severity: 'warning',
+    subject: { type, id: name, name },
+    partition: null,
+    host: null,
+    servers: [],
+    ...times,
+    text: 'a text',
+    remedy: '`a command`',
+    ...change,
+  };
 }
 
 export function samplePhone(change: Partial<Phone> = {}): Phone {
   const place = { server: { id: 'v1', name: 'pbx1' }, system: '10.1.0.5', partition: 'acme' };
-  return { account: '101', address: '203.0.113.7', port: 5060, user_agent: 'Yealink', until: '2026-01-02T04:00:00Z', registered: true, blocked: false, ...place, ...change };
+  return {
+    account: '101',
+    address: '203.0.113.7',
+    port: 5060,
+    user_agent: 'Yealink',
+    until: '2026-01-02T04:00:00Z',
+    registered: true,
+    blocked: false,
+    ...place,
+    ...change,
+  };
 }

@@ -14,8 +14,13 @@ export interface Target {
 /** `wanted` is in lower case. */
 export function customersFound(servers: readonly Vps[], wanted: string): Target[] {
   const counts = new Map<string, number>();
-  for (const { partition } of servers) if (partition.toLowerCase().includes(wanted)) counts.set(partition, (counts.get(partition) ?? 0) + 1);
-  return [...counts].map(([name, n]) => ({ name, about: words.palette.customer(n), href: `/vps?customer=${encodeURIComponent(name)}` }));
+  for (const { partition } of servers)
+    if (partition.toLowerCase().includes(wanted)) counts.set(partition, (counts.get(partition) ?? 0) + 1);
+  return [...counts].map(([name, n]) => ({
+    name,
+    about: words.palette.customer(n),
+    href: `/vps?customer=${encodeURIComponent(name)}`,
+  }));
 }
 
 /** Each with the address that is being typed, or else with its primary one. */
@@ -23,7 +28,9 @@ export function serversFound(servers: readonly Vps[], wanted: string): Target[] 
   return servers.flatMap(({ id, name, partition, address, nics }) => {
     const typed = nics.flatMap((card) => card.addresses).find((own) => own.address.includes(wanted));
     if (typed === undefined && !`${name} ${partition}`.toLowerCase().includes(wanted)) return [];
-    return [{ name, about: [partition, typed?.address ?? address].filter(Boolean).join(' · '), href: `/vps/${id}` }];
+    return [
+      { name, about: [partition, typed?.address ?? address].filter(Boolean).join(' · '), href: `/vps/${id}` },
+    ];
   });
 }
 

@@ -9,5 +9,7 @@ test('the address of a host is shown without its port', () => {
 });
 
 test('the command ends its headers with an empty line', () => {
-  expect(scannerCommand('192.0.2.1:7400')).toMatch(/Content-Length: 0\\r\\n\\r\\n' > \/dev\/udp\/192\.0\.2\.1\/5060$/);
+  expect(scannerCommand('192.0.2.1:7400')).toMatch(
+    /Content-Length: 0\\r\\n\\r\\n' > \/dev\/udp\/192\.0\.2\.1\/5060$/,
+  );
 });

@@ -6,7 +6,14 @@ const read = (search: string) => readView(new URLSearchParams(search));
 
 test('the address bar holds the whole view', () => {
   const search = '?q=203.0.113.9+%26&type=OPTIONS&sanction=permanent&country=PL&page=3&per=50';
-  expect(read(search)).toEqual({ q: '203.0.113.9 &', type: 'OPTIONS', sanction: 'permanent', country: 'PL', page: 3, per: 50 });
+  expect(read(search)).toEqual({
+    q: '203.0.113.9 &',
+    type: 'OPTIONS',
+    sanction: 'permanent',
+    country: 'PL',
+    page: 3,
+    per: 50,
+  });
 });
 
 test('nonsense in the address bar becomes the default', () => {

@@ -26,7 +26,9 @@
   const COUNTRIES_EVERY_MS = 30_000;
 
   const page = new BlocklistPage();
-  const countries = new Resource<Page<BlockedCountry>>(() => '/blocks/countries', { every: COUNTRIES_EVERY_MS });
+  const countries = new Resource<Page<BlockedCountry>>(() => '/blocks/countries', {
+    every: COUNTRIES_EVERY_MS,
+  });
   const selection = new Selection();
   let adding = $state(false);
 
@@ -51,10 +53,18 @@
   const list = $derived(page.list);
   const filtered = $derived(isFiltered(page.view));
   const pages = $derived(pageCount(list?.total ?? 0, page.view.per));
-  const about = $derived(list === null ? '' : filtered ? words.lists.blocks.resultsFiltered(list.total) : words.lists.blocks.results(list.total));
+  const about = $derived(
+    list === null
+      ? ''
+      : filtered
+        ? words.lists.blocks.resultsFiltered(list.total)
+        : words.lists.blocks.results(list.total),
+  );
 
   /** The rows that something can be done with: not those that are leaving. */
-  const open = $derived((list?.rows ?? []).filter((row) => row.gone === null && releases.progress(row.block.address) === null));
+  const open = $derived(
+    (list?.rows ?? []).filter((row) => row.gone === null && releases.progress(row.block.address) === null),
+  );
   const mayPick = $derived(may('sip.block') || may('sip.lists'));
   const keys = $derived(mayPick ? open.map(keyOf) : []);
   const picked = $derived(open.filter((row) => selection.has(keyOf(row))).map(({ block }) => block));
@@ -76,7 +86,13 @@
 
   async function enlistPicked(name: ListName): Promise<void> {
     const networks = [...new Set(picked.map(({ address }) => address))];
-    if ((await enlist(name, networks.map((network) => ({ network, note: '', expires: null })))) > 0) selection.clear();
+    if (
+      (await enlist(
+        name,
+        networks.map((network) => ({ network, note: '', expires: null })),
+      )) > 0
+    )
+      selection.clear();
   }
 </script>
 
@@ -98,30 +114,65 @@
 
 {#if page.problem !== null}
   <p class="failed" role="alert">
-    {words.blocks.failed} {page.problem.message}
-    <button type="button" class="button small" onclick={() => page.load(page.view)}>{words.blocks.retry}</button>
+    {words.blocks.failed}
+    {page.problem.message}
+    <button type="button" class="button small" onclick={() => page.load(page.view)}>
+      {words.blocks.retry}
+    </button>
   </p>
 {/if}
 
 {#if list === null}
   {#if page.problem === null}<div class="skeleton" aria-busy="true"></div>{/if}
 {:else if list.rows.length > 0}
-  <ListBar selection={mayPick ? selection : null} {keys} fresh={list.fresh.length} onshow={() => page.show()} />
+  <ListBar
+    selection={mayPick ? selection : null}
+    {keys}
+    fresh={list.fresh.length}
+    onshow={() => page.show()}
+  />
   <div class:turning={page.turning || live.status === 'lost'}>
     <BlocksTable rows={list.rows} {selection} {keys} refused={hosts.writesRefused} onunblock={unblock} />
   </div>
   <Pager page={page.view.page} {pages} onturn={(to) => page.turnTo(to)} />
   <Selected {selection} count={picked.length}>
     {#if may('sip.block')}
-      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null || free.length === 0} title={hosts.writesRefused ?? (free.length === 0 ? words.lists.blocks.networkRefused : null)} onclick={unblockPicked}>{words.blocks.unblock}</button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={hosts.writesRefused !== null || free.length === 0}
+        title={hosts.writesRefused ?? (free.length === 0 ? words.lists.blocks.networkRefused : null)}
+        onclick={unblockPicked}
+      >
+        {words.blocks.unblock}
+      </button>
     {/if}
     {#if may('sip.lists')}
-      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('allow')}>{words.addressMenu.allow}</button>
-      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => enlistPicked('deny')}>{words.addressMenu.deny}</button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={hosts.writesRefused !== null}
+        title={hosts.writesRefused}
+        onclick={() => enlistPicked('allow')}
+      >
+        {words.addressMenu.allow}
+      </button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={hosts.writesRefused !== null}
+        title={hosts.writesRefused}
+        onclick={() => enlistPicked('deny')}
+      >
+        {words.addressMenu.deny}
+      </button>
     {/if}
   </Selected>
 {:else if filtered || page.view.page > 1}
-  <p class="none">{words.blocks.nothing} <a href={route.with({ q: null, type: null, sanction: null, country: null })}>{words.blocks.clear}</a></p>
+  <p class="none">
+    {words.blocks.nothing}
+    <a href={route.with({ q: null, type: null, sanction: null, country: null })}>{words.blocks.clear}</a>
+  </p>
 {:else}
   <div class="none">
     <h2>{words.lists.blocks.none}</h2>
@@ -129,7 +180,11 @@
   </div>
 {/if}
 
-{#if adding}<BlockForm onclose={() => (adding = false)} onblocked={() => page.show()} onunblock={(address) => page.unblockAddress(address)} />{/if}
+{#if adding}<BlockForm
+    onclose={() => (adding = false)}
+    onblocked={() => page.show()}
+    onunblock={(address) => page.unblockAddress(address)}
+  />{/if}
 
 <style>
   .turning {

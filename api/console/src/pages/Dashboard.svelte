@@ -27,7 +27,10 @@
   const idleMs = 10_000;
   const isNow = $derived(route.at === null);
   const hasAlerts = $derived(isNow || reachesAll());
-  const servers = new Polled<Vps[]>(() => (isNow && may('vps.read') ? '/vps' : null), { idleMs, fetch: getServers });
+  const servers = new Polled<Vps[]>(() => (isNow && may('vps.read') ? '/vps' : null), {
+    idleMs,
+    fetch: getServers,
+  });
   const named = new Polled<Page<Endpoint>>(() => (isNow ? '/endpoints' : null), { idleMs });
   const attention = laterWithTexts(() => import('./alerts/Attention.svelte'), 'alerts');
   $effect(() => servers.follow());
@@ -35,7 +38,11 @@
   $effect(() => (hasAlerts ? void attention.load() : undefined));
 
   /** The first source of the service's figures that has failed or has not answered yet. */
-  const lacking = $derived([named, ...(may('vps.read') ? [servers] : [])].find(({ value, problem }) => value === null || problem !== null));
+  const lacking = $derived(
+    [named, ...(may('vps.read') ? [servers] : [])].find(
+      ({ value, problem }) => value === null || problem !== null,
+    ),
+  );
 
   const page = new SummaryPage();
   $effect(() => page.follow());
@@ -64,7 +71,12 @@
 
   /** Only a young cluster, by the length of its log, is asked whether somebody has set it up. */
   const YOUNG = 10_000;
-  const isYoung = $derived(may('settings.edit') && route.at === null && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
+  const isYoung = $derived(
+    may('settings.edit') &&
+      route.at === null &&
+      hosts.cluster !== null &&
+      (hosts.cluster.applied ?? 0) < YOUNG,
+  );
   const invitation = new Later(async () => {
     await loadWords(['setup']);
     return import('./setup/Invitation.svelte');
@@ -76,13 +88,20 @@
   $effect(() => (ready && !isLastHour ? trend.follow() : undefined));
 </script>
 
-<Head title={words.dashboard.title} about={route.at === null && all.length > 0 ? words.cluster.sentence(all.length, blocking(all).length, unknown) : ''}>
+<Head
+  title={words.dashboard.title}
+  about={route.at === null && all.length > 0
+    ? words.cluster.sentence(all.length, blocking(all).length, unknown)
+    : ''}
+>
   <TimeRange usual={USUAL} />
 </Head>
 
 {#if isNow}
   <div class="top service">
-    {#if lacking === undefined}<Service served={served(servers.value ?? [], named.value?.items ?? [])} />{:else}<Loading of={lacking} />{/if}
+    {#if lacking === undefined}<Service
+        served={served(servers.value ?? [], named.value?.items ?? [])}
+      />{:else}<Loading of={lacking} />{/if}
     {#if all.length > 0}
       <ul class="hosts" aria-label={words.cluster.hosts}>
         {#each all as host (host.id)}<HostChip {host} />{/each}
@@ -90,7 +109,9 @@
     {/if}
   </div>
 {/if}
-{#if hasAlerts}<div class="alerts">{#if attention.Component !== null}<attention.Component />{/if}</div>{/if}
+{#if hasAlerts}<div class="alerts">
+    {#if attention.Component !== null}<attention.Component />{/if}
+  </div>{/if}
 {#if isYoung && invitation.Component !== null}<invitation.Component />{/if}
 
 <div class="top">
@@ -98,7 +119,8 @@
     <Figures {summary} inRange={quiet ? 0 : trend.total} />
   {:else if page.problem !== null}
     <p class="failed" role="alert">
-      {words.dashboard.failed} {page.problem.message}
+      {words.dashboard.failed}
+      {page.problem.message}
       <button type="button" class="button small" onclick={() => page.load()}>{words.blocks.retry}</button>
     </p>
   {:else}

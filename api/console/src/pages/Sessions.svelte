@@ -30,25 +30,56 @@
 </script>
 
 <Head title={words.titles.sessions} about={list.value === null ? '' : say.results(open.length)}>
-  <button type="button" class="button" aria-disabled={allRefused !== null} title={allRefused} onclick={() => allRefused ?? end('/sessions')}>{say.endOthers}</button>
+  <button
+    type="button"
+    class="button"
+    aria-disabled={allRefused !== null}
+    title={allRefused}
+    onclick={() => allRefused ?? end('/sessions')}
+  >
+    {say.endOthers}
+  </button>
 </Head>
 
 {#if list.problem !== null}
   <p role="alert">{words.blocks.failed} {list.problem.message}</p>
 {/if}
-<table class="rows" aria-label={words.titles.sessions} aria-busy={list.value === null && list.problem === null}>
-  <thead><tr><th>{say.user}</th><th>{say.address}</th><th>{say.host}</th><th>{say.since}</th><th><span class="unseen">{say.actions}</span></th></tr></thead>
+<table
+  class="rows"
+  aria-label={words.titles.sessions}
+  aria-busy={list.value === null && list.problem === null}
+>
+  <thead>
+    <tr>
+      <th>{say.user}</th><th>{say.address}</th><th>{say.host}</th><th>{say.since}</th><th>
+        <span class="unseen">{say.actions}</span>
+      </th>
+    </tr>
+  </thead>
   <tbody>
     {#each open as { id, name, address, host, since, this: isOwn } (id)}
       <tr>
         <th scope="row" class="first"><bdi>{visible(name)}</bdi></th>
         <td data-label={say.address}><Address {address} /></td>
-        <td data-label={say.host}>{#if may('host.read')}<a class="mono" href="/hosts?open={host.id}">{visible(host.name)}</a>{:else}<span class="mono">{visible(host.name)}</span>{/if}</td>
+        <td data-label={say.host}>
+          {#if may('host.read')}<a class="mono" href="/hosts?open={host.id}">
+              {visible(host.name)}
+            </a>{:else}<span class="mono">{visible(host.name)}</span>{/if}
+        </td>
         <td data-label={say.since}><When at={since} /></td>
         <td class="act">
           {#if isOwn}<span class="dim small">{say.own}</span>
           {:else}
-            <button type="button" class="button small" aria-label={say.endNamed(address, host.name)} aria-disabled={refused !== null} title={refused} onclick={() => refused ?? end(`/sessions/${id}`)}>{say.end}</button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={say.endNamed(address, host.name)}
+              aria-disabled={refused !== null}
+              title={refused}
+              onclick={() => refused ?? end(`/sessions/${id}`)}
+            >
+              {say.end}
+            </button>
           {/if}
         </td>
       </tr>

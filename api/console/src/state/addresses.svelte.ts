@@ -35,16 +35,24 @@ class Addresses {
   /** Puts a network on the allowlist or the denylist, and offers to take it off again. */
   async list(list: 'allow' | 'deny', network: string, note = ''): Promise<boolean> {
     const path = `/lists/${list}/${encodeURIComponent(network)}`;
-    const done = await attempt(network, (confirm) => api.write<Written>('PUT', path, { note, ...(confirm ? { confirm } : {}) }));
+    const done = await attempt(network, (confirm) =>
+      api.write<Written>('PUT', path, { note, ...(confirm ? { confirm } : {}) }),
+    );
     if (done === null) return false;
     const undo = { label: words.addressMenu.undo, run: () => void this.delist(list, network) };
-    toasts.say(network, list === 'allow' ? words.addressMenu.allowed(network) : words.addressMenu.denied(network), undo);
+    toasts.say(
+      network,
+      list === 'allow' ? words.addressMenu.allowed(network) : words.addressMenu.denied(network),
+      undo,
+    );
     return true;
   }
 
   async delist(list: 'allow' | 'deny', network: string): Promise<boolean> {
     const path = `/lists/${list}/${encodeURIComponent(network)}`;
-    const done = await attempt(network, (confirm) => api.write<Written>('DELETE', path + api.query({ confirm: confirm ? 'true' : null })));
+    const done = await attempt(network, (confirm) =>
+      api.write<Written>('DELETE', path + api.query({ confirm: confirm ? 'true' : null })),
+    );
     if (done !== null) toasts.say(network, words.addressMenu.delisted(network));
     return done !== null;
   }

@@ -11,7 +11,10 @@ import { toasts } from './toasts.svelte';
  * Runs `write`. A change that would lock out the user or a virtual server is asked about, then repeated with `confirm`.
  * Returns null if it was refused; the user has read why.
  */
-export async function attempt<Answer>(about: string, write: (confirm: boolean) => Promise<Answer>): Promise<Answer | null> {
+export async function attempt<Answer>(
+  about: string,
+  write: (confirm: boolean) => Promise<Answer>,
+): Promise<Answer | null> {
   if (hosts.writesRefused !== null) {
     toasts.complain(about, hosts.writesRefused);
     return null;
@@ -23,7 +26,8 @@ export async function attempt<Answer>(about: string, write: (confirm: boolean) =
     if (problem.code !== 'would_lock_out') return complain(about, problem);
     const server = serverWarning(problem);
     const title = server === null ? words.lockOut.title : words.lockOut.serverTitle;
-    if (!(await questions.ask({ title, text: server ?? visible(problem.message), yes: words.lockOut.yes }))) return null;
+    if (!(await questions.ask({ title, text: server ?? visible(problem.message), yes: words.lockOut.yes })))
+      return null;
   }
   try {
     return await write(true);

@@ -2,7 +2,16 @@
 
 import * as api from '../lib/api';
 import type { Block, LiveEvent, Page } from '../lib/dto';
-import { catchUp, fromPage, hidesAll, isAfter, passTime, reduceList, uncover, type BlockList } from '../lib/list';
+import {
+  catchUp,
+  fromPage,
+  hidesAll,
+  isAfter,
+  passTime,
+  reduceList,
+  uncover,
+  type BlockList,
+} from '../lib/list';
 import { Problem } from '../lib/problem';
 import { filterOf, readView, type BlocksView } from '../lib/view';
 import { clock } from './clock.svelte';
@@ -166,7 +175,10 @@ export class BlocklistPage {
   }
 
   /** Fetches a page, with the events that overtook it: without them an unblocked row would come back. */
-  async #ask(query: api.BlocksQuery, signal?: AbortSignal): Promise<{ page: Page<Block>; later: LiveEvent[] }> {
+  async #ask(
+    query: api.BlocksQuery,
+    signal?: AbortSignal,
+  ): Promise<{ page: Page<Block>; later: LiveEvent[] }> {
     const events: LiveEvent[] = [];
     this.#meanwhile.add(events);
     try {

@@ -55,12 +55,13 @@ export class Listing<Item> {
 
   /** Whether a filter leaves rows out. */
   get filtered(): boolean {
-    return [...this.options.params, 'range', 'since', 'until'].some((name) => name !== 'sort' && route.params.has(name));
+    return [...this.options.params, 'range', 'since', 'until'].some(
+      (name) => name !== 'sort' && route.params.has(name),
+    );
   }
 
   #shown = '';
   #request: AbortController | null = null;
-
 
   /**
    * Keeps the list in step with the address bar until the returned function is called. Call it in an `$effect`: it
@@ -68,7 +69,13 @@ export class Listing<Item> {
    */
   follow(): () => void {
     const filters = this.filters(clock.read());
-    const view = JSON.stringify([this.path(), this.per, route.at, ...this.options.params.map((name) => route.params.get(name)), route.params.get('range')]);
+    const view = JSON.stringify([
+      this.path(),
+      this.per,
+      route.at,
+      ...this.options.params.map((name) => route.params.get(name)),
+      route.params.get('range'),
+    ]);
     // Further pages of one view show the same log index as the first.
     const asOf = untrack(() => (this.page > 1 && view === this.#shown ? this.answer?.as_of : undefined));
     this.#shown = view;
@@ -88,7 +95,9 @@ export class Listing<Item> {
   filters(now: number): Record<string, string | null> {
     const { params, range } = this.options;
     const filters = Object.fromEntries(params.map((name) => [name, route.params.get(name)]));
-    return range === undefined ? filters : { ...filters, ...between(route.params, now, range === 'all' ? null : range) };
+    return range === undefined
+      ? filters
+      : { ...filters, ...between(route.params, now, range === 'all' ? null : range) };
   }
 
   /** Fetches the first page again, with what is new. */

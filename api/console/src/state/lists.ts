@@ -24,7 +24,11 @@ export const MOST_AT_ONCE = 64;
 type Undo = 'remove' | 'nothing' | (() => void);
 
 /** Adds entries, or replaces them. Returns how many were written; the user has read why others were not. */
-export async function enlist(list: ListName, entries: readonly Entry[], undo: Undo = 'remove'): Promise<number> {
+export async function enlist(
+  list: ListName,
+  entries: readonly Entry[],
+  undo: Undo = 'remove',
+): Promise<number> {
   const done = await inBatches(list, entries, (batch, confirm) =>
     api.write<Written>('POST', `/lists/${list}`, { items: batch.map(item), ...confirmed(confirm) }),
   );
@@ -35,11 +39,21 @@ export async function enlist(list: ListName, entries: readonly Entry[], undo: Un
 }
 
 /** Removes entries. `undo` is nothing where this is itself the way back. */
-export async function delist(list: ListName, entries: readonly Entry[], undo: 'add' | 'nothing' = 'add'): Promise<number> {
+export async function delist(
+  list: ListName,
+  entries: readonly Entry[],
+  undo: 'add' | 'nothing' = 'add',
+): Promise<number> {
   const done = await inBatches(list, entries, (batch, confirm) =>
-    api.write<Written>('POST', `/lists/${list}/remove`, { items: batch.map(({ network }) => ({ network })), ...confirmed(confirm) }),
+    api.write<Written>('POST', `/lists/${list}/remove`, {
+      items: batch.map(({ network }) => ({ network })),
+      ...confirmed(confirm),
+    }),
   );
-  const back = undo === 'nothing' ? null : { label: words.addressMenu.undo, run: () => void enlist(list, done, 'nothing') };
+  const back =
+    undo === 'nothing'
+      ? null
+      : { label: words.addressMenu.undo, run: () => void enlist(list, done, 'nothing') };
   if (done.length > 0) toasts.say(list, words.blocks.delisted[list](nameOf(done)), back);
   return done.length;
 }

@@ -78,6 +78,9 @@ export class Polled<Document> {
   }
 
   #wait(ms: number): void {
-    this.#timer = setTimeout(() => (live.paused || globalThis.document?.hidden ? this.#wait(BUSY_MS) : void this.load()), ms);
+    this.#timer = setTimeout(
+      () => (live.paused || globalThis.document?.hidden ? this.#wait(BUSY_MS) : void this.load()),
+      ms,
+    );
   }
 }

@@ -89,14 +89,17 @@ class Releases {
   async #blockAgain(block: Block, ms: number): Promise<void> {
     const note = block.note ?? '';
     const wish = { address: block.address, seconds: secondsOf(ms), note };
-    const done = await attempt(block.address, (confirm) => api.block({ ...wish, ...(confirm ? { confirm } : {}) }, api.newIdempotencyKey()));
+    const done = await attempt(block.address, (confirm) =>
+      api.block({ ...wish, ...(confirm ? { confirm } : {}) }, api.newIdempotencyKey()),
+    );
     if (done === null) return;
     this.forget(block.address);
     toasts.say(block.address, words.blocks.undone(block.address, duration(ms)));
   }
 
   #undoOf(block: Block): { label: string; run: () => void } | null {
-    if (block.sanction === 'permanent') return { label: words.blocks.undoDenied, run: () => void enlist('deny', [denial(block)]) };
+    if (block.sanction === 'permanent')
+      return { label: words.blocks.undoDenied, run: () => void enlist('deny', [denial(block)]) };
     const left = remaining(block.since, block.until, clock.read());
     // By hand only whole addresses are blocked: that would be more than before.
     if (left.state !== 'running' || block.port !== null) return null;
@@ -129,7 +132,9 @@ async function blockSeveral(blocks: readonly Block[]): Promise<void> {
     return wasTemporary ? [{ address, seconds: secondsOf(left.ms), note: note ?? '' }] : [];
   });
   const done = await inBatches('blocks', items, (batch, confirm) =>
-    api.write('POST', '/blocks/batch', { items: batch.map((item) => ({ ...item, ...(confirm ? { confirm } : {}) })) }),
+    api.write('POST', '/blocks/batch', {
+      items: batch.map((item) => ({ ...item, ...(confirm ? { confirm } : {}) })),
+    }),
   );
   if (done.length > 0) toasts.say('blocks', words.blocks.blockedAgain(done.length));
 }

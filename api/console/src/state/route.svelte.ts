@@ -63,7 +63,8 @@ class Route {
   /** Another page at the moment that is shown: a link in the past stays in the past. */
   #keepMoment(link: HTMLAnchorElement): string {
     const params = new URLSearchParams(link.search);
-    if (this.at === null || params.has('at') || link.dataset['now'] !== undefined) return link.pathname + link.search;
+    if (this.at === null || params.has('at') || link.dataset['now'] !== undefined)
+      return link.pathname + link.search;
     params.set('at', this.at);
     return `${link.pathname}?${params}`;
   }
@@ -74,9 +75,18 @@ class Route {
   }
 
   #follow(click: MouseEvent): void {
-    if (click.defaultPrevented || click.button !== 0 || click.metaKey || click.ctrlKey || click.shiftKey || click.altKey) return;
+    if (
+      click.defaultPrevented ||
+      click.button !== 0 ||
+      click.metaKey ||
+      click.ctrlKey ||
+      click.shiftKey ||
+      click.altKey
+    )
+      return;
     const link = click.target instanceof Element ? click.target.closest('a') : null;
-    if (!link || link.origin !== location.origin || link.target !== '' || link.hasAttribute('download')) return;
+    if (!link || link.origin !== location.origin || link.target !== '' || link.hasAttribute('download'))
+      return;
     if (link.hash !== '' && link.pathname === location.pathname) return;
     click.preventDefault();
     this.go(this.#keepMoment(link));

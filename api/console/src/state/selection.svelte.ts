@@ -21,7 +21,9 @@ export class Selection {
   }
 
   all(keys: readonly string[], on: boolean): void {
-    for (const key of keys) if (on) this.#picked.add(key); else this.#picked.delete(key);
+    for (const key of keys)
+      if (on) this.#picked.add(key);
+      else this.#picked.delete(key);
   }
 
   clear(): void {

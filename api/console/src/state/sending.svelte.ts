@@ -19,7 +19,10 @@ export class Sending {
   }
 
   /** Returns null if the request was refused or aborted. `texts` replace the host's words about a field. */
-  async run<Answer>(request: () => Promise<Answer>, texts: Record<string, string> = {}): Promise<Answer | null> {
+  async run<Answer>(
+    request: () => Promise<Answer>,
+    texts: Record<string, string> = {},
+  ): Promise<Answer | null> {
     this.busy = true;
     this.problem = null;
     try {

@@ -5,9 +5,7 @@ import type { Credentials, Me, Privilege, Session } from '../lib/dto';
 import { Problem } from '../lib/problem';
 
 type State =
-  | { is: 'unknown'; problem: string | null }
-  | { is: 'out'; ended: boolean }
-  | { is: 'in'; session: Session };
+  { is: 'unknown'; problem: string | null } | { is: 'out'; ended: boolean } | { is: 'in'; session: Session };
 
 const RETRY_MS = 2000;
 /** Another user may change the role or end the session, and not every role has a live stream. */
@@ -33,7 +31,10 @@ class Sessions {
       if (problem.status === 401) this.ended();
       else {
         if (this.state.is === 'unknown') this.state = { is: 'unknown', problem: problem.message };
-        setTimeout(() => void this.load(), problem.retryAfterSeconds === null ? RETRY_MS : problem.retryAfterSeconds * 1000);
+        setTimeout(
+          () => void this.load(),
+          problem.retryAfterSeconds === null ? RETRY_MS : problem.retryAfterSeconds * 1000,
+        );
       }
     }
   }
@@ -85,7 +86,8 @@ export function mayInOwn(privilege: Privilege): boolean {
 }
 
 /** The customers that the user reaches. */
-export const ownPartitions = (): string[] => sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
+export const ownPartitions = (): string[] =>
+  sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
 
 /** Whether the user reaches the partition `system`. Any other user is a customer. */
 export function isProvider(): boolean {

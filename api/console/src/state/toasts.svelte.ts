@@ -45,7 +45,8 @@ class Toasts {
   #tick(): void {
     if (this.held || this.items.length === 0) return;
     for (const toast of this.items) toast.left -= TICK_MS;
-    if (this.items.some((toast) => toast.left <= 0)) this.items = this.items.filter((toast) => toast.left > 0);
+    if (this.items.some((toast) => toast.left <= 0))
+      this.items = this.items.filter((toast) => toast.left > 0);
   }
 }
 

@@ -2,5 +2,29 @@
 
 import { loadWords, type Part } from './index';
 
-const PARTS: readonly Part[] = ['alerts', 'attack-log', 'compute', 'endpoints', 'events', 'failover', 'feeds', 'firewall', 'health', 'hosts', 'ip', 'jobs', 'limits', 'lists', 'partitions', 'readiness', 'repositories', 'service', 'setup', 'sites', 'storage', 'tasks', 'vps'];
+const PARTS: readonly Part[] = [
+  'alerts',
+  'attack-log',
+  'compute',
+  'endpoints',
+  'events',
+  'failover',
+  'feeds',
+  'firewall',
+  'health',
+  'hosts',
+  'ip',
+  'jobs',
+  'limits',
+  'lists',
+  'partitions',
+  'readiness',
+  'repositories',
+  'service',
+  'setup',
+  'sites',
+  'storage',
+  'tasks',
+  'vps',
+];
 await loadWords(PARTS);

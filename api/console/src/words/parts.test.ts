@@ -3,21 +3,58 @@ import { FILES } from './index';
 
 test('every language has the same files', () => {
   const filesOf = (language: string) =>
-    Object.keys(FILES).filter((path) => path.startsWith(`./${language}/`)).map((path) => path.slice(5)).sort();
+    Object.keys(FILES)
+      .filter((path) => path.startsWith(`./${language}/`))
+      .map((path) => path.slice(5))
+      .sort();
   expect(filesOf('en').length).toBeGreaterThan(5);
   expect(filesOf('de')).toEqual(filesOf('en'));
 });
 
 /** Members of the texts that a page reads, and the file that must come with it. */
 const PARTS = {
-  attackLog: 'attack-log', endpoints: 'endpoints', events: 'events', feeds: 'feeds', firewall: 'firewall', health: 'health', hosts: 'hosts', ip: 'ip', lists: 'lists', notifications: 'notifications', partners: 'partners', setup: 'setup',
-  access: 'access', audit: 'audit', ownProtection: 'own-protection', partitions: 'partitions', profile: 'profile', roles: 'roles', signIn: 'sign-in', tokens: 'tokens', users: 'users',
-  alerts: 'alerts', backups: 'backups', compute: 'compute', failover: 'failover', guest: 'guest', jobs: 'jobs', limits: 'limits', service: 'service', sites: 'sites', storage: 'storage', vps: 'vps',
+  attackLog: 'attack-log',
+  endpoints: 'endpoints',
+  events: 'events',
+  feeds: 'feeds',
+  firewall: 'firewall',
+  health: 'health',
+  hosts: 'hosts',
+  ip: 'ip',
+  lists: 'lists',
+  notifications: 'notifications',
+  partners: 'partners',
+  setup: 'setup',
+  access: 'access',
+  audit: 'audit',
+  ownProtection: 'own-protection',
+  partitions: 'partitions',
+  profile: 'profile',
+  roles: 'roles',
+  signIn: 'sign-in',
+  tokens: 'tokens',
+  users: 'users',
+  alerts: 'alerts',
+  backups: 'backups',
+  compute: 'compute',
+  failover: 'failover',
+  guest: 'guest',
+  jobs: 'jobs',
+  limits: 'limits',
+  service: 'service',
+  sites: 'sites',
+  storage: 'storage',
+  vps: 'vps',
 };
 
 test('each page loads the texts that it reads', () => {
-  const sources = import.meta.glob<string>(['../pages/*/*.{svelte,ts}', '../routes.ts'], { query: '?raw', import: 'default', eager: true });
-  const routes = sources['../routes.ts']?.match(/withWords\(\s*\[[^\]]*\],\s*\(\) =>\s*import\('[^']*'/g) ?? [];
+  const sources = import.meta.glob<string>(['../pages/*/*.{svelte,ts}', '../routes.ts'], {
+    query: '?raw',
+    import: 'default',
+    eager: true,
+  });
+  const routes =
+    sources['../routes.ts']?.match(/withWords\(\s*\[[^\]]*\],\s*\(\) =>\s*import\('[^']*'/g) ?? [];
   expect(routes.length).toBe(sources['../routes.ts']?.match(/withWords\(/g)?.length);
   const missing = Object.entries(sources).flatMap(([path, source]) => {
     const folder = /pages\/([\w-]+)\//.exec(path)?.[1];
@@ -26,7 +63,11 @@ test('each page loads the texts that it reads', () => {
     const opener = (isForm && sources[`../pages/${folder}/OpenForm.svelte`]) || '';
     const loads = routes.filter((route) => route.includes(`./pages/${folder}/`)).join(' ') + opener;
     const read = Object.entries(PARTS).filter(([member]) => new RegExp(`words\\.${member}\\b`).test(source));
-    return folder === undefined || loads === '' ? [] : read.filter(([, part]) => !loads.includes(`'${part}'`)).map(([member]) => `${path} reads words.${member}`);
+    return folder === undefined || loads === ''
+      ? []
+      : read
+          .filter(([, part]) => !loads.includes(`'${part}'`))
+          .map(([member]) => `${path} reads words.${member}`);
   });
   expect(missing).toEqual([]);
 });

@@ -4,12 +4,25 @@ import { sampleAttack, sampleBlock } from '../lib/samples';
 import { ip } from './de/ip';
 import { users } from './de/users';
 
-const FREE: Partial<Explanation> = { decision: 'free', step: 'accept', mode: 'block', opened: null, allowed: null, server: null, blocks: [], attacks: [], notes: [], notes_total: 0 };
+const FREE: Partial<Explanation> = {
+  decision: 'free',
+  step: 'accept',
+  mode: 'block',
+  opened: null,
+  allowed: null,
+  server: null,
+  blocks: [],
+  attacks: [],
+  notes: [],
+  notes_total: 0,
+};
 const reason = (change: Partial<Explanation>) => ip.reason({ ...FREE, ...change } as Explanation);
 
 test('German says why an address is not blocked, unless the host knows more', () => {
   expect(reason({})).toBe('Keine Sperre gilt, und kein Angriff ist bekannt.');
-  expect(reason({ blocks: [5062, 5062, 5071].map((port) => sampleBlock({ port })) })).toBe('Gesperrt sind nur ihre Ports 5062, 5071.');
+  expect(reason({ blocks: [5062, 5062, 5071].map((port) => sampleBlock({ port })) })).toBe(
+    'Gesperrt sind nur ihre Ports 5062, 5071.',
+  );
   expect(reason({ attacks: [sampleAttack({ sanction: 'block' })] })).toContain('Ihr letzter Angriff');
   expect(reason({ attacks: [sampleAttack({ sanction: 'observe' })] })).toBeNull();
 });
@@ -21,7 +34,9 @@ test('German calls a country blocked only where packets are dropped', () => {
 });
 
 test('German has the known steps of a decision about a right', () => {
-  expect(users.step('ana@example.net is not in the partition acme.')).toBe('ana@example.net gehört nicht zur Partition acme.');
+  expect(users.step('ana@example.net is not in the partition acme.')).toBe(
+    'ana@example.net gehört nicht zur Partition acme.',
+  );
   expect(users.step('The partition acme is suspended.')).toBe('Die Partition acme ist ausgesetzt.');
   expect(users.step('The role viewer lacks sip.block.')).toBe('Der Rolle viewer fehlt das Recht sip.block.');
   expect(users.step('The moon is full.')).toBeNull();

@@ -12,7 +12,8 @@
   import { given, refuse } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
 
-  const { title, host, onclose }: { title: string; host: HostStorage['host']; onclose: () => void } = $props();
+  const { title, host, onclose }: { title: string; host: HostStorage['host']; onclose: () => void } =
+    $props();
 
   const say = words.adoption;
   const sending = new Sending();
@@ -21,7 +22,11 @@
   const wish = $state({ path: '', name: '' });
 
   async function adopt(): Promise<string> {
-    const body = { host: host.id, path: given(wish.path) ?? refuse('path', say.pathMissing), name: given(wish.name) };
+    const body = {
+      host: host.id,
+      path: given(wish.path) ?? refuse('path', say.pathMissing),
+      name: given(wish.name),
+    };
     const { task, pool } = await api.write<PoolAdoption>('POST', '/storage/adoptions', body);
     await completion(task, waiting.signal);
     return pool;
@@ -30,7 +35,8 @@
   async function send(): Promise<void> {
     const pool = await sending.run(adopt);
     if (pool === null) {
-      const [, own] = /must keep its name; add `--name (\S+)`/.exec(String(sending.problem?.members['detail'])) ?? [];
+      const [, own] =
+        /must keep its name; add `--name (\S+)`/.exec(String(sending.problem?.members['detail'])) ?? [];
       if (own !== undefined) sending.refuse('name', say.keepsName(own));
       return;
     }
@@ -40,9 +46,31 @@
   }
 </script>
 
-<DialogForm {title} submit={sending.busy ? say.opening : say.adopt} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  {title}
+  submit={sending.busy ? say.opening : say.adopt}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{say.about}</p>
   <Remark>{say.mustBeGone}</Remark>
-  <Field name="path" autocapitalize="off" label={say.path} hint={say.pathHint} {sending} bind:value={wish.path} />
-  <Field name="name" autocapitalize="off" placeholder="adopted" label={words.compute.name} hint={say.nameHint} {sending} bind:value={wish.name} />
+  <Field
+    name="path"
+    autocapitalize="off"
+    label={say.path}
+    hint={say.pathHint}
+    {sending}
+    bind:value={wish.path}
+  />
+  <Field
+    name="name"
+    autocapitalize="off"
+    placeholder="adopted"
+    label={words.compute.name}
+    hint={say.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
 </DialogForm>

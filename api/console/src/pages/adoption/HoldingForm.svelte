@@ -16,7 +16,8 @@
   import { writeSize } from '../compute/units';
   import { done } from '../compute/writes';
 
-  const { held, path, host, onclose }: { held: Holding; path: string; host: string; onclose: () => void } = $props();
+  const { held, path, host, onclose }: { held: Holding; path: string; host: string; onclose: () => void } =
+    $props();
 
   const say = words.adoption;
   const shared = words.compute;
@@ -26,11 +27,26 @@
 
   const isServer = $derived(held.has_volume && !held.known);
   /** A network of null: none. An empty one: those that the server had. */
-  const wish = $state(untrack(() => ({ name: held.name, memory: writeSize(held.memory_bytes), network: held.networks.length > 0 ? '' : (null as string | null), start: false })));
+  const wish = $state(
+    untrack(() => ({
+      name: held.name,
+      memory: writeSize(held.memory_bytes),
+      network: held.networks.length > 0 ? '' : (null as string | null),
+      start: false,
+    })),
+  );
 
   function request() {
-    const settings = !held.described && { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory) };
-    const server = isServer && { name: wish.name.trim(), network: wish.network || undefined, isolated: wish.network === null, start: wish.start };
+    const settings = !held.described && {
+      name: wish.name.trim(),
+      memory_bytes: bytes('memory', wish.memory),
+    };
+    const server = isServer && {
+      name: wish.name.trim(),
+      network: wish.network || undefined,
+      isolated: wish.network === null,
+      start: wish.start,
+    };
     return { host, ...settings, ...server };
   }
 
@@ -38,20 +54,53 @@
     const adopted = await sending.run(() => api.write<HoldingAdopted>('POST', path, request()));
     if (adopted === null) return;
     const { name, snapshots, backups, dataset } = adopted;
-    done(name, [say.adopted(name), snapshots > 0 && say.snapshots(snapshots), dataset !== null && say.backups(backups, dataset)].filter(Boolean).join(' '));
+    done(
+      name,
+      [
+        say.adopted(name),
+        snapshots > 0 && say.snapshots(snapshots),
+        dataset !== null && say.backups(backups, dataset),
+      ]
+        .filter(Boolean)
+        .join(' '),
+    );
     onclose();
   }
 </script>
 
-<DialogForm title={shared.named(say.adopt, held.name)} submit={say.adopt} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(say.adopt, held.name)}
+  submit={say.adopt}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   {#if !held.described}<Remark>{say.asks}</Remark>{/if}
   {#if !isServer}<p>{say.onlyCopies(held.new_copies)}</p>{/if}
-  {#if isServer || !held.described}<Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />{/if}
-  {#if !held.described}<Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />{/if}
+  {#if isServer || !held.described}<Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={shared.nameHint}
+      {sending}
+      bind:value={wish.name}
+    />{/if}
+  {#if !held.described}<Field
+      name="memory"
+      label={shared.memory}
+      hint={shared.sizeHint}
+      {sending}
+      bind:value={wish.memory}
+    />{/if}
   {#if isServer}
     <Select label={shared.network} bind:value={wish.network}>
-      {#if held.networks.length > 0}<option value="">{say.ownNetwork(held.networks.map(({ name }) => name).join(', '))}</option>{/if}
-      {#each networks.value ?? [] as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
+      {#if held.networks.length > 0}<option value="">
+          {say.ownNetwork(held.networks.map(({ name }) => name).join(', '))}
+        </option>{/if}
+      {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
+          {name} - {range}
+        </option>{/each}
       <option value={null}>{say.noNetwork}</option>
     </Select>
     <Check label={say.start} bind:checked={wish.start} />

@@ -36,27 +36,48 @@
     <Nothing text={say.empty} />
   {:else if holdings.value !== null}
     <table class="rows" aria-label={title}>
-      <thead><tr><th>{shared.server}</th><th>{shared.state}</th><th>{say.networks}</th><th>{say.copies}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.server}</th><th>{shared.state}</th><th>{say.networks}</th><th>{say.copies}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each holdings.value.items as held (held.id)}
           {@const isNew = held.has_volume && !held.known}
           <tr>
             <th scope="row" class="wide">
-              {#if held.known}<a href="/vps/{held.id}"><strong>{held.name}</strong></a>{:else}<strong><bdi>{held.name}</bdi></strong>{/if}
-              <div class="dim small">{shared.engines[held.engine === 'qemu' ? 'qemu' : 'lxc']}, {held.described ? size(held.memory_bytes) : say.undescribed}</div>
+              {#if held.known}<a href="/vps/{held.id}"><strong>{held.name}</strong></a>{:else}<strong>
+                  <bdi>{held.name}</bdi>
+                </strong>{/if}
+              <div class="dim small">
+                {shared.engines[held.engine === 'qemu' ? 'qemu' : 'lxc']}, {held.described
+                  ? size(held.memory_bytes)
+                  : say.undescribed}
+              </div>
             </th>
             <td class="wide">{say.states[held.known ? 'known' : isNew ? 'new' : 'copies']}</td>
             <td class="wide">
               {#each held.networks as own, place (place)}
                 <div>
                   {own.name} <span class="dim figures">{own.range}</span>
-                  {#if isNew && !own.exists}<span class="small warn">{say.missing}</span> <Act kind="small" onclick={() => (network = own)}>{say.addNetwork(own.name)}</Act>{/if}
+                  {#if isNew && !own.exists}<span class="small warn">{say.missing}</span>
+                    <Act kind="small" onclick={() => (network = own)}>{say.addNetwork(own.name)}</Act>{/if}
                 </div>
               {/each}
             </td>
-            <td class="wide" class:dim={held.new_copies === 0} data-label={say.copies}>{say.newCopies(held.new_copies)}</td>
+            <td class="wide" class:dim={held.new_copies === 0} data-label={say.copies}>
+              {say.newCopies(held.new_copies)}
+            </td>
             <td class="act wide">
-              {#if isNew || held.new_copies > 0}<Act kind="small" label={shared.named(say.adopt, held.name)} onclick={() => (adopting = held)}>{say.adopt}</Act>{/if}
+              {#if isNew || held.new_copies > 0}<Act
+                  kind="small"
+                  label={shared.named(say.adopt, held.name)}
+                  onclick={() => (adopting = held)}
+                >
+                  {say.adopt}
+                </Act>{/if}
             </td>
           </tr>
         {/each}
@@ -65,8 +86,16 @@
   {/if}
 </Section>
 
-{#if adopting !== null}<HoldingForm held={adopting} path="{path}/{adopting.id}" host={host.id} onclose={() => (adopting = null)} />{/if}
-{#if network !== null && networkForm.Component !== null}<networkForm.Component proposal={network} onclose={() => (network = null)} />{/if}
+{#if adopting !== null}<HoldingForm
+    held={adopting}
+    path="{path}/{adopting.id}"
+    host={host.id}
+    onclose={() => (adopting = null)}
+  />{/if}
+{#if network !== null && networkForm.Component !== null}<networkForm.Component
+    proposal={network}
+    onclose={() => (network = null)}
+  />{/if}
 
 <style>
   .warn {

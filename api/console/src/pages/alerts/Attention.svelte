@@ -16,13 +16,20 @@
 
 <section aria-labelledby="needs" aria-busy={open.value === null && open.problem === null}>
   <div class="head">
-    {#if isFine}<svg viewBox="0 0 16 16" width="16" height="16" aria-hidden="true"><path d="M2.5 8.5l3.5 3.5l7.5-8" /></svg>{/if}
+    {#if isFine}<svg viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
+        <path d="M2.5 8.5l3.5 3.5l7.5-8" />
+      </svg>{/if}
     <h2 id="needs">{isFine ? say.none : say.title}</h2>
     {#if isFine}<span class="dim">{say.noneMore}</span>{/if}
-    <a class="small" href={route.with({ alerts: showsEnded ? null : 'ended', ended: null })}>{showsEnded ? say.hideEnded : say.ended}</a>
+    <a class="small" href={route.with({ alerts: showsEnded ? null : 'ended', ended: null })}>
+      {showsEnded ? say.hideEnded : say.ended}
+    </a>
   </div>
   {#if open.problem !== null}
-    <p class="failed" role="alert">{say.failed} <button type="button" class="button small" onclick={() => open.load()}>{words.blocks.retry}</button></p>
+    <p class="failed" role="alert">
+      {say.failed}
+      <button type="button" class="button small" onclick={() => open.load()}>{words.blocks.retry}</button>
+    </p>
   {/if}
   <Rows alerts={open.value ?? []} />
   {#if showsEnded}<Ended />{/if}

@@ -15,10 +15,18 @@
 
   const PER = 10;
   const say = words.alerts;
-  const all = new Polled<Alert[]>(() => '/alerts', { idleMs: 30_000, fetch: (path, signal) => getAllBy<Alert>(({ id, ended_at: end }) => `${id} ${end}`, path, signal, { all: 'true' }) });
+  const all = new Polled<Alert[]>(() => '/alerts', {
+    idleMs: 30_000,
+    fetch: (path, signal) =>
+      getAllBy<Alert>(({ id, ended_at: end }) => `${id} ${end}`, path, signal, { all: 'true' }),
+  });
   $effect(() => all.follow());
 
-  const ended = $derived((all.value ?? []).flatMap((alert) => (alert.ended_at === null ? [] : [{ alert, end: alert.ended_at }])).sort((a, b) => instant(b.end) - instant(a.end)));
+  const ended = $derived(
+    (all.value ?? [])
+      .flatMap((alert) => (alert.ended_at === null ? [] : [{ alert, end: alert.ended_at }]))
+      .sort((a, b) => instant(b.end) - instant(a.end)),
+  );
 </script>
 
 <Section title={say.ended}>
@@ -30,10 +38,17 @@
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
           {@const { what, isWorded } = told([alert])}
           <tr>
-            <th scope="row" class="wide">{what} {#if isWorded}<p class="dim small"><HostText text={alert.text} /></p>{/if}</th>
-            <td class="figures nowrap" data-label={say.began}>{alert.since === null ? '' : shortTime(alert.since, clock.now)}</td>
+            <th scope="row" class="wide">
+              {what}
+              {#if isWorded}<p class="dim small"><HostText text={alert.text} /></p>{/if}
+            </th>
+            <td class="figures nowrap" data-label={say.began}>
+              {alert.since === null ? '' : shortTime(alert.since, clock.now)}
+            </td>
             <td class="figures nowrap" data-label={say.end}>{shortTime(end, clock.now)}</td>
-            <td class="figures nowrap" data-label={say.lasted}>{alert.since === null ? '' : duration(instant(end) - instant(alert.since))}</td>
+            <td class="figures nowrap" data-label={say.lasted}>
+              {alert.since === null ? '' : duration(instant(end) - instant(alert.since))}
+            </td>
           </tr>
         {/each}
       </tbody>

@@ -11,4 +11,6 @@
 </script>
 
 {#if isShown}<bdi lang="en">{escapeInvisible(forPage(text, clock.now))}</bdi>
-{:else}<button type="button" class="link" onclick={() => (isShown = true)}>{words.alerts.original}</button>{/if}
+{:else}<button type="button" class="link" onclick={() => (isShown = true)}>
+    {words.alerts.original}
+  </button>{/if}

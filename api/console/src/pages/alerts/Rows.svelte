@@ -20,8 +20,15 @@
   const DETAILED = 3;
   const say = words.alerts;
   const rows = $derived(rowsOf(alerts));
-  const shown = $derived(Math.max(SHOWN, rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null).length));
-  const offersTakeover = (alert: Alert) => route.at === null && isAboutLostServers(alert) && may('vps.takeover') && may('host.read');
+  const shown = $derived(
+    Math.max(
+      SHOWN,
+      rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null)
+        .length,
+    ),
+  );
+  const offersTakeover = (alert: Alert) =>
+    route.at === null && isAboutLostServers(alert) && may('vps.takeover') && may('host.read');
   const takeover = laterWithTexts(() => import('../failover/HostTakeover.svelte'), ['compute', 'failover']);
   $effect(() => (alerts.some(offersTakeover) ? void takeover.load() : undefined));
 </script>
@@ -32,24 +39,38 @@
       {@const own = linkOf([alert])}
       <p class="dim small">
         {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
-        {#if alert.partition !== null && alert.partition !== 'system' && route.path === '/'}<a href="/vps?customer={encodeURIComponent(alert.partition)}">{say.customer(alert.partition)}</a>{/if}
+        {#if alert.partition !== null && alert.partition !== 'system' && route.path === '/'}<a
+            href="/vps?customer={encodeURIComponent(alert.partition)}"
+          >
+            {say.customer(alert.partition)}
+          </a>{/if}
         {#if isWorded}<HostText text={alert.text} />{/if}
-        {#if alert.since !== null}<time class="nowrap" datetime={alert.since}>({say.since(shortTime(alert.since, clock.now))})</time>{/if}
+        {#if alert.since !== null}<time class="nowrap" datetime={alert.since}>
+            ({say.since(shortTime(alert.since, clock.now))})
+          </time>{/if}
       </p>
     {/each}
     {#snippet actions()}
-      {#if takeover.Component !== null && offersTakeover(alerts[0])}<takeover.Component host={alerts[0].subject} />{/if}
-      {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>{link.text}</a>{/if}
+      {#if takeover.Component !== null && offersTakeover(alerts[0])}<takeover.Component
+          host={alerts[0].subject}
+        />{/if}
+      {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>
+          {link.text}
+        </a>{/if}
       <Silence {alerts} {what} />
     {/snippet}
   </Item>
 {/snippet}
 
-{#if rows.length > 0}<ul aria-label={say.list}>{#each rows.slice(0, shown) as row (row.key)}{@render item(row)}{/each}</ul>{/if}
+{#if rows.length > 0}<ul aria-label={say.list}>
+    {#each rows.slice(0, shown) as row (row.key)}{@render item(row)}{/each}
+  </ul>{/if}
 {#if rows.length > shown}
   <details>
     <summary>{say.more(rows.length - shown)}</summary>
-    <ul>{#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}</ul>
+    <ul>
+      {#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}
+    </ul>
   </details>
 {/if}
 

@@ -23,7 +23,12 @@
   async function silence(seconds: number | null): Promise<void> {
     for (const alert of alerts) {
       const path = `/alerts/${encodeURIComponent(alert.id)}/silence`;
-      if ((await attempt(what, () => (seconds === null ? api.write('DELETE', path) : api.write('PUT', path, { seconds })))) === null) break;
+      if (
+        (await attempt(what, () =>
+          seconds === null ? api.write('DELETE', path) : api.write('PUT', path, { seconds }),
+        )) === null
+      )
+        break;
     }
     await refresh();
   }
@@ -31,10 +36,17 @@
 
 {#if until !== null}<span class="dim small nowrap">{say.silenced(shortTime(until, clock.now))}</span>{/if}
 {#if alerts.length > 0 && may('host.operate') && route.at === null}
-  <button type="button" class="button small plain" popovertarget={id} aria-label={say.silenceNamed(what)}>{say.silence}</button>
+  <button type="button" class="button small plain" popovertarget={id} aria-label={say.silenceNamed(what)}>
+    {say.silence}
+  </button>
   <Menu {id} label={say.silence}>
     <p class="dim small">{say.silenceMore}</p>
-    {#each Object.entries(say.spans) as [seconds, text] (seconds)}<Act kind="item" onclick={() => silence(Number(seconds))}>{text}</Act>{/each}
+    {#each Object.entries(say.spans) as [seconds, text] (seconds)}<Act
+        kind="item"
+        onclick={() => silence(Number(seconds))}
+      >
+        {text}
+      </Act>{/each}
     {#if until !== null}<Act kind="item" onclick={() => silence(null)}>{say.endSilence}</Act>{/if}
   </Menu>
 {/if}

@@ -9,5 +9,8 @@ const OF_HOST = ['host-inactive', 'engines-down', 'no-sensor'];
 /** Whether an alert is about this server, or about a trouble of its pool or its host. */
 export function concerns({ kind, subject, host }: Alert, vps: Vps): boolean {
   if (subject.type === 'pool') return subject.name === vps.pool && host?.id === vps.host.id;
-  return (subject.type === 'server' && subject.id === vps.id) || (subject.type === 'host' && subject.id === vps.host.id && OF_HOST.includes(kind));
+  return (
+    (subject.type === 'server' && subject.id === vps.id) ||
+    (subject.type === 'host' && subject.id === vps.host.id && OF_HOST.includes(kind))
+  );
 }

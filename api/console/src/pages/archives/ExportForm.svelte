@@ -9,19 +9,34 @@
   import Remark from '../compute/Remark.svelte';
   import { startDownload } from '../guest/save';
 
-  const { vps, point = null, onclose }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+  const {
+    vps,
+    point = null,
+    onclose,
+  }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
   const say = words.archives;
 
   /** An export is too large to hold in the page, and too costly to start twice. The host names the file. */
   function download(): void {
-    startDownload(api.download(point === null ? `/vps/${vps.id}/export` : `/points/${point.id}/export`, { at: null }), '');
+    startDownload(
+      api.download(point === null ? `/vps/${vps.id}/export` : `/points/${point.id}/export`, { at: null }),
+      '',
+    );
     toasts.say(vps.name, say.downloads(vps.name));
     onclose();
   }
 </script>
 
-<DialogForm title={words.compute.named(words.compute.export, vps.name)} submit={say.download} onsubmit={download} {onclose}>
-  <p>{point === null ? say.exportsNow(vps.name) : say.exportsPoint(vps.name, fullTime(point.taken_at))} {say.exportMore}</p>
+<DialogForm
+  title={words.compute.named(words.compute.export, vps.name)}
+  submit={say.download}
+  onsubmit={download}
+  {onclose}
+>
+  <p>
+    {point === null ? say.exportsNow(vps.name) : say.exportsPoint(vps.name, fullTime(point.taken_at))}
+    {say.exportMore}
+  </p>
   <Remark>{say.notEncrypted}</Remark>
 </DialogForm>

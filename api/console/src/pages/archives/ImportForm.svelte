@@ -33,13 +33,27 @@
   const partitions = sessions.me?.partitions ?? [];
   const places = $derived(placesOf(storage.value?.items ?? []));
   /** A network of null: none. */
-  const wish = $state({ name: '', network: '' as string | null, address: '', place: '', partition: partitions.includes('system') ? 'system' : (partitions[0] ?? ''), start: true });
+  const wish = $state({
+    name: '',
+    network: '' as string | null,
+    address: '',
+    place: '',
+    partition: partitions.includes('system') ? 'system' : (partitions[0] ?? ''),
+    start: true,
+  });
   let files = $state<FileList | null>(null);
   const file = $derived(files?.[0]);
 
   async function upload(): Promise<void> {
-    const card = wish.network === null ? { isolated: 'true' } : { network: wish.network, address: given(wish.address) };
-    const params = { name: given(wish.name), ...card, ...places.get(wish.place), partition: wish.partition, start: String(wish.start) };
+    const card =
+      wish.network === null ? { isolated: 'true' } : { network: wish.network, address: given(wish.address) };
+    const params = {
+      name: given(wish.name),
+      ...card,
+      ...places.get(wish.place),
+      partition: wish.partition,
+      start: String(wish.start),
+    };
     const chosen = file ?? refuse('file', say.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
     began(given(wish.name) ?? chosen.name, 'import', started);
@@ -50,22 +64,53 @@
   }
 </script>
 
-<DialogForm title={say.importServer} submit={sending.busy ? say.uploading : say.import} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.importServer}
+  submit={sending.busy ? say.uploading : say.import}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <div>
     <label for={id}>{say.file}</label>
-    <input {id} type="file" class="field" aria-invalid={sending.isWrong('file')} aria-describedby="{id}-hint" bind:files />
+    <input
+      {id}
+      type="file"
+      class="field"
+      aria-invalid={sending.isWrong('file')}
+      aria-describedby="{id}-hint"
+      bind:files
+    />
     <p id="{id}-hint" class="dim small">{say.fileHint}</p>
   </div>
-  <Field name="name" autocapitalize="off" label={shared.name} hint={say.nameHint} {sending} bind:value={wish.name} />
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={say.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
   {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
+    <Select label={shared.partition} bind:value={wish.partition}>
+      {#each partitions as name (name)}<option>{name}</option>{/each}
+    </Select>
   {/if}
   <Select label={shared.network} bind:value={wish.network}>
     <option value="">{say.ownNetwork}</option>
-    {#each networks.value ?? [] as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
+    {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
+        {name} - {range}
+      </option>{/each}
     <option value={null}>{say.noNetwork}</option>
   </Select>
-  {#if wish.network !== null && networks.value?.length}<Field name="address" label={shared.address} hint={say.addressHint} {sending} bind:value={wish.address} />{/if}
+  {#if wish.network !== null && networks.value?.length}<Field
+      name="address"
+      label={shared.address}
+      hint={say.addressHint}
+      {sending}
+      bind:value={wish.address}
+    />{/if}
   {#if places.size > 1}
     <Select label={say.place} bind:value={wish.place}>
       <option value="">{say.anyPlace}</option>
@@ -73,5 +118,7 @@
     </Select>
   {/if}
   <Check label={say.start} bind:checked={wish.start} />
-  <p role="status" class:unseen={!sending.busy}>{sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}</p>
+  <p role="status" class:unseen={!sending.busy}>
+    {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
+  </p>
 </DialogForm>

@@ -24,7 +24,8 @@
 
   const FORMATS = ['csv', 'json'] as const;
 
-  const listing = <G extends Group>(group: G) => new Listing<Rows[G]>(() => PATHS[group], { params: ['q', 'type'], range: 'all', per: 15 });
+  const listing = <G extends Group>(group: G) =>
+    new Listing<Rows[G]>(() => PATHS[group], { params: ['q', 'type'], range: 'all', per: 15 });
   const lists = {
     attack: listing('attack'),
     source: listing('source'),
@@ -32,17 +33,27 @@
     customer: listing('customer'),
     country: listing('country'),
   };
-  const oldest = new Resource<Page<Rows['attack']>>(() => '/attacks', { params: () => ({ sort: 'at', per: 1 }) });
+  const oldest = new Resource<Page<Rows['attack']>>(() => '/attacks', {
+    params: () => ({ sort: 'at', per: 1 }),
+  });
   const newcomers = new Newcomers();
 
   const group = $derived(readGroup(route.params.get('group')));
   const list: Listing<unknown> = $derived(lists[group]);
   /** Another view is another list; an opened row is not. */
   const view = $derived(route.with({ open: null, page: route.params.get('page') }));
-  const shown = $derived(list.answer === null ? null : { filters: list.filters(Date.parse(list.answer.now)), asOf: list.answer.as_of });
+  const shown = $derived(
+    list.answer === null
+      ? null
+      : { filters: list.filters(Date.parse(list.answer.now)), asOf: list.answer.as_of },
+  );
   /** The search text has a mistake, which is shown where it is typed. */
-  const mistake = $derived(list.problem?.code === 'invalid_parameter' ? list.problem.message.replace(/^q: /, '') : null);
-  const hasCountries = $derived(list.answer?.items.some((item) => (item as { country?: string | null }).country != null));
+  const mistake = $derived(
+    list.problem?.code === 'invalid_parameter' ? list.problem.message.replace(/^q: /, '') : null,
+  );
+  const hasCountries = $derived(
+    list.answer?.items.some((item) => (item as { country?: string | null }).country != null),
+  );
   const since = $derived(oldest.value?.items[0]?.accepted_at);
 
   $effect(() => {
@@ -53,7 +64,11 @@
   $effect(() => {
     const { answer } = list;
     // Opened rows change the address bar, but not what is new.
-    return answer === null ? undefined : untrack(() => newcomers.follow({ filters: list.filters(Date.parse(answer.now)), asOf: answer.as_of }));
+    return answer === null
+      ? undefined
+      : untrack(() =>
+          newcomers.follow({ filters: list.filters(Date.parse(answer.now)), asOf: answer.as_of }),
+        );
   });
   $effect(() => {
     // Nothing can move in an empty list.
@@ -61,7 +76,10 @@
   });
 </script>
 
-<Head title={words.titles.attacks} about={list.answer === null ? '' : words.attackLog.totals[group](list.answer.total)}>
+<Head
+  title={words.titles.attacks}
+  about={list.answer === null ? '' : words.attackLog.totals[group](list.answer.total)}
+>
   {#if shown !== null}
     {#each FORMATS as format (format)}
       <a
@@ -69,8 +87,10 @@
         download
         href={api.download('/attacks/export', { ...shown.filters, as_of: shown.asOf, format })}
         aria-label={words.attackLog.exportAs(format.toUpperCase())}
-        title={words.attackLog.exportAs(format.toUpperCase())}><Download size={16} strokeWidth={1.75} />{format.toUpperCase()}</a
+        title={words.attackLog.exportAs(format.toUpperCase())}
       >
+        <Download size={16} strokeWidth={1.75} />{format.toUpperCase()}
+      </a>
     {/each}
   {/if}
 </Head>
@@ -82,12 +102,19 @@
 <div class="above">
   <nav aria-label={words.attackLog.groups.label}>
     {#each GROUPS as name (name)}
-      <a href={route.with({ group: name === 'attack' ? null : name, open: null })} aria-current={name === group}>{words.attackLog.groups[name]}</a>
+      <a
+        href={route.with({ group: name === 'attack' ? null : name, open: null })}
+        aria-current={name === group}
+      >
+        {words.attackLog.groups[name]}
+      </a>
     {/each}
   </nav>
   <div class="news">
     {#if newcomers.count > 0}<Fresh count={newcomers.count} onshow={() => void list.show()} />
-    {:else if since !== undefined}<span class="dim small" title={words.attackLog.keptTitle}>{words.attackLog.keptSince(shortTime(since, clock.now))}</span>{/if}
+    {:else if since !== undefined}<span class="dim small" title={words.attackLog.keptTitle}>
+        {words.attackLog.keptSince(shortTime(since, clock.now))}
+      </span>{/if}
   </div>
 </div>
 
@@ -95,11 +122,19 @@
   {#if list.answer !== null && list.answer.items.length > 0}
     {#if group === 'attack'}<Log attacks={lists.attack.answer?.items ?? []} />
     {:else if group === 'source'}<Sources sources={lists.source.answer?.items ?? []} />
-    {:else}<Counts {group} endpoints={lists.endpoint.answer?.items ?? []} customers={lists.customer.answer?.items ?? []} countries={lists.country.answer?.items ?? []} filters={shown === null ? {} : { ...shown.filters, as_of: String(shown.asOf) }} />{/if}
+    {:else}<Counts
+        {group}
+        endpoints={lists.endpoint.answer?.items ?? []}
+        customers={lists.customer.answer?.items ?? []}
+        countries={lists.country.answer?.items ?? []}
+        filters={shown === null ? {} : { ...shown.filters, as_of: String(shown.asOf) }}
+      />{/if}
   {/if}
 </div>
 {#if mistake === null}<ListEnd {list}><Empty /></ListEnd>{/if}
-{#if hasCountries}<p class="small"><a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a></p>{/if}
+{#if hasCountries}<p class="small">
+    <a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a>
+  </p>{/if}
 
 <style>
   .mistake {

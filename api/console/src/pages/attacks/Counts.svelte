@@ -28,12 +28,37 @@
 
   const query = $derived(route.params.get('q') ?? '');
   const rows = $derived.by(() => {
-    if (group === 'endpoint') return endpoints.map(({ endpoint, name, customer, attacks }) => ({ field: 'to', value: endpoint, name: name ?? endpoint, about: name == null ? '' : endpoint, of: customer ?? '', attacks }));
-    if (group === 'customer') return customers.map(({ customer, attacks }) => ({ field: 'customer', value: customer ?? NONE, name: customer ?? attackLog.withoutCustomer, about: '', of: '', attacks }));
-    return countries.map(({ country, attacks }) => ({ field: 'country', value: country ?? NONE, name: country === null ? attackLog.noCountry : (names.of(country) ?? country), about: country ?? '', of: '', attacks }));
+    if (group === 'endpoint')
+      return endpoints.map(({ endpoint, name, customer, attacks }) => ({
+        field: 'to',
+        value: endpoint,
+        name: name ?? endpoint,
+        about: name == null ? '' : endpoint,
+        of: customer ?? '',
+        attacks,
+      }));
+    if (group === 'customer')
+      return customers.map(({ customer, attacks }) => ({
+        field: 'customer',
+        value: customer ?? NONE,
+        name: customer ?? attackLog.withoutCustomer,
+        about: '',
+        of: '',
+        attacks,
+      }));
+    return countries.map(({ country, attacks }) => ({
+      field: 'country',
+      value: country ?? NONE,
+      name: country === null ? attackLog.noCountry : (names.of(country) ?? country),
+      about: country ?? '',
+      of: '',
+      attacks,
+    }));
   });
   const most = $derived(Math.max(1, ...rows.map(({ attacks }) => attacks)));
-  const title = $derived({ endpoint: attackLog.victim, customer: attackLog.customer, country: attackLog.country }[group]);
+  const title = $derived(
+    { endpoint: attackLog.victim, customer: attackLog.customer, country: attackLog.country }[group],
+  );
 </script>
 
 <table class="rows">
@@ -51,18 +76,27 @@
       {@const q = withField(query, field, value)}
       <tr>
         <td class="first">
-          <a href={route.with({ group: null, q })}><bdi class:mono={group === 'endpoint' && name === value}>{visible(name)}</bdi></a>
+          <a href={route.with({ group: null, q })}>
+            <bdi class:mono={group === 'endpoint' && name === value}>{visible(name)}</bdi>
+          </a>
           {#if about !== ''}<span class="mono dim small">{about}</span>{/if}
           {#if of !== ''}<bdi class="dim small">{visible(of)}</bdi>{/if}
         </td>
         <td class="number"><a href={route.with({ group: null, q })}>{formatNumber(attacks)}</a></td>
         <td class="bar">
-          <svg aria-hidden="true" viewBox="0 0 100 8" preserveAspectRatio="none"><rect width={(attacks / most) * 100} height="8" /></svg>
+          <svg aria-hidden="true" viewBox="0 0 100 8" preserveAspectRatio="none">
+            <rect width={(attacks / most) * 100} height="8" />
+          </svg>
         </td>
         <td class="act">
-          <a class="button small" download href={api.download('/attacks/export', { ...filters, q, format: 'csv' })} aria-label={attackLog.exportOf(visible(name))}
-            ><Download size={14} strokeWidth={1.75} />CSV</a
+          <a
+            class="button small"
+            download
+            href={api.download('/attacks/export', { ...filters, q, format: 'csv' })}
+            aria-label={attackLog.exportOf(visible(name))}
           >
+            <Download size={14} strokeWidth={1.75} />CSV
+          </a>
         </td>
       </tr>
     {/each}

@@ -17,7 +17,10 @@
   ] as const);
   const find = (field: string, value: string) => `/attacks?q=${encodeURIComponent(term(field, value))}`;
   /** Guessing for which the sensor asked no block. It names several accounts. */
-  const isSpared = $derived(attack.sanction === 'observe' && ['bad-registrations', 'slow-guessing', 'very-slow-guessing'].includes(attack.rule));
+  const isSpared = $derived(
+    attack.sanction === 'observe' &&
+      ['bad-registrations', 'slow-guessing', 'very-slow-guessing'].includes(attack.rule),
+  );
 </script>
 
 <dl>
@@ -38,14 +41,18 @@
     <dt>{say.rule}</dt>
     <dd>
       <a href={find('rule', attack.rule)}>{words.rules[attack.rule]}</a>
-      <span class="dim small more" title={words.evidenceTitle[attack.evidence]}>{words.evidence[attack.evidence]}</span>
+      <span class="dim small more" title={words.evidenceTitle[attack.evidence]}>
+        {words.evidence[attack.evidence]}
+      </span>
     </dd>
   </div>
   <div>
     <dt title={say.doneTitle}>{say.done}</dt>
     <dd>
       {say.sanctions[attack.sanction]}
-      {#if isSpared}<span class="dim small more">{attack.evidence === 'unproven' ? say.sparedForged : say.spared}</span>{/if}
+      {#if isSpared}<span class="dim small more">
+          {attack.evidence === 'unproven' ? say.sparedForged : say.spared}
+        </span>{/if}
       <a class="small more" href="/ip/{attack.source}">{say.verdict}</a>
     </dd>
   </div>

@@ -24,7 +24,8 @@
     <select
       class="field"
       {value}
-      onchange={({ currentTarget }) => route.filter({ q: withField(query, field, currentTarget.value === '' ? null : currentTarget.value) })}
+      onchange={({ currentTarget }) =>
+        route.filter({ q: withField(query, field, currentTarget.value === '' ? null : currentTarget.value) })}
     >
       <option value="">{all}</option>
       {#if isOther}<option {value}>{value}</option>{/if}

@@ -21,13 +21,18 @@
   const NOWHERE = 'none';
 
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
-  const found = new Resource<Page<CountryCount>>(() => '/stats/countries', { params: () => ({ ...between(route.params, clock.read()), per: MOST }) });
+  const found = new Resource<Page<CountryCount>>(() => '/stats/countries', {
+    params: () => ({ ...between(route.params, clock.read()), per: MOST }),
+  });
 
   const range = $derived(['range', 'since', 'until'].map((name) => route.params.get(name)).join(' '));
   const countries = $derived(
     (found.value?.items ?? []).map(({ country, attacks }) => ({
       value: country ?? NOWHERE,
-      text: words.attackLog.countryWith(country === null ? words.attackLog.noCountry : (names.of(country) ?? country), attacks),
+      text: words.attackLog.countryWith(
+        country === null ? words.attackLog.noCountry : (names.of(country) ?? country),
+        attacks,
+      ),
     })),
   );
   const seenBy = $derived((hosts.cluster?.hosts ?? []).map(({ name }) => ({ value: name, text: name })));
@@ -40,10 +45,27 @@
 
 <div class="filters">
   <Search hint={words.attackLog.searchHint} />
-  <Choice name="type" label={words.attackLog.types} choices={[{ value: '', text: words.blocks.allTypes }, ...ATTACK_TYPES.map((type) => ({ value: type, text: type }))]} />
-  <FieldChoice field="country" label={words.attackLog.countries} all={words.attackLog.allCountries} choices={countries} />
+  <Choice
+    name="type"
+    label={words.attackLog.types}
+    choices={[
+      { value: '', text: words.blocks.allTypes },
+      ...ATTACK_TYPES.map((type) => ({ value: type, text: type })),
+    ]}
+  />
+  <FieldChoice
+    field="country"
+    label={words.attackLog.countries}
+    all={words.attackLog.allCountries}
+    choices={countries}
+  />
   <FieldChoice field="host" label={words.attackLog.hosts} all={words.attackLog.allHosts} choices={seenBy} />
   <TimeRange usual="all" />
   <Reset />
-  <Choice name="per" label={words.attackLog.rows} shown choices={ROWS.map((rows) => ({ value: String(rows), text: String(rows) }))} />
+  <Choice
+    name="per"
+    label={words.attackLog.rows}
+    shown
+    choices={ROWS.map((rows) => ({ value: String(rows), text: String(rows) }))}
+  />
 </div>

@@ -24,10 +24,14 @@
 
   /** A link may lead to an attack that is on another page by now: it is the first row until it is closed. */
   const linked = route.params.get('open') ?? '';
-  const around = new Resource<Page<Attack>>(() => '/attacks', { params: () => ({ as_of: Number.parseInt(linked), per: MOST_IN_ENTRY }) });
+  const around = new Resource<Page<Attack>>(() => '/attacks', {
+    params: () => ({ as_of: Number.parseInt(linked), per: MOST_IN_ENTRY }),
+  });
 
   const open = $derived(route.params.get('open'));
-  const isElsewhere = $derived(/^\d+-\d+$/.test(linked) && open === linked && !attacks.some(({ id }) => id === linked));
+  const isElsewhere = $derived(
+    /^\d+-\d+$/.test(linked) && open === linked && !attacks.some(({ id }) => id === linked),
+  );
   const first = $derived(isElsewhere ? around.value?.items.find(({ id }) => id === linked) : undefined);
   const rows = $derived(first === undefined ? attacks : [first, ...attacks]);
 
@@ -62,12 +66,31 @@
       <tr class:isOpen onclick={(event) => click(event, attack.id)}>
         <td class="first">
           <span class="attacker">
-            <button type="button" aria-expanded={isOpen} aria-label={words.attackLog.details(attack.source)} onclick={() => toggle(attack.id)}><ChevronRight size={16} strokeWidth={1.75} /></button>
-            <Address address={attack.source} />{#if attack.country !== null}<Country code={attack.country} />{/if}
+            <button
+              type="button"
+              aria-expanded={isOpen}
+              aria-label={words.attackLog.details(attack.source)}
+              onclick={() => toggle(attack.id)}
+            >
+              <ChevronRight size={16} strokeWidth={1.75} />
+            </button>
+            <Address address={attack.source} />{#if attack.country !== null}<Country
+                code={attack.country}
+              />{/if}
           </span>
-          {#if attack.source_name}<bdi class="dim small customer server">{visible([attack.source_name, attack.source_customer].filter(Boolean).join(' · '))}</bdi>{/if}
+          {#if attack.source_name}<bdi class="dim small customer server">
+              {visible([attack.source_name, attack.source_customer].filter(Boolean).join(' · '))}
+            </bdi>{/if}
         </td>
-        <td class="victim"><Victim address={attack.victim} name={attack.victim_name ?? null} customer={attack.victim_customer ?? null} />{#if attack.victim_customer}<bdi class="dim small customer">{visible(attack.victim_customer)}</bdi>{/if}</td>
+        <td class="victim">
+          <Victim
+            address={attack.victim}
+            name={attack.victim_name ?? null}
+            customer={attack.victim_customer ?? null}
+          />{#if attack.victim_customer}<bdi class="dim small customer">
+              {visible(attack.victim_customer)}
+            </bdi>{/if}
+        </td>
         <td class="type"><Type type={attack.type} /></td>
         <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
         <td class="when"><When at={attack.at} /></td>

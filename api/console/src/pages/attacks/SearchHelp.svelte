@@ -20,7 +20,9 @@
     { word: term('type', sample?.type ?? 'INVITE'), text: help.type },
     { word: term('rule', sample?.rule ?? 'sweep'), text: help.rule },
     { word: term('country', sample?.country ?? 'PL'), text: help.country },
-    ...(hosts.cluster?.hosts ?? []).slice(0, 1).map(({ name }) => ({ word: term('host', name), text: help.host })),
+    ...(hosts.cluster?.hosts ?? [])
+      .slice(0, 1)
+      .map(({ name }) => ({ word: term('host', name), text: help.host })),
     { word: `-${term('agent', 'sipsak')}`, text: help.not },
   ]);
 </script>
@@ -30,7 +32,10 @@
   <p class="dim small">{help.lead}</p>
   <ul>
     {#each examples as { word, text } (word)}
-      <li><a class="mono" href={route.with({ q: withWord(query, word), open: null })}>{word}</a> <span class="dim small">{text}</span></li>
+      <li>
+        <a class="mono" href={route.with({ q: withWord(query, word), open: null })}>{word}</a>
+        <span class="dim small">{text}</span>
+      </li>
     {/each}
   </ul>
 </details>

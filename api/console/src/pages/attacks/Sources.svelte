@@ -29,9 +29,20 @@
   <tbody>
     {#each sources as { source, country, attacks, types, first_at, last_at } (source)}
       <tr>
-        <td class="first"><Address address={source} />{#if country !== null} <Country code={country} />{/if}</td>
-        <td class="number"><a href={route.with({ group: null, q: withField(query, 'from', source) })}>{formatNumber(attacks)}</a></td>
-        <td class="wide"><span class="types">{#each types as type (type)}<Type {type} />{/each}</span></td>
+        <td class="first">
+          <Address address={source} />{#if country !== null}
+            <Country code={country} />{/if}
+        </td>
+        <td class="number">
+          <a href={route.with({ group: null, q: withField(query, 'from', source) })}>
+            {formatNumber(attacks)}
+          </a>
+        </td>
+        <td class="wide">
+          <span class="types">
+            {#each types as type (type)}<Type {type} />{/each}
+          </span>
+        </td>
         <td data-label={words.attackLog.first}><When at={first_at} /></td>
         <td data-label={words.attackLog.last}><When at={last_at} /></td>
       </tr>

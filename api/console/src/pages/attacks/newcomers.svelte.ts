@@ -28,7 +28,8 @@ export class Newcomers {
       if (!over && count !== null) this.count = count;
     };
     const forget = live.listen(({ kind }) => {
-      if (!live.paused && (kind === 'attack' || kind === 'resync')) this.#timer ??= setTimeout(() => void ask(), ASK_AFTER_MS);
+      if (!live.paused && (kind === 'attack' || kind === 'resync'))
+        this.#timer ??= setTimeout(() => void ask(), ASK_AFTER_MS);
     });
     return () => {
       over = true;
@@ -40,7 +41,8 @@ export class Newcomers {
 }
 
 async function countSince({ filters, asOf }: Shown): Promise<number | null> {
-  const total = async (as_of: number | null) => (await api.get<Page<unknown>>('/attacks', { ...filters, per: 1, as_of })).total;
+  const total = async (as_of: number | null) =>
+    (await api.get<Page<unknown>>('/attacks', { ...filters, per: 1, as_of })).total;
   try {
     const [now, then] = await Promise.all([total(null), total(asOf)]);
     return Math.max(0, now - then);

@@ -17,11 +17,20 @@
 {#if record.changes.length > 0}
   <div class="changes" role="table" aria-label={say.changes}>
     <div role="row" class="dim small">
-      {#each [say.changes, say.before, say.after] as name (name)}<span role="columnheader">{name}</span>{/each}
+      {#each [say.changes, say.before, say.after] as name (name)}<span role="columnheader">
+          {name}
+        </span>{/each}
     </div>
     {#each record.changes.slice(0, SHOWN) as { field, before, after }, place (place)}
       <div role="row" class="mono">
-        {#each [field, before, after] as text, column (column)}<bdi role="cell">{text ? text.split(/(?<=[\s,])/).map(visible).join('') : '–'}</bdi>{/each}
+        {#each [field, before, after] as text, column (column)}<bdi role="cell">
+            {text
+              ? text
+                  .split(/(?<=[\s,])/)
+                  .map(visible)
+                  .join('')
+              : '–'}
+          </bdi>{/each}
       </div>
     {/each}
   </div>
@@ -41,7 +50,9 @@
     [say.seal, record.sealed ? say.sealedMore : say.unsealedMore],
   ]}
 />
-{#if may('log.read')}<p><a href="/events?since={record.seq}&until={record.seq}&open={record.seq}">{say.events}</a></p>{/if}
+{#if may('log.read')}<p>
+    <a href="/events?since={record.seq}&until={record.seq}&open={record.seq}">{say.events}</a>
+  </p>{/if}
 
 <style>
   .changes {

@@ -11,7 +11,12 @@
   import { told } from './told';
 
   /** With the weekday: people ask what happened on Sunday. */
-  const day = new Intl.DateTimeFormat(words.locale, { weekday: 'short', day: 'numeric', month: 'short', year: 'numeric' });
+  const day = new Intl.DateTimeFormat(words.locale, {
+    weekday: 'short',
+    day: 'numeric',
+    month: 'short',
+    year: 'numeric',
+  });
   const COLUMNS = 5;
 </script>
 
@@ -28,14 +33,24 @@
 
 <tr>
   <th scope="row" class="first nowrap figures" title={fullTime(at)}>
-    <button type="button" class="link" aria-expanded={open} aria-label={say.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)} onclick={() => route.filter({ open: open ? null : seq })}>
+    <button
+      type="button"
+      class="link"
+      aria-expanded={open}
+      aria-label={say.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)}
+      onclick={() => route.filter({ open: open ? null : seq })}
+    >
       <time datetime={at}>{day.format(instant(at))}</time>
     </button>
     <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
   </th>
   <td class="wide who">
     {#if who !== ''}<a href={route.with({ user: who, upto: null })}><bdi>{visible(who)}</bdi></a>{/if}
-    <p class="dim small"><bdi>{visible([actor.name === who ? '' : actor.name, how].filter((text) => text !== '').join(', '))}</bdi></p>
+    <p class="dim small">
+      <bdi>
+        {visible([actor.name === who ? '' : actor.name, how].filter((text) => text !== '').join(', '))}
+      </bdi>
+    </p>
   </td>
   <td class="wide" lang={what.lang}>{visible(what.text)}</td>
   <td class="mono">{record.source ?? ''}</td>

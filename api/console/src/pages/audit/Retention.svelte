@@ -31,7 +31,8 @@
 
   async function save(): Promise<void> {
     const days = text.trim() === '' ? null : Number(text);
-    if (days !== null && !(Number.isInteger(days) && days >= FEWEST_DAYS)) return sending.refuse('days', say.daysWrong(text));
+    if (days !== null && !(Number.isInteger(days) && days >= FEWEST_DAYS))
+      return sending.refuse('days', say.daysWrong(text));
     if ((await sending.run(() => api.write('PUT', PATH, { days }))) === null) return;
     editing = false;
     onchange();
@@ -48,7 +49,14 @@
 {/if}
 
 {#if editing}
-  <DialogForm title={say.retention} submit={words.access.save} busy={sending.busy} problem={sending.message} onsubmit={save} onclose={() => (editing = false)}>
+  <DialogForm
+    title={say.retention}
+    submit={words.access.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={save}
+    onclose={() => (editing = false)}
+  >
     <Field name="days" inputmode="numeric" label={say.days} hint={say.daysHint} {sending} bind:value={text} />
   </DialogForm>
 {/if}

@@ -14,7 +14,14 @@ export const FILTERS = ['q', 'user', 'result', 'range', 'since', 'until'];
 export function filters() {
   const text = (name: string) => route.params.get(name)?.trim() ?? null;
   const { since, until } = between(route.params, clock.read());
-  return { q: text('q'), user: text('user'), result: text('result'), automatic: String(text('automatic') === 'true'), since, until: until ?? route.at };
+  return {
+    q: text('q'),
+    user: text('user'),
+    result: text('result'),
+    automatic: String(text('automatic') === 'true'),
+    since,
+    until: until ?? route.at,
+  };
 }
 
 export class Records {
@@ -45,7 +52,9 @@ export class Records {
     this.searching = true;
     this.problem = null;
     try {
-      for await (const found of search(this.#upto ?? wanted.until, (until, per) => api.get<Found>('/audit', { ...wanted, until, per }, signal))) {
+      for await (const found of search(this.#upto ?? wanted.until, (until, per) =>
+        api.get<Found>('/audit', { ...wanted, until, per }, signal),
+      )) {
         if (signal.aborted) return;
         this.value = found;
       }

@@ -8,7 +8,13 @@ async function check(...answers: [number, number | null][]) {
   const ask = async (...request: unknown[]): Promise<Found> => {
     const [length, next] = answers[Math.min(asked.length, answers.length - 1)] ?? [0, null];
     asked.push(request);
-    return { items: Array.from({ length }, (_, seq) => ({ seq }) as AuditRecord), next, sealed_upto: 0, as_of: 0, now: '' };
+    return {
+      items: Array.from({ length }, (_, seq) => ({ seq }) as AuditRecord),
+      next,
+      sealed_upto: 0,
+      as_of: 0,
+      now: '',
+    };
   };
   let last: Found | undefined;
   for await (const found of search(null, ask)) last = found;
@@ -16,7 +22,15 @@ async function check(...answers: [number, number | null][]) {
 }
 
 test('an empty answer with next is not the end', async () => {
-  expect(await check([2, 90], [0, 40], [1, null])).toEqual({ asked: [[null, ROWS], [90, ROWS - 2], [40, ROWS - 2]], rows: 3, next: null });
+  expect(await check([2, 90], [0, 40], [1, null])).toEqual({
+    asked: [
+      [null, ROWS],
+      [90, ROWS - 2],
+      [40, ROWS - 2],
+    ],
+    rows: 3,
+    next: null,
+  });
 });
 
 test('a full page ends the search', async () => {

@@ -9,7 +9,10 @@ export const ROWS = 50;
 export const MOST_REQUESTS = 40;
 
 /** Yields all that is found so far after each answer. */
-export async function* search(until: string | null, ask: (until: string | number | null, per: number) => Promise<Found>): AsyncGenerator<Found> {
+export async function* search(
+  until: string | null,
+  ask: (until: string | number | null, per: number) => Promise<Found>,
+): AsyncGenerator<Found> {
   let found = await ask(until, ROWS);
   yield found;
   for (let asked = 1; asked < MOST_REQUESTS && found.next !== null && found.items.length < ROWS; asked += 1) {

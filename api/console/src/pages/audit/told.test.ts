@@ -11,8 +11,16 @@ test('German has words for every action that a host records', () => {
 });
 
 test('a record names its targets, and keeps the sentence of the host without words for it', () => {
-  const targets = [{ type: 'vps', name: 'pbx1' }, { type: 'task', name: '0a1b' }];
-  const record = { action: 'vps.move', sentence: 'It moves.', at: '2026-01-02T03:04:05Z', targets } as AuditRecord;
+  const targets = [
+    { type: 'vps', name: 'pbx1' },
+    { type: 'task', name: '0a1b' },
+  ];
+  const record = {
+    action: 'vps.move',
+    sentence: 'It moves.',
+    at: '2026-01-02T03:04:05Z',
+    targets,
+  } as AuditRecord;
   expect(told(record, german.actions)).toEqual({ text: 'Server umziehen: pbx1' });
   expect(told(record, {})).toEqual({ text: 'It moves.', lang: 'en' });
 });

@@ -4,12 +4,25 @@ import type { AuditRecord } from '../../lib/dto';
 import { forPage } from '../../lib/host-sentence';
 
 /** Targets whose names are ids, which tell a reader nothing. */
-const NAMELESS = ['session', 'task', 'point', 'token', 'join-token', 'authority', 'geo-database', 'chapter', 'alert'];
+const NAMELESS = [
+  'session',
+  'task',
+  'point',
+  'token',
+  'join-token',
+  'authority',
+  'geo-database',
+  'chapter',
+  'alert',
+];
 /** The targets that are named; the record's details have all. */
 const SHOWN = 3;
 
 /** The action with its targets, or the host's own sentence if `actions` lacks it. */
-export function told(record: AuditRecord, actions: Partial<Record<string, string>>): { text: string; lang?: 'en' } {
+export function told(
+  record: AuditRecord,
+  actions: Partial<Record<string, string>>,
+): { text: string; lang?: 'en' } {
   const action = Object.hasOwn(actions, record.action) ? actions[record.action] : undefined;
   if (action === undefined) return { text: forPage(record.sentence, Date.parse(record.at)), lang: 'en' };
   const names = record.targets.filter(({ type }) => !NAMELESS.includes(type)).map(({ name }) => name);

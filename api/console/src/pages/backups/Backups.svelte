@@ -25,7 +25,13 @@
 
 <Head title={words.titles.backups}>
   {#if mayAct('replication.edit') && may('host.read')}
-    <Act kind="main" refused={datasets.value?.total === 0 ? words.backups.datasetFirst : null} onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{words.jobs.add.backup}</Act>
+    <Act
+      kind="main"
+      refused={datasets.value?.total === 0 ? words.backups.datasetFirst : null}
+      onclick={() => (adding = true)}
+    >
+      <Plus size={16} strokeWidth={1.75} />{words.jobs.add.backup}
+    </Act>
   {/if}
 </Head>
 

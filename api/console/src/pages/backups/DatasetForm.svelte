@@ -50,27 +50,54 @@
   });
 
   function wishOf(old: Dataset | null) {
-    const [last = '', daily = '', weekly = '', monthly = ''] = PERIODS.map((period) => String(old?.[`keep_${period}`] ?? (period === 'last' ? 7 : 0)));
+    const [last = '', daily = '', weekly = '', monthly = ''] = PERIODS.map((period) =>
+      String(old?.[`keep_${period}`] ?? (period === 'last' ? 7 : 0)),
+    );
     const kind = (old?.repository ? kindOf(old.repository.location) : 'pool') as Kind | 'pool';
-    const secrets = { location: '', password: '', hasNewKeys: old === null, withState: old?.repository?.with_state ?? false };
-    return { name: old?.name ?? '', kind, place: old === null ? '' : placeName(old.host.name, old.pool), last, daily, weekly, monthly, check: old?.check ?? true, ...secrets };
+    const secrets = {
+      location: '',
+      password: '',
+      hasNewKeys: old === null,
+      withState: old?.repository?.with_state ?? false,
+    };
+    return {
+      name: old?.name ?? '',
+      kind,
+      place: old === null ? '' : placeName(old.host.name, old.pool),
+      last,
+      daily,
+      weekly,
+      monthly,
+      check: old?.check ?? true,
+      ...secrets,
+    };
   }
 
   function repository(kind: Kind) {
     const restic = dataset === null ? locationOf(kind, wish.location) : undefined;
-    return { restic, variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined, password: wish.password || (made ?? undefined), with_state: wish.withState };
+    return {
+      restic,
+      variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined,
+      password: wish.password || (made ?? undefined),
+      with_state: wish.withState,
+    };
   }
 
   function request() {
     const elsewhere = wish.kind !== 'pool' && repository(wish.kind);
     const place = places.get(wish.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing);
-    const counts = PERIODS.map((period) => [`keep_${period}`, whole(period, wish[period].trim() || '0', 0, MOST)]);
+    const counts = PERIODS.map((period) => [
+      `keep_${period}`,
+      whole(period, wish[period].trim() || '0', 0, MOST),
+    ]);
     return { ...place, ...Object.fromEntries(counts), check: wish.check, ...elsewhere };
   }
 
   async function write(): Promise<void> {
     if (wish.password !== '') made = null;
-    const written = await (dataset === null ? api.write<DatasetWritten>('POST', '/datasets', { name, ...request() }) : api.write<DatasetWritten>('PATCH', `/datasets/${name}`, request()));
+    const written = await (dataset === null
+      ? api.write<DatasetWritten>('POST', '/datasets', { name, ...request() })
+      : api.write<DatasetWritten>('PATCH', `/datasets/${name}`, request()));
     if (wish.kind === 'pool') return;
     made = written.password ?? made;
     opening = written.task;
@@ -81,7 +108,14 @@
   async function send(): Promise<void> {
     if ((await sending.run(write)) === null) return;
     if (made !== null) return refresh();
-    done(name, dataset !== null ? shared.saved(name) : found === null ? shared.added(name) : remote.opened(name, found));
+    done(
+      name,
+      dataset !== null
+        ? shared.saved(name)
+        : found === null
+          ? shared.added(name)
+          : remote.opened(name, found),
+    );
     onclose();
   }
 </script>
@@ -92,19 +126,56 @@
     <p class="dim" role="status">{found === null ? remote.opening : remote.opened(name, found)}</p>
   </ShownOnce>
 {:else}
-  <DialogForm title={dataset === null ? say.add : shared.named(shared.edit, name)} submit={opening !== null ? remote.opening : dataset === null ? shared.add : shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <DialogForm
+    title={dataset === null ? say.add : shared.named(shared.edit, name)}
+    submit={opening !== null ? remote.opening : dataset === null ? shared.add : shared.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={send}
+    {onclose}
+  >
     {#if dataset === null}
-      <Field name="name" autocapitalize="off" placeholder="vault" label={shared.name} {sending} bind:value={wish.name} />
+      <Field
+        name="name"
+        autocapitalize="off"
+        placeholder="vault"
+        label={shared.name}
+        {sending}
+        bind:value={wish.name}
+      />
       {#if may('storage.edit') && reachesAll()}
-        <Select label={remote.keptIn} hint={remote.about} bind:value={wish.kind}>{#each Object.entries(remote.kinds) as [kind, text] (kind)}<option value={kind}>{text}</option>{/each}</Select>
+        <Select label={remote.keptIn} hint={remote.about} bind:value={wish.kind}>
+          {#each Object.entries(remote.kinds) as [kind, text] (kind)}<option value={kind}>
+              {text}
+            </option>{/each}
+        </Select>
       {/if}
     {/if}
     {#if wish.kind !== 'pool'}
       {@const { example, needed, optional } = KINDS[wish.kind]}
-      {#if dataset === null}<Field name="restic" autocapitalize="off" placeholder={example} label={remote.location} hint={remote.locationHint} {sending} bind:value={wish.location} />
-      {:else if needed.length + optional.length > 0}<Check label={remote.newKeys} bind:checked={wish.hasNewKeys} />{/if}
+      {#if dataset === null}<Field
+          name="restic"
+          autocapitalize="off"
+          placeholder={example}
+          label={remote.location}
+          hint={remote.locationHint}
+          {sending}
+          bind:value={wish.location}
+        />
+      {:else if needed.length + optional.length > 0}<Check
+          label={remote.newKeys}
+          bind:checked={wish.hasNewKeys}
+        />{/if}
       {#if wish.hasNewKeys}<KeyFields kind={wish.kind} {sending} bind:keys />{/if}
-      <Field name="password" type="password" autocomplete="new-password" label={remote.password} hint={dataset === null ? remote.passwordHint : remote.passwordKept} {sending} bind:value={wish.password} />
+      <Field
+        name="password"
+        type="password"
+        autocomplete="new-password"
+        label={remote.password}
+        hint={dataset === null ? remote.passwordHint : remote.passwordKept}
+        {sending}
+        bind:value={wish.password}
+      />
     {/if}
     <Select label={shared.pool} hint={(wish.kind === 'pool' ? say : remote).poolHint} bind:value={wish.place}>
       <option value="">{words.jobs.choose}</option>
@@ -112,10 +183,19 @@
     </Select>
     <p class="dim">{say.retentionMore}</p>
     <div>
-      {#each PERIODS as period (period)}<Field name={period} inputmode="numeric" label={say.periods[period]} {sending} bind:value={wish[period]} />{/each}
+      {#each PERIODS as period (period)}<Field
+          name={period}
+          inputmode="numeric"
+          label={say.periods[period]}
+          {sending}
+          bind:value={wish[period]}
+        />{/each}
     </div>
     <Check label={say.check} bind:checked={wish.check} />
-    {#if wish.kind !== 'pool' && may('host.members')}<Check label={remote.withState} bind:checked={wish.withState} />{/if}
+    {#if wish.kind !== 'pool' && may('host.members')}<Check
+        label={remote.withState}
+        bind:checked={wish.withState}
+      />{/if}
   </DialogForm>
 {/if}
 

@@ -17,8 +17,22 @@
   {@const long = say.hints[name]}
   {#if long === undefined}
     {@const hidden = HIDDEN.includes(name) && ({ type: 'password', autocomplete: 'new-password' } as const)}
-    <Field {name} autocapitalize="off" {...hidden} label={say.variables[name]} hint={optional.includes(name) ? say.optional : ''} {sending} bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)} />
+    <Field
+      {name}
+      autocapitalize="off"
+      {...hidden}
+      label={say.variables[name]}
+      hint={optional.includes(name) ? say.optional : ''}
+      {sending}
+      bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)}
+    />
   {:else}
-    <Lines {name} label={say.variables[name]} hint={long} {sending} bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)} />
+    <Lines
+      {name}
+      label={say.variables[name]}
+      hint={long}
+      {sending}
+      bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)}
+    />
   {/if}
 {/each}

@@ -31,30 +31,60 @@
   let editing = $state.raw<Dataset | null>();
   $effect(() => (editing === undefined ? undefined : void form.load()));
 
-  const retention = (dataset: Dataset) => PERIODS.filter((period) => dataset[`keep_${period}`] > 0).map((period) => say.keeps[period](dataset[`keep_${period}`])).join(', ');
+  const retention = (dataset: Dataset) =>
+    PERIODS.filter((period) => dataset[`keep_${period}`] > 0)
+      .map((period) => say.keeps[period](dataset[`keep_${period}`]))
+      .join(', ');
 
   async function remove({ name, backups, repository }: Dataset): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: repository ? say.removeRepository : say.removeMore(backups), yes: shared.remove, typed: name }))) return;
-    if ((await attempt(name, () => api.write('DELETE', `/datasets/${name}?with_backups=${!repository && backups > 0}`))) === null) return;
+    if (
+      !(await questions.ask({
+        title: shared.named(shared.remove, name),
+        text: repository ? say.removeRepository : say.removeMore(backups),
+        yes: shared.remove,
+        typed: name,
+      }))
+    )
+      return;
+    if (
+      (await attempt(name, () =>
+        api.write('DELETE', `/datasets/${name}?with_backups=${!repository && backups > 0}`),
+      )) === null
+    )
+      return;
     if (route.params.get('dataset') === name) route.filter({ dataset: null });
     done(name, shared.removed(name));
   }
 </script>
 
 <Section title={say.datasets}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => (editing = null)}>{say.add}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => (editing = null)}>
+        {say.add}
+      </Act>{/if}{/snippet}
   <Loading of={datasets} />
   {#if datasets.value?.total === 0}
     <Nothing text={say.none} more={say.noneMore} />
   {:else if datasets.value !== null}
     <table class="rows" aria-label={say.datasets}>
-      <thead><tr><th>{shared.dataset}</th><th>{say.keptIn}</th><th>{say.retention}</th><th>{say.checks}</th><th>{words.titles.backups}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.dataset}</th><th>{say.keptIn}</th><th>{say.retention}</th><th>{say.checks}</th><th>
+            {words.titles.backups}
+          </th><th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
       <tbody>
         {#each datasets.value.items as dataset (dataset.name)}
           <tr>
             <th scope="row" class="wide"><strong>{dataset.name}</strong></th>
             {#if dataset.repository}
-              {@const { location, open, with_state: withState, state_backed_up_at: at, problem } = dataset.repository}
+              {@const {
+                location,
+                open,
+                with_state: withState,
+                state_backed_up_at: at,
+                problem,
+              } = dataset.repository}
               <td class="wide location">
                 <span class="mono">{visible(location)}</span>
                 {#if !open}<div class="dim small">{say.notOpen}</div>{/if}
@@ -69,8 +99,20 @@
             <td><a href={route.with({ dataset: dataset.name })}>{shared.backups(dataset.backups)}</a></td>
             <td class="act">
               {#if mayAct('replication.edit')}
-                {#if dataset.repository && mayAct('storage.edit')}<Act kind="small" label={shared.named(shared.edit, dataset.name)} onclick={() => (editing = dataset)}>{shared.edit}</Act>{/if}
-                <Act kind="small" label={shared.named(shared.remove, dataset.name)} onclick={() => remove(dataset)}>{shared.remove}</Act>
+                {#if dataset.repository && mayAct('storage.edit')}<Act
+                    kind="small"
+                    label={shared.named(shared.edit, dataset.name)}
+                    onclick={() => (editing = dataset)}
+                  >
+                    {shared.edit}
+                  </Act>{/if}
+                <Act
+                  kind="small"
+                  label={shared.named(shared.remove, dataset.name)}
+                  onclick={() => remove(dataset)}
+                >
+                  {shared.remove}
+                </Act>
               {/if}
             </td>
           </tr>
@@ -81,7 +123,10 @@
 </Section>
 
 <Jobs kind="backup" bind:adding />
-{#if editing !== undefined && form.Component !== null}<form.Component dataset={editing} onclose={() => (editing = undefined)} />{/if}
+{#if editing !== undefined && form.Component !== null}<form.Component
+    dataset={editing}
+    onclose={() => (editing = undefined)}
+  />{/if}
 
 <style>
   .location {

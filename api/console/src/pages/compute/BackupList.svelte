@@ -13,22 +13,44 @@
   import Points from './Points.svelte';
   import Turn, { pageIn } from './Turn.svelte';
 
-  const { vps = null, partition = null, datasets }: { vps?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
+  const {
+    vps = null,
+    partition = null,
+    datasets,
+  }: { vps?: string | null; partition?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
   const say = words.compute;
   const dataset = $derived(route.params.get('dataset'));
-  const backups = new Polled<Page<Point>>(() => `/backups${api.query({ dataset, vps, partition, per: PER, page: pageIn('page') })}`);
+  const backups = new Polled<Page<Point>>(
+    () => `/backups${api.query({ dataset, vps, partition, per: PER, page: pageIn('page') })}`,
+  );
   $effect(() => backups.follow());
 
   // A user who may not list the datasets knows those of the backups.
-  const names = $derived(new Set([...datasets.map(({ name }) => name), ...(backups.value?.items ?? []).map(({ keeper }) => keeper), dataset]));
-  const choices = $derived([...names].filter((name) => name !== null).map((name) => ({ value: name, text: name })));
+  const names = $derived(
+    new Set([
+      ...datasets.map(({ name }) => name),
+      ...(backups.value?.items ?? []).map(({ keeper }) => keeper),
+      dataset,
+    ]),
+  );
+  const choices = $derived(
+    [...names].filter((name) => name !== null).map((name) => ({ value: name, text: name })),
+  );
 </script>
 
-<Section title={vps === null && partition === null ? say.kept : words.titles.backups} about={backups.value?.total ? say.backups(backups.value.total) : ''}>
+<Section
+  title={vps === null && partition === null ? say.kept : words.titles.backups}
+  about={backups.value?.total ? say.backups(backups.value.total) : ''}
+>
   {#snippet actions()}
-    {#if choices.length > 0}<Choice name="dataset" label={say.dataset} shown choices={[{ value: '', text: say.allDatasets }, ...choices]} />{/if}
+    {#if choices.length > 0}<Choice
+        name="dataset"
+        label={say.dataset}
+        shown
+        choices={[{ value: '', text: say.allDatasets }, ...choices]}
+      />{/if}
   {/snippet}
   <Loading of={backups} />
   {#if backups.value?.total === 0}

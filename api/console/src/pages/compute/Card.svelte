@@ -28,18 +28,39 @@
     sending: Sending;
   }
 
-  let { network = $bindable(), address = $bindable(), link = $bindable(), partition, usual = [], hint = '', label = words.compute.address, sending }: Props = $props();
+  let {
+    network = $bindable(),
+    address = $bindable(),
+    link = $bindable(),
+    partition,
+    usual = [],
+    hint = '',
+    label = words.compute.address,
+    sending,
+  }: Props = $props();
 
   const say = words.compute;
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
 
-  const known = $derived((all.value ?? []).filter((one) => one.partition === partition || one.partition === 'system' || usual.includes(one.name)));
-  const unlisted = $derived(all.value === null ? [] : usual.filter((name) => !known.some((one) => one.name === name)).map((name) => ({ name, range: null, next_free_address: null })));
+  const known = $derived(
+    (all.value ?? []).filter(
+      (one) => one.partition === partition || one.partition === 'system' || usual.includes(one.name),
+    ),
+  );
+  const unlisted = $derived(
+    all.value === null
+      ? []
+      : usual
+          .filter((name) => !known.some((one) => one.name === name))
+          .map((name) => ({ name, range: null, next_free_address: null })),
+  );
   const offered = $derived([...known, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
   /** In a network of the provider a customer gets the next free address. */
-  const mayChoose = $derived(isProvider() || known.some((one) => one.name === network && one.partition !== 'system'));
+  const mayChoose = $derived(
+    isProvider() || known.some((one) => one.name === network && one.partition !== 'system'),
+  );
   let proposed = '';
 
   $effect(() => {
@@ -62,9 +83,20 @@
 <Loading of={all} />
 {#if offered.length > 0}
   <Select label={say.network} {hint} bind:value={network}>
-    {#each offered as { name, range } (name)}<option value={name}>{range === null ? name : `${name} - ${range}`}</option>{/each}
+    {#each offered as { name, range } (name)}<option value={name}>
+        {range === null ? name : `${name} - ${range}`}
+      </option>{/each}
   </Select>
-  {#if mayChoose}<Field name="address" {label} hint={free === '' ? say.anyFree : say.nextFree(free)} {sending} bind:value={address} />{:else}<p>{say.sharedNetwork}</p>{/if}
+  {#if mayChoose}<Field
+      name="address"
+      {label}
+      hint={free === '' ? say.anyFree : say.nextFree(free)}
+      {sending}
+      bind:value={address}
+    />{:else}<p>{say.sharedNetwork}</p>{/if}
 {:else if all.value !== null}
-  <Remark>{#if isProvider()}{say.noNetwork} <a href="/storage">{words.titles.storage}</a>{:else}{say.noneOffered}{/if}</Remark>
+  <Remark>
+    {#if isProvider()}{say.noNetwork}
+      <a href="/storage">{words.titles.storage}</a>{:else}{say.noneOffered}{/if}
+  </Remark>
 {/if}

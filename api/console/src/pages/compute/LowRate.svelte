@@ -9,5 +9,8 @@
 </script>
 
 {#if rate?.warning}
-  <Remark><strong>{text}</strong> {words.jobs.causes[rate.limiter](speed(rate.link_mbps), size(rate.bytes))}</Remark>
+  <Remark>
+    <strong>{text}</strong>
+    {words.jobs.causes[rate.limiter](speed(rate.link_mbps), size(rate.bytes))}
+  </Remark>
 {/if}

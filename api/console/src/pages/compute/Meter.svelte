@@ -1,6 +1,7 @@
 <!-- A bar for how much of something is used. -->
 <script lang="ts">
-  const { used, most, isTight, label }: { used: number; most: number; isTight: boolean; label: string } = $props();
+  const { used, most, isTight, label }: { used: number; most: number; isTight: boolean; label: string } =
+    $props();
 </script>
 
 <!-- A bar ignores a maximum of 0. -->

@@ -22,7 +22,9 @@
     <p class="dim small">{say.runThere}</p>
     <p class="remedy">
       <code>{lack.remedy}</code>
-      <button type="button" class="button small" onclick={async () => (copied = await copyText(lack.remedy))}>{copied ? words.copied : words.copy}</button>
+      <button type="button" class="button small" onclick={async () => (copied = await copyText(lack.remedy))}>
+        {copied ? words.copied : words.copy}
+      </button>
     </p>
   {:else if may('storage.edit') && !HAVE_THE_FORM.includes(route.path)}
     <p><a href="/storage">{say.addPool}</a></p>

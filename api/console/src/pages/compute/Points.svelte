@@ -31,7 +31,11 @@
   const say = words.compute;
   const id = $props.id();
   /** The drill of a backup is called its check. */
-  const trial = $derived(points[0]?.kind === 'backup' ? { run: say.check, last: say.lastCheck, none: say.notChecked } : { run: say.kinds.drill, last: say.lastDrill, none: say.notDrilled });
+  const trial = $derived(
+    points[0]?.kind === 'backup'
+      ? { run: say.check, last: say.lastCheck, none: say.notChecked }
+      : { run: say.kinds.drill, last: say.lastDrill, none: say.notDrilled },
+  );
   let restoring = $state.raw<Point | null>(null);
   let downloading = $state.raw<Point | null>(null);
   const downloadForm = laterWithTexts(() => import('../guest/DownloadForm.svelte'));
@@ -50,7 +54,15 @@
   }
 
   async function remove({ id, vps, taken_at: at }: Point): Promise<void> {
-    if (!(await questions.ask({ title: say.removeCopy(vps.name), text: say.removeCopyMore(fullTime(at)), yes: say.remove, typed: vps.name }))) return;
+    if (
+      !(await questions.ask({
+        title: say.removeCopy(vps.name),
+        text: say.removeCopyMore(fullTime(at)),
+        yes: say.remove,
+        typed: vps.name,
+      }))
+    )
+      return;
     await act(vps.name, say.copyRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
@@ -59,33 +71,91 @@
 </script>
 
 <table class="rows" aria-label={label}>
-  <thead><tr>{#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th>{say.size}</th><th>{trial.last}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+  <thead>
+    <tr>
+      {#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th>
+        {say.size}
+      </th><th>{trial.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
+    </tr>
+  </thead>
   <tbody>
     {#each points as point, place (`${point.id} ${point.host.id} ${point.pool} ${point.kind} ${point.keeper}`)}
       {@const name = `${point.vps.name}, ${fullTime(point.taken_at)}`}
       <tr>
         {#if isMixed}
-          <td class="wide">{#if point.vps_exists}<a href="/vps/{point.vps.id}?part=recovery">{point.vps.name}</a>{:else}{point.vps.name} <span class="dim">{say.deleted}</span>{/if}</td>
+          <td class="wide">
+            {#if point.vps_exists}<a href="/vps/{point.vps.id}?part=recovery">
+                {point.vps.name}
+              </a>{:else}{point.vps.name} <span class="dim">{say.deleted}</span>{/if}
+          </td>
         {/if}
         <th scope="row" class="wide"><When at={point.taken_at} /></th>
         <td>{say.pointKinds[point.kind]} {point.keeper ?? ''}</td>
-        <td>{#if point.repository}{say.inRepository}{:else}{point.host.name} <span class="dim">{point.pool}</span>{/if}</td>
-        <td class="figures nowrap" data-label={point.size_bytes === null ? undefined : say.size}>{point.size_bytes === null ? '' : size(point.size_bytes)}</td>
+        <td>
+          {#if point.repository}{say.inRepository}{:else}{point.host.name}
+            <span class="dim">{point.pool}</span>{/if}
+        </td>
+        <td class="figures nowrap" data-label={point.size_bytes === null ? undefined : say.size}>
+          {point.size_bytes === null ? '' : size(point.size_bytes)}
+        </td>
         <td data-label={trial.last}>
-          {#if point.check !== null}<State state={point.check.state} isTask />{:else if point.kind !== 'base'}<span class="dim">{trial.none}</span>{/if}
-          {#if point.check?.state === 'failed'}<p class="dim small">{#if point.check.problem}<Reason {...reasonOf(point.check.problem)} />{:else}{say.silent}{/if}</p>{/if}
+          {#if point.check !== null}<State
+              state={point.check.state}
+              isTask
+            />{:else if point.kind !== 'base'}<span class="dim">{trial.none}</span>{/if}
+          {#if point.check?.state === 'failed'}<p class="dim small">
+              {#if point.check.problem}<Reason {...reasonOf(point.check.problem)} />{:else}{say.silent}{/if}
+            </p>{/if}
         </td>
         <td class="act wide">
           <div>
             {@render more?.(point)}
-            {#if mayAct('vps.edit')}<Act kind="small" label={say.named(say.restore, name)} onclick={() => (restoring = point)}>{say.restore}</Act>{/if}
+            {#if mayAct('vps.edit')}<Act
+                kind="small"
+                label={say.named(say.restore, name)}
+                onclick={() => (restoring = point)}
+              >
+                {say.restore}
+              </Act>{/if}
             {#if mayAct('vps.edit') || mayAct('vps.enter') || mayAct('replication.edit')}
-              <button type="button" class="button small plain" popovertarget="{id}-{place}" aria-label={say.menu(name)} title={say.menu(name)}><Ellipsis size={16} strokeWidth={1.75} /></button>
+              <button
+                type="button"
+                class="button small plain"
+                popovertarget="{id}-{place}"
+                aria-label={say.menu(name)}
+                title={say.menu(name)}
+              >
+                <Ellipsis size={16} strokeWidth={1.75} />
+              </button>
               <Menu id="{id}-{place}" label={name}>
-                {#if mayAct('vps.edit')}<Act kind="item" label={say.named(trial.run, name)} onclick={() => check(point)}>{trial.run}</Act>{/if}
-                {#if point.engine === 'lxc' && mayAct('vps.enter')}<Act kind="item" label="{say.downloadFile}: {name}" onclick={() => download(point)}>{say.downloadFile}</Act>{/if}
-                {#if mayAct('vps.enter')}<Act kind="item" label={say.named(say.export, name)} onclick={() => (exporting = point)}>{say.export}</Act>{/if}
-                {#if mayAct('replication.edit')}<Act kind="item" label={say.named(say.remove, name)} onclick={() => remove(point)}>{say.remove}</Act>{/if}
+                {#if mayAct('vps.edit')}<Act
+                    kind="item"
+                    label={say.named(trial.run, name)}
+                    onclick={() => check(point)}
+                  >
+                    {trial.run}
+                  </Act>{/if}
+                {#if point.engine === 'lxc' && mayAct('vps.enter')}<Act
+                    kind="item"
+                    label="{say.downloadFile}: {name}"
+                    onclick={() => download(point)}
+                  >
+                    {say.downloadFile}
+                  </Act>{/if}
+                {#if mayAct('vps.enter')}<Act
+                    kind="item"
+                    label={say.named(say.export, name)}
+                    onclick={() => (exporting = point)}
+                  >
+                    {say.export}
+                  </Act>{/if}
+                {#if mayAct('replication.edit')}<Act
+                    kind="item"
+                    label={say.named(say.remove, name)}
+                    onclick={() => remove(point)}
+                  >
+                    {say.remove}
+                  </Act>{/if}
               </Menu>
             {/if}
           </div>
@@ -95,9 +165,20 @@
   </tbody>
 </table>
 
-{#if restoring !== null && restoreForm.Component !== null}<restoreForm.Component point={restoring} onclose={() => (restoring = null)} />{/if}
-{#if downloading !== null && downloadForm.Component !== null}<downloadForm.Component vps={downloading.vps} point={downloading} onclose={() => (downloading = null)} />{/if}
-{#if exporting !== null && exportForm.Component !== null}<exportForm.Component vps={exporting.vps} point={exporting} onclose={() => (exporting = null)} />{/if}
+{#if restoring !== null && restoreForm.Component !== null}<restoreForm.Component
+    point={restoring}
+    onclose={() => (restoring = null)}
+  />{/if}
+{#if downloading !== null && downloadForm.Component !== null}<downloadForm.Component
+    vps={downloading.vps}
+    point={downloading}
+    onclose={() => (downloading = null)}
+  />{/if}
+{#if exporting !== null && exportForm.Component !== null}<exportForm.Component
+    vps={exporting.vps}
+    point={exporting}
+    onclose={() => (exporting = null)}
+  />{/if}
 
 <style>
   p {

@@ -14,10 +14,16 @@
   const share = $derived(task.total_bytes ? Math.min((task.done_bytes ?? 0) / task.total_bytes, 1) : 0);
 </script>
 
-{#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={say.progress}></progress>{/if}
+{#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={say.progress}
+  ></progress>{/if}
 <div class="dim small">{doing(task)}</div>
-{#if task.idle !== null}<div class="small">{showsPast() ? '' : say.callsNow(task.idle.calls)} {say.deadlineAt(shortTime(task.idle.deadline, clock.now))}</div>
-{:else if task.waits_for !== null}<div class="small"><Reason {...waitOf(task.waits_for, clock.now)} /></div>{/if}
+{#if task.idle !== null}<div class="small">
+    {showsPast() ? '' : say.callsNow(task.idle.calls)}
+    {say.deadlineAt(shortTime(task.idle.deadline, clock.now))}
+  </div>
+{:else if task.waits_for !== null}<div class="small">
+    <Reason {...waitOf(task.waits_for, clock.now)} />
+  </div>{/if}
 
 <style>
   progress {

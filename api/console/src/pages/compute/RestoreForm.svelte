@@ -23,13 +23,17 @@
   const sending = new Sending();
   const networks = ownNetworks();
   $effect(() => networks.follow());
-  let name = $state(untrack(() => (point.vps_exists ? `${point.vps.name.slice(0, 22)}-restored` : point.vps.name)));
+  let name = $state(
+    untrack(() => (point.vps_exists ? `${point.vps.name.slice(0, 22)}-restored` : point.vps.name)),
+  );
   let address = $state('');
   let isolated = $state(false);
   let replaces = $state(false);
 
   async function send(): Promise<void> {
-    const wish = replaces ? { replace: true } : { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
+    const wish = replaces
+      ? { replace: true }
+      : { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
     const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
     if (started === null) return;
     began(wish.name ?? point.vps.name, replaces ? 'rollback' : 'restore', started);
@@ -37,7 +41,14 @@
   }
 </script>
 
-<DialogForm title={shared.named(shared.restore, point.vps.name)} submit={replaces ? say.replace : shared.restore} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(shared.restore, point.vps.name)}
+  submit={replaces ? say.replace : shared.restore}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   {#if point.vps_exists}
     <Select label={say.restoreAs} bind:value={replaces}>
       <option value={false}>{say.asNew}</option>
@@ -48,9 +59,23 @@
     <Remark>{say.replaceAbout(point.vps.name, fullTime(point.taken_at))}</Remark>
   {:else}
     <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
-    <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={name} />
+    <Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={shared.nameHint}
+      {sending}
+      bind:value={name}
+    />
     {#if networks.ownsAny()}
-      <Field name="address" label={shared.address} hint="{say.restoreAddress} {isProvider() ? '' : say.onlyOwnNetworks}" disabled={isolated} {sending} bind:value={address} />
+      <Field
+        name="address"
+        label={shared.address}
+        hint="{say.restoreAddress} {isProvider() ? '' : say.onlyOwnNetworks}"
+        disabled={isolated}
+        {sending}
+        bind:value={address}
+      />
     {:else if !isolated}<p>{say.restoredAddress}</p>{/if}
     <Check label={say.isolated} bind:checked={isolated} />
   {/if}

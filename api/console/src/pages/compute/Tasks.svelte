@@ -29,10 +29,21 @@
 
   const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.repository ?? task.pool;
   /** A site takes a server over by restoring it. */
-  const kindOf = ({ automatic, kind, site }: Task) => (automatic ? say.failover : say.kinds[kind === 'restore' && site ? 'takeover' : kind]);
-  const targetOf = ({ kind, host, to, site, repository }: Task) => (to !== null && to.id !== host.id ? to.name : kind === 'replicate' ? site : kind === 'backup' ? repository : null);
+  const kindOf = ({ automatic, kind, site }: Task) =>
+    automatic ? say.failover : say.kinds[kind === 'restore' && site ? 'takeover' : kind];
+  const targetOf = ({ kind, host, to, site, repository }: Task) =>
+    to !== null && to.id !== host.id
+      ? to.name
+      : kind === 'replicate'
+        ? site
+        : kind === 'backup'
+          ? repository
+          : null;
   const nameOf = (task: Task) => `${kindOf(task)} ${subjectOf(task)}`;
-  const cancel = (task: Task) => act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+  const cancel = (task: Task) =>
+    act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () =>
+      api.write('POST', `/vps-tasks/${task.id}/cancel`),
+    );
 </script>
 
 <Section title={say.tasks}>
@@ -41,21 +52,42 @@
     <Nothing text={say.noTasks} />
   {:else if tasks.value !== null}
     <table class="rows" aria-label={say.tasks}>
-      <thead><tr><th>{say.task}</th><th>{say.state}</th><th>{say.host}</th><th>{say.started}</th><th>{say.duration}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.task}</th><th>{say.state}</th><th>{say.host}</th><th>{say.started}</th><th>
+            {say.duration}
+          </th><th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
       <tbody>
         {#each tasks.value.items as task (task.id)}
           <tr>
-            <th scope="row" class="wide">{kindOf(task)} <strong>{subjectOf(task)}</strong><div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div></th>
+            <th scope="row" class="wide">
+              {kindOf(task)} <strong>{subjectOf(task)}</strong>
+              <div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div>
+            </th>
             <td class="wide state">
               {#if task.state === 'running'}<Progress {task} />{:else}<State state={task.state} />{/if}
-              {#if task.problem !== null}<div class="small problem"><Reason {...reasonOf(task.problem)} /></div>{/if}
-              <div class="dim small">{[...findings(task), task.cancelled_by, task.cleaning_up && say.cleaning].filter(Boolean).join(' ')}</div>
+              {#if task.problem !== null}<div class="small problem">
+                  <Reason {...reasonOf(task.problem)} />
+                </div>{/if}
+              <div class="dim small">
+                {[...findings(task), task.cancelled_by, task.cleaning_up && say.cleaning]
+                  .filter(Boolean)
+                  .join(' ')}
+              </div>
             </td>
             <td class="nowrap">{task.host.name}{targetOf(task) ? ` → ${targetOf(task)}` : ''}</td>
             <td><When at={task.started_at} /></td>
             <td class="figures nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
             <td class="act">
-              {#if task.can_cancel && mayAct('vps.operate')}<Act kind="small" label={say.named(say.cancel, nameOf(task))} onclick={() => cancel(task)}>{say.cancel}</Act>{/if}
+              {#if task.can_cancel && mayAct('vps.operate')}<Act
+                  kind="small"
+                  label={say.named(say.cancel, nameOf(task))}
+                  onclick={() => cancel(task)}
+                >
+                  {say.cancel}
+                </Act>{/if}
             </td>
           </tr>
         {/each}

@@ -7,16 +7,30 @@
   import { DEFAULT_DEADLINE } from './spans';
 
   /** `deadline` is null while the work does not wait. `calls`: those in progress, if known. */
-  let { sending, calls = null, deadline = $bindable() }: { sending: Sending; calls?: number | null; deadline: string | null } = $props();
+  let {
+    sending,
+    calls = null,
+    deadline = $bindable(),
+  }: { sending: Sending; calls?: number | null; deadline: string | null } = $props();
 
   const say = words.compute;
 </script>
 
 <div>
-  <Check label={say.whenIdle} bind:checked={() => deadline !== null, (waits) => (deadline = waits ? DEFAULT_DEADLINE : null)} />
+  <Check
+    label={say.whenIdle}
+    bind:checked={() => deadline !== null, (waits) => (deadline = waits ? DEFAULT_DEADLINE : null)}
+  />
   {#if calls !== null}<p class="dim small">{say.callsNow(calls)}</p>{/if}
 </div>
-{#if deadline !== null}<Field name="deadline_seconds" autocapitalize="off" label={say.deadline} hint={say.deadlineHint} {sending} bind:value={deadline} />{/if}
+{#if deadline !== null}<Field
+    name="deadline_seconds"
+    autocapitalize="off"
+    label={say.deadline}
+    hint={say.deadlineHint}
+    {sending}
+    bind:value={deadline}
+  />{/if}
 
 <style>
   p {

@@ -14,7 +14,14 @@ export async function completion(id: string | null, signal: AbortSignal): Promis
   while (id !== null) {
     const { state, problem } = await api.get<Task>(`/vps-tasks/${id}`, {}, signal);
     if (state === 'completed') return;
-    if (state !== 'running') throw new Problem(409, problem?.code ?? state, problem ? inOneLine(reasonOf(problem)) : words.compute.states[state], null, { ...problem });
+    if (state !== 'running')
+      throw new Problem(
+        409,
+        problem?.code ?? state,
+        problem ? inOneLine(reasonOf(problem)) : words.compute.states[state],
+        null,
+        { ...problem },
+      );
     await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
   }
 }

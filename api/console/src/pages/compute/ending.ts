@@ -18,7 +18,13 @@ export async function watch(about: string, name: string, id: string): Promise<vo
     const task = await api.get<Task>(`/vps-tasks/${id}`).catch(() => null);
     if (task === null) return;
     if (task.state === 'running') continue;
-    const text = [`${name}: ${words.compute.states[task.state].toLowerCase()}.`, task.problem && inOneLine(reasonOf(task.problem)), ...findings(task)].filter(Boolean).join(' ');
+    const text = [
+      `${name}: ${words.compute.states[task.state].toLowerCase()}.`,
+      task.problem && inOneLine(reasonOf(task.problem)),
+      ...findings(task),
+    ]
+      .filter(Boolean)
+      .join(' ');
     if (task.state === 'failed' || task.answers_sip === false) toasts.complain(about, text);
     else toasts.say(about, text);
     return refresh();
@@ -28,5 +34,10 @@ export async function watch(about: string, name: string, id: string): Promise<vo
 /** What a task found out that its state does not say. */
 export function findings({ answers_sip: answers, mac_held_by: holder, overdue, stop }: Task): string[] {
   const say = words.compute;
-  return [answers !== null && (answers ? say.answers : say.silent), holder !== null && say.newMac(holder), overdue && say.overdue, stop?.graceful === false && say.killed(stop.grace_seconds)].filter((text) => text !== false);
+  return [
+    answers !== null && (answers ? say.answers : say.silent),
+    holder !== null && say.newMac(holder),
+    overdue && say.overdue,
+    stop?.graceful === false && say.killed(stop.grace_seconds),
+  ].filter((text) => text !== false);
 }

@@ -4,7 +4,8 @@ import { words } from '../../words';
 import type { Vps } from './dto';
 
 /** A server without a card sends nothing, so its filter does not matter. */
-const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean => filter === 'observe' && nics.length > 0;
+const isOnlyObserved = ({ address_filter: filter, nics }: Vps): boolean =>
+  filter === 'observe' && nics.length > 0;
 
 /** Empty if the filter needs nothing. */
 export function filterMark(vps: Vps): string {

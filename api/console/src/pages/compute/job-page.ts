@@ -1,3 +1,4 @@
 /** The address of a job's page. Pure. */
 
-export const jobPage = ({ name, kind }: { name: string; kind: string }): string => `${kind === 'backup' ? '/backups' : '/replication'}?job=${encodeURIComponent(name)}`;
+export const jobPage = ({ name, kind }: { name: string; kind: string }): string =>
+  `${kind === 'backup' ? '/backups' : '/replication'}?job=${encodeURIComponent(name)}`;

@@ -9,9 +9,15 @@ export interface Link {
 }
 
 /** Null if the network is not among those that the user can list. */
-export function linkOf(network: string, known: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[]): Link | null {
+export function linkOf(
+  network: string,
+  known: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[],
+): Link | null {
   const own = known.find(({ name }) => name === network);
-  return own === undefined ? null : { bridge: own.bridge, apart: known.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
+  return own === undefined
+    ? null
+    : { bridge: own.bridge, apart: known.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
 }
 
-export const isOnLink = (card: Nic, { bridge, apart }: Link): boolean => card.bridge === bridge && !card.addresses.some(({ network }) => apart.includes(network));
+export const isOnLink = (card: Nic, { bridge, apart }: Link): boolean =>
+  card.bridge === bridge && !card.addresses.some(({ network }) => apart.includes(network));

@@ -6,5 +6,11 @@ export const placeName = (host: string, pool: string): string => `${host}: ${poo
 
 /** The members of a request, by the text of their choice. */
 export function placesOf(hosts: readonly HostStorage[]): Map<string, { host: string; pool: string }> {
-  return new Map(hosts.flatMap(({ host, pools }) => pools.filter(({ missing }) => missing === null).map(({ name }) => [placeName(host.name, name), { host: host.name, pool: name }] as const)));
+  return new Map(
+    hosts.flatMap(({ host, pools }) =>
+      pools
+        .filter(({ missing }) => missing === null)
+        .map(({ name }) => [placeName(host.name, name), { host: host.name, pool: name }] as const),
+    ),
+  );
 }

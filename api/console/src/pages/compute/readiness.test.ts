@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import type { HostStorage, Pool } from './dto';
 import { canReceive, lackOf, virtualizationWarning } from './readiness';
 
-const pool = (kind: Pool['kind']): Pool => ({ name: kind, kind, location: '', total_bytes: null, free_bytes: null, nearly_full: false, missing: null });
+const pool = (kind: Pool['kind']): Pool => ({
+  name: kind,
+  kind,
+  location: '',
+  total_bytes: null,
+  free_bytes: null,
+  nearly_full: false,
+  missing: null,
+});
 const host = (pools: Pool[], more: Partial<HostStorage> = {}): HostStorage => ({
   host: { id: '1', name: 'proc1' },
   active: true,
@@ -19,7 +27,10 @@ const host = (pools: Pool[], more: Partial<HostStorage> = {}): HostStorage => ({
 test('a lack is worded, and only further facts stay in English', () => {
   const of = (what: string) => lackOf({ what, remedy: '' });
   expect(of('lxc-start is not installed')).toEqual({ text: 'lxc-start is not installed.', detail: '' });
-  expect(of('pool fast does not open: bad superblock')).toEqual({ text: 'The pool fast does not open.', detail: 'bad superblock' });
+  expect(of('pool fast does not open: bad superblock')).toEqual({
+    text: 'The pool fast does not open.',
+    detail: 'bad superblock',
+  });
   expect(of('something new')).toEqual({ text: '', detail: 'something new' });
 });
 
@@ -30,8 +41,19 @@ test('the warning about virtualization shows no code', () => {
 
 test('a server moves only to a host that answers, can run it, and has its kind of pool', () => {
   const container = { engine: 'lxc', pool: 'btrfs', allow_emulation: false } as const;
-  const targets = [host([pool('btrfs')]), host([pool('zfs')]), host([pool('btrfs')], { active: false }), host([pool('btrfs')], { engines: [] })];
-  expect(targets.map((target) => canReceive(target, container, targets[0]))).toEqual([true, false, false, false]);
-  const machine = (allow_emulation: boolean) => canReceive(host([pool('qcow2')]), { engine: 'qemu', pool: 'qcow2', allow_emulation }, undefined);
+  const targets = [
+    host([pool('btrfs')]),
+    host([pool('zfs')]),
+    host([pool('btrfs')], { active: false }),
+    host([pool('btrfs')], { engines: [] }),
+  ];
+  expect(targets.map((target) => canReceive(target, container, targets[0]))).toEqual([
+    true,
+    false,
+    false,
+    false,
+  ]);
+  const machine = (allow_emulation: boolean) =>
+    canReceive(host([pool('qcow2')]), { engine: 'qemu', pool: 'qcow2', allow_emulation }, undefined);
   expect([machine(false), machine(true)]).toEqual([false, true]);
 });

@@ -20,30 +20,54 @@ export function lackOf({ what }: Lack): Reason {
   const [, kind] = /^it has no pool of (\S+)$/.exec(what) ?? [];
   const [, program] = /^(\S+) is not installed$/.exec(what) ?? [];
   const [, pool, cause = ''] = /^pool (\S+) does not open: (.*)/s.exec(what) ?? [];
-  const text = plain[what] ?? (kind && say.noPool(kind)) ?? (program && say.notInstalled(program)) ?? (pool && say.poolClosed(pool));
+  const text =
+    plain[what] ??
+    (kind && say.noPool(kind)) ??
+    (program && say.notInstalled(program)) ??
+    (pool && say.poolClosed(pool));
   return { text: text ?? '', detail: withoutShellAdvice(text === undefined ? what : cause) };
 }
 
 /** Empty if virtual machines run at full speed, or if the host has not reported. */
-export function virtualizationWarning({ host, virtualization }: Pick<HostStorage, 'host' | 'virtualization'>): string {
+export function virtualizationWarning({
+  host,
+  virtualization,
+}: Pick<HostStorage, 'host' | 'virtualization'>): string {
   const say = words.readiness;
   if (virtualization === null || virtualization === 'active') return '';
   return `${say.noMachines(host.name)} ${say.virtualization[virtualization.replace(/\(.*/s, '')] ?? ''}`.trim();
 }
 
-export const aboutTemplate = (template: Templates['items'][number] | undefined): string => (template && (words.readiness.templates[template.name] ?? template.about)) ?? '';
+export const aboutTemplate = (template: Templates['items'][number] | undefined): string =>
+  (template && (words.readiness.templates[template.name] ?? template.about)) ?? '';
 
 /** The pools of a host that can hold a server of this engine now. */
-export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Vps['engine']) => pools.filter(({ kind, missing }) => missing === null && (kind === 'qcow2') === (engine === 'qemu'));
+export const poolsFor = ({ pools }: Pick<HostStorage, 'pools'>, engine: Vps['engine']) =>
+  pools.filter(({ kind, missing }) => missing === null && (kind === 'qcow2') === (engine === 'qemu'));
 
 /** Whether a host answers, and has the engine and a pool for it. */
-export function canRun(row: Pick<HostStorage, 'active' | 'engines' | 'pools'>, engine: Vps['engine']): boolean {
-  return row.active && row.engines.some(({ name, missing }) => name === engine && missing === null) && poolsFor(row, engine).length > 0;
+export function canRun(
+  row: Pick<HostStorage, 'active' | 'engines' | 'pools'>,
+  engine: Vps['engine'],
+): boolean {
+  return (
+    row.active &&
+    row.engines.some(({ name, missing }) => name === engine && missing === null) &&
+    poolsFor(row, engine).length > 0
+  );
 }
 
 /** Whether a server can move to a host: its data can only be received by a pool of the same kind. */
-export function canReceive(target: HostStorage, vps: Pick<Vps, 'engine' | 'pool' | 'allow_emulation'>, source: HostStorage | undefined): boolean {
+export function canReceive(
+  target: HostStorage,
+  vps: Pick<Vps, 'engine' | 'pool' | 'allow_emulation'>,
+  source: HostStorage | undefined,
+): boolean {
   const kind = source?.pools.find(({ name }) => name === vps.pool)?.kind;
   const hasHardware = vps.engine === 'lxc' || vps.allow_emulation || target.virtualization === 'active';
-  return hasHardware && canRun(target, vps.engine) && poolsFor(target, vps.engine).some((pool) => pool.kind === (kind ?? pool.kind));
+  return (
+    hasHardware &&
+    canRun(target, vps.engine) &&
+    poolsFor(target, vps.engine).some((pool) => pool.kind === (kind ?? pool.kind))
+  );
 }

@@ -4,31 +4,73 @@ import { doing, fallbackOf, waitOf } from './doing';
 import { reasonOf, withoutShellAdvice } from './reason';
 
 test('advice for the shell is left out, and a command that installs a package stays', () => {
-  expect(withoutShellAdvice('/var/lib is not on btrfs; for a pool in a file, add `--loop 8G`')).toBe('/var/lib is not on btrfs');
-  expect(withoutShellAdvice('it is left as it is. Take it with `palisade storage adopt`')).toBe('it is left as it is.');
-  expect(withoutShellAdvice('no UEFI; run `apt-get install ovmf`')).toBe('no UEFI; run `apt-get install ovmf`');
+  expect(withoutShellAdvice('/var/lib is not on btrfs; for a pool in a file, add `--loop 8G`')).toBe(
+    '/var/lib is not on btrfs',
+  );
+  expect(withoutShellAdvice('it is left as it is. Take it with `palisade storage adopt`')).toBe(
+    'it is left as it is.',
+  );
+  expect(withoutShellAdvice('no UEFI; run `apt-get install ovmf`')).toBe(
+    'no UEFI; run `apt-get install ovmf`',
+  );
 });
 
 test('a failure is worded from its code, without epochs and without losing its cause', () => {
-  expect(reasonOf({ code: 'fenced', detail: 'epoch 1 < 2' })).toEqual({ text: 'The server has moved or changed meanwhile.', detail: '' });
-  expect(reasonOf({ code: 'invalid', detail: 'vm cannot move live to host2; move it without --live, which restarts it: QEMU is older' }).detail).toBe('QEMU is older');
-  expect(reasonOf({ code: 'of_a_newer_host', detail: 'a\u202eb' })).toEqual({ text: '', detail: 'a\\u202eb' });
+  expect(reasonOf({ code: 'fenced', detail: 'epoch 1 < 2' })).toEqual({
+    text: 'The server has moved or changed meanwhile.',
+    detail: '',
+  });
+  expect(
+    reasonOf({
+      code: 'invalid',
+      detail: 'vm cannot move live to host2; move it without --live, which restarts it: QEMU is older',
+    }).detail,
+  ).toBe('QEMU is older');
+  expect(reasonOf({ code: 'of_a_newer_host', detail: 'a\u202eb' })).toEqual({
+    text: '',
+    detail: 'a\\u202eb',
+  });
 });
 
 test('a task says what it does and how long it needs, and names no step', () => {
-  const task = { steps: ['snapshot' as const, 'last_send' as const], steps_done: 1, done_bytes: 2 ** 20, total_bytes: 11 * 2 ** 20, rate: { mbps: 8 }, attempt: 2 };
-  expect(doing(task).replaceAll('\u00a0', ' ')).toBe('Copying the data · 1 MiB of 11 MiB · 8 Mbps · about 11 s left · trying again');
+  const task = {
+    steps: ['snapshot' as const, 'last_send' as const],
+    steps_done: 1,
+    done_bytes: 2 ** 20,
+    total_bytes: 11 * 2 ** 20,
+    rate: { mbps: 8 },
+    attempt: 2,
+  };
+  expect(doing(task).replaceAll('\u00a0', ' ')).toBe(
+    'Copying the data · 1 MiB of 11 MiB · 8 Mbps · about 11 s left · trying again',
+  );
   expect(doing({ ...task, steps_done: 2, done_bytes: null, rate: null, attempt: 1 })).toBe('In progress');
 });
 
 test('the wait of a takeover ends at a time of the page’s zone, and an unknown wait stays as it is', () => {
-  const wait = waitOf('host proc1 does not answer; the takeover waits 1 min 5 s for the end of the lease, until 2026-01-02 03:04:05 UTC', 0);
-  expect(wait.text).toBe(`Host proc1 does not answer. The takeover waits 1 min 5 s for the end of the lease, until ${shortTime('2026-01-02T03:04:05Z', 0)}.`);
-  expect(waitOf('the engine service of host a does not answer; the takeover waits up to 9 s for the end of the lease', 0).text).toMatch(/^The engine service of host a .* up to 9 s /);
+  const wait = waitOf(
+    'host proc1 does not answer; the takeover waits 1 min 5 s for the end of the lease, until 2026-01-02 03:04:05 UTC',
+    0,
+  );
+  expect(wait.text).toBe(
+    `Host proc1 does not answer. The takeover waits 1 min 5 s for the end of the lease, until ${shortTime('2026-01-02T03:04:05Z', 0)}.`,
+  );
+  expect(
+    waitOf(
+      'the engine service of host a does not answer; the takeover waits up to 9 s for the end of the lease',
+      0,
+    ).text,
+  ).toMatch(/^The engine service of host a .* up to 9 s /);
   expect(waitOf('the moon', 0)).toEqual({ text: '', detail: 'the moon' });
 });
 
 test('a full copy is explained without the ids of recovery points', () => {
-  expect(fallbackOf('recovery point 01 is no longer common with the target; no common recovery point, sending FULL')).toMatchObject({ text: expect.stringContaining('everything'), detail: '' });
-  expect(fallbackOf('the incremental copy failed, sending FULL: clone not found').detail).toBe('clone not found');
+  expect(
+    fallbackOf(
+      'recovery point 01 is no longer common with the target; no common recovery point, sending FULL',
+    ),
+  ).toMatchObject({ text: expect.stringContaining('everything'), detail: '' });
+  expect(fallbackOf('the incremental copy failed, sending FULL: clone not found').detail).toBe(
+    'clone not found',
+  );
 });

@@ -34,4 +34,5 @@ export function reasonOf({ code = '', detail }: Failure): Reason {
 }
 
 /** For places that take plain text: messages and the errors of dialogs. */
-export const inOneLine = ({ text, detail }: Reason): string => [text, detail && words.compute.original(detail)].filter(Boolean).join(' ');
+export const inOneLine = ({ text, detail }: Reason): string =>
+  [text, detail && words.compute.original(detail)].filter(Boolean).join(' ');

@@ -12,7 +12,10 @@ export function readSpan(text: string): number | null {
   const plain = text.toLowerCase().replace(/\s+/g, '').replace('min', 'm');
   if (plain === '0') return 0;
   if (!/^(?:\d{1,7}[dhms]){1,4}$/.test(plain)) return null;
-  return [...plain.matchAll(/(\d+)(.)/g)].reduce((sum, [, number, unit]) => sum + Number(number) * SECONDS[unit as keyof typeof SECONDS], 0);
+  return [...plain.matchAll(/(\d+)(.)/g)].reduce(
+    (sum, [, number, unit]) => sum + Number(number) * SECONDS[unit as keyof typeof SECONDS],
+    0,
+  );
 }
 
 /** The text that {@link readSpan} reads as these seconds. */
@@ -25,10 +28,13 @@ export function writeSpan(seconds: number): string {
 /** The seconds of a field. Call it within `Sending.run`. */
 export function span(field: string, text: string, least: number, most: number): number {
   const seconds = readSpan(text);
-  return seconds !== null && least <= seconds && seconds <= most ? seconds : refuse(field, words.compute.notSpan(text, writeSpan(least), writeSpan(most)));
+  return seconds !== null && least <= seconds && seconds <= most
+    ? seconds
+    : refuse(field, words.compute.notSpan(text, writeSpan(least), writeSpan(most)));
 }
 
 export const deadlineOf = (text: string): number => span('deadline_seconds', text, 0, SECONDS.d);
 
 /** The members of a request that waits for a moment without a call; none if `deadline` is null. */
-export const whenIdle = (deadline: string | null) => (deadline === null ? {} : { when_idle: true, deadline_seconds: deadlineOf(deadline) });
+export const whenIdle = (deadline: string | null) =>
+  deadline === null ? {} : { when_idle: true, deadline_seconds: deadlineOf(deadline) };

@@ -27,7 +27,8 @@ export function took(ms: number): string {
 /** Bytes of `512M`, `1.5 GiB` or `1,5g`. Only 0 needs no unit: nobody means bytes. */
 export function readSize(text: string): number | null {
   if (text.trim() === '0') return 0;
-  const [, number, suffix] = /^(\d{1,7}(?:[.,]\d+)?)\s*([KMGT])(?:I?B)?$/.exec(text.trim().toUpperCase()) ?? [];
+  const [, number, suffix] =
+    /^(\d{1,7}(?:[.,]\d+)?)\s*([KMGT])(?:I?B)?$/.exec(text.trim().toUpperCase()) ?? [];
   if (number === undefined || suffix === undefined) return null;
   return Math.round(Number(number.replace(',', '.')) * 1024 ** (SUFFIXES.indexOf(suffix) + 1));
 }

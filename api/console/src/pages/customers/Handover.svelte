@@ -32,7 +32,10 @@
     const text = say.notes[what];
     if (text === undefined) return { text: '', detail: withoutShellAdvice(note) };
     const cause = say.notes[why];
-    return { text: `${text} ${cause ?? ''}`, detail: cause !== undefined || why.includes('`palisade ') ? '' : withoutShellAdvice(why) };
+    return {
+      text: `${text} ${cause ?? ''}`,
+      detail: cause !== undefined || why.includes('`palisade ') ? '' : withoutShellAdvice(why),
+    };
   }
 
   function close(): void {

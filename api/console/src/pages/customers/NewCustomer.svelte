@@ -26,7 +26,10 @@
   const sending = new Sending();
   const hasServers = may('vps.read') && may('vps.edit');
   const templates = new Polled<Templates>(() => (hasServers ? '/templates' : null), { idleMs: 60_000 });
-  const networks = new Polled<Network[]>(() => (hasServers ? '/networks' : null), { fetch: getAll, idleMs: 60_000 });
+  const networks = new Polled<Network[]>(() => (hasServers ? '/networks' : null), {
+    fetch: getAll,
+    idleMs: 60_000,
+  });
   $effect(() => templates.follow());
   $effect(() => networks.follow());
 
@@ -47,7 +50,10 @@
   });
 
   function request() {
-    const quotas = AMOUNTS.filter((amount) => given(typed[amount])).map((amount) => [amount, readQuota(amount, typed[amount].trim(), refuse)]);
+    const quotas = AMOUNTS.filter((amount) => given(typed[amount])).map((amount) => [
+      amount,
+      readQuota(amount, typed[amount].trim(), refuse),
+    ]);
     return {
       name: wish.name.trim(),
       ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
@@ -71,13 +77,38 @@
 {#if added !== null}
   <Handover {added} {onclose} />
 {:else}
-  <DialogForm title={say.add} submit={shared.add} refused={template && lack ? words.vps.notReady : null} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-    <Field name="name" autocapitalize="off" label={shared.name} hint={words.access.nameHint('acme')} {sending} bind:value={wish.name} />
-    {#if may('user.edit')}<Field name="admin.email" inputmode="email" autocapitalize="off" label={say.firstUser} hint={say.firstUserHint} {sending} bind:value={wish.email} />{/if}
+  <DialogForm
+    title={say.add}
+    submit={shared.add}
+    refused={template && lack ? words.vps.notReady : null}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={send}
+    {onclose}
+  >
+    <Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={words.access.nameHint('acme')}
+      {sending}
+      bind:value={wish.name}
+    />
+    {#if may('user.edit')}<Field
+        name="admin.email"
+        inputmode="email"
+        autocapitalize="off"
+        label={say.firstUser}
+        hint={say.firstUserHint}
+        {sending}
+        bind:value={wish.email}
+      />{/if}
     {#if offered.length > 0}
       <Select label={say.firstServer} hint={aboutTemplate(template)} bind:value={wish.template}>
         <option value="">{say.noServer}</option>
-        {#each offered as { name, missing } (name)}<option value={name}>{missing === null ? name : words.readiness.notReady(name)}</option>{/each}
+        {#each offered as { name, missing } (name)}<option value={name}>
+            {missing === null ? name : words.readiness.notReady(name)}
+          </option>{/each}
       </Select>
     {/if}
     {#if template}
@@ -85,7 +116,9 @@
         <Select label={shared.network} hint={say.networkHint} bind:value={wish.network}>
           {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
         </Select>
-      {:else if networks.value !== null}<Remark>{shared.noNetwork} <a href="/storage">{words.titles.storage}</a></Remark>{/if}
+      {:else if networks.value !== null}<Remark>
+          {shared.noNetwork} <a href="/storage">{words.titles.storage}</a>
+        </Remark>{/if}
       <Check label={say.withJobs} bind:checked={wish.jobs} />
       {#if lack}<Missing {lack} about={words.vps.notReady} />{/if}
     {/if}
@@ -93,7 +126,14 @@
       <summary>{say.quotas}</summary>
       <div class="fields">
         {#each AMOUNTS as amount (amount)}
-          <Field name={amount} inputmode={isSize(amount) ? 'text' : 'decimal'} label={say.amounts[amount]} placeholder={say.default} {sending} bind:value={typed[amount]} />
+          <Field
+            name={amount}
+            inputmode={isSize(amount) ? 'text' : 'decimal'}
+            label={say.amounts[amount]}
+            placeholder={say.default}
+            {sending}
+            bind:value={typed[amount]}
+          />
         {/each}
       </div>
     </details>

@@ -25,16 +25,24 @@
   $effect(() => [servers, list, attacks, backups, users].forEach((part) => void part.load()));
 </script>
 
-<Section title={words.titles.servers}>{#if servers.Component !== null}<servers.Component {partition} />{/if}</Section>
+<Section title={words.titles.servers}>
+  {#if servers.Component !== null}<servers.Component {partition} />{/if}
+</Section>
 {@render children()}
 {#if !showsPast()}
   <Section title={words.vps.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />
     {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? say.noPhones : say.phonesUnknown} />
-    {:else if phones.value !== null && list.Component !== null}<list.Component phones={phones.value.items} label={words.vps.phones} />{/if}
+    {:else if phones.value !== null && list.Component !== null}<list.Component
+        phones={phones.value.items}
+        label={words.vps.phones}
+      />{/if}
   </Section>
 {/if}
-{#if mayInOwn('sip.read') && !showsPast() && attacks.Component !== null}<attacks.Component {partition} per={5} />{/if}
+{#if mayInOwn('sip.read') && !showsPast() && attacks.Component !== null}<attacks.Component
+    {partition}
+    per={5}
+  />{/if}
 <!-- The host has no past of one partition's backups. -->
 {#if backups.Component !== null && !showsPast()}<backups.Component {partition} datasets={[]} />{/if}
 {#if may('user.read') && users.Component !== null}<users.Component {partition} />{/if}

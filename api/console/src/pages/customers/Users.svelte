@@ -15,12 +15,19 @@
   const SHOWN = 10;
   const say = words.partitions;
   const shared = words.access;
-  const users = new Polled<Page<User>>(() => `/users?partition=${partition}&per=${SHOWN}`, { idleMs: 30_000 });
+  const users = new Polled<Page<User>>(() => `/users?partition=${partition}&per=${SHOWN}`, {
+    idleMs: 30_000,
+  });
   $effect(() => users.follow());
 </script>
 
 <Section title={words.titles.users}>
-  {#snippet actions()}{#if mayAct('user.edit')}<a class="button small" href="/users?partition={partition}&add=*">{say.invite}</a>{/if}{/snippet}
+  {#snippet actions()}{#if mayAct('user.edit')}<a
+        class="button small"
+        href="/users?partition={partition}&add=*"
+      >
+        {say.invite}
+      </a>{/if}{/snippet}
   <Loading of={users} />
   {#if users.value?.total === 0}
     <Nothing text={say.noUsers} />
@@ -32,11 +39,15 @@
           <tr>
             <th scope="row" class="first"><a href="/users/{id}">{visible(email)}</a></th>
             <td>{role}</td>
-            <td data-label={say.signedIn}>{#if at === null}{shared.never}{:else}<When {at} />{/if}</td>
+            <td data-label={say.signedIn}>
+              {#if at === null}{shared.never}{:else}<When {at} />{/if}
+            </td>
           </tr>
         {/each}
       </tbody>
     </table>
-    {#if users.value.total > SHOWN}<p><a href="/users?partition={partition}">{shared.users(users.value.total)}</a></p>{/if}
+    {#if users.value.total > SHOWN}<p>
+        <a href="/users?partition={partition}">{shared.users(users.value.total)}</a>
+      </p>{/if}
   {/if}
 </Section>

@@ -17,7 +17,10 @@
   const MINUTE_MS = 60_000;
 
   const minutes = $derived(summary.attacks_per_minute);
-  const dayOrTime = (time: number): string => (new Date(time).toDateString() === new Date(clock.now).toDateString() ? minuteOfDay(time) : shortTime(new Date(time).toISOString(), clock.now));
+  const dayOrTime = (time: number): string =>
+    new Date(time).toDateString() === new Date(clock.now).toDateString()
+      ? minuteOfDay(time)
+      : shortTime(new Date(time).toISOString(), clock.now);
 </script>
 
 <div class="charts" class:two={trend !== null}>
@@ -44,7 +47,11 @@
         most={(peak) => words.dashboard.peak(peak, duration(step))}
         at={dayOrTime}
         href={attacksLink(route.params)}
-        axis={[dayOrTime(since), dayOrTime(since + (bars.length * step) / 2), chosen(route.params) === null ? dayOrTime(since + bars.length * step) : words.dashboard.now]}
+        axis={[
+          dayOrTime(since),
+          dayOrTime(since + (bars.length * step) / 2),
+          chosen(route.params) === null ? dayOrTime(since + bars.length * step) : words.dashboard.now,
+        ]}
       />
     {:else if trend.problem !== null}
       <p role="alert">

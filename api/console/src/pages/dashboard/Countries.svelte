@@ -33,10 +33,18 @@
   const title = $derived(by === 'attacks' ? words.dashboard.attacksPerCountry : words.dashboard.mostBlocked);
   const say = $derived(by === 'attacks' ? words.dashboard.attacksFrom : words.dashboard.addressesIn);
   const hrefOf = $derived((code: string) =>
-    by === 'attacks' ? attacksLink(route.params, { q: `country:${code}` }) : `/blocks${query({ country: code })}`,
+    by === 'attacks'
+      ? attacksLink(route.params, { q: `country:${code}` })
+      : `/blocks${query({ country: code })}`,
   );
   const bars = $derived(
-    places.known.map(({ code, name, n }) => ({ key: code, name, value: n, href: hrefOf(code), title: say(n, name) })),
+    places.known.map(({ code, name, n }) => ({
+      key: code,
+      name,
+      value: n,
+      href: hrefOf(code),
+      title: say(n, name),
+    })),
   );
 
   /** The map is fetched once the numbers are there. */
@@ -47,11 +55,21 @@
 </script>
 
 <div class="countries">
-  <Part id="countries" {title} waiting={counts.rows === null} problem={counts.problem} retry={() => counts.load()}>
+  <Part
+    id="countries"
+    {title}
+    waiting={counts.rows === null}
+    problem={counts.problem}
+    retry={() => counts.load()}
+  >
     {#snippet aside()}
       <span class="switch" role="group" aria-label={words.dashboard.countriesShow}>
         {#each BY as way (way)}
-          <button type="button" aria-pressed={by === way} onclick={() => route.filter({ countries: way === 'blocked' ? null : way })}>
+          <button
+            type="button"
+            aria-pressed={by === way}
+            onclick={() => route.filter({ countries: way === 'blocked' ? null : way })}
+          >
             {way === 'blocked' ? words.dashboard.countriesBlocked : words.dashboard.countriesAttacks}
           </button>
         {/each}
@@ -62,17 +80,36 @@
     {:else}
       <div class="both">
         <div class="map">
-          {#if map.Component !== null}<map.Component lands={places.known} {say} {hrefOf} label={by === 'attacks' ? words.dashboard.attacksMap : words.dashboard.blockedMap} />{/if}
+          {#if map.Component !== null}<map.Component
+              lands={places.known}
+              {say}
+              {hrefOf}
+              label={by === 'attacks' ? words.dashboard.attacksMap : words.dashboard.blockedMap}
+            />{/if}
         </div>
-        {#key by}<Ranked {bars} shown={SHOWN} label={title} tone={by === 'blocked' ? 'bad' : 'accent'} />{/key}
+        {#key by}<Ranked
+            {bars}
+            shown={SHOWN}
+            label={title}
+            tone={by === 'blocked' ? 'bad' : 'accent'}
+          />{/key}
       </div>
     {/if}
   </Part>
   <p class="dim small foot">
     {#if places.unknown > 0}
-      {#if by === 'attacks'}<a href={hrefOf('none')}>{words.dashboard.unknownPlaces(places.unknown)}</a>{:else}{words.dashboard.unknownPlaces(places.unknown)}{/if}
+      {#if by === 'attacks'}<a href={hrefOf('none')}>
+          {words.dashboard.unknownPlaces(places.unknown)}
+        </a>{:else}{words.dashboard.unknownPlaces(places.unknown)}{/if}
     {/if}
-    <span class="credit">{#if map.Component !== null && bars.length > 0}{`${words.dashboard.mapBy} · `}{/if}<a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a></span>
+    <span class="credit">
+      {#if map.Component !== null && bars.length > 0}{`${words.dashboard.mapBy} · `}{/if}<a
+        href="https://db-ip.com"
+        rel="noreferrer"
+      >
+        {words.dashboard.countriesBy}
+      </a>
+    </span>
   </p>
 </div>
 

@@ -27,14 +27,25 @@
       about: name === null ? '' : visible(customer || key),
       value: n,
       href: attacksLink(route.params, { q: `to:${key}` }),
-      title: [name, customer, key].filter((part) => part !== null && part !== '').map((part) => visible(part ?? '')).join(', '),
+      title: [name, customer, key]
+        .filter((part) => part !== null && part !== '')
+        .map((part) => visible(part ?? ''))
+        .join(', '),
     })),
   );
 </script>
 
-<Part id="endpoints" title={words.dashboard.endpoints} waiting={counts.rows === null} problem={counts.problem} retry={() => counts.load()}>
+<Part
+  id="endpoints"
+  title={words.dashboard.endpoints}
+  waiting={counts.rows === null}
+  problem={counts.problem}
+  retry={() => counts.load()}
+>
   {#snippet aside()}
-    {#if counts.total > SHOWN}<a class="figures" href={attacksLink(route.params)}>{words.dashboard.endpointsAttacked(counts.total)}</a>{/if}
+    {#if counts.total > SHOWN}<a class="figures" href={attacksLink(route.params)}>
+        {words.dashboard.endpointsAttacked(counts.total)}
+      </a>{/if}
   {/snippet}
   {#if bars.length === 0}
     <p class="dim">{words.dashboard.noneInRange}</p>

@@ -30,10 +30,18 @@
     <dt>
       {words.dashboard.blockedNow}
       <span class="split small">
-        <a href="/blocks?sanction=block" title={words.dashboard.dynamicTitle}>{words.dashboard.dynamic(now.dynamic)}</a>
-        <a href="/blocks?sanction=soft-block" title={words.dashboard.softTitle}>{words.dashboard.soft(now.soft)}</a>
-        <a href="/blocks?sanction=permanent" title={words.dashboard.deniedTitle}>{words.dashboard.denied(now.denied)}</a>
-        {#if now.provisional}<span title={words.dashboard.provisionalTitle}>{words.dashboard.provisional(now.provisional)}</span>{/if}
+        <a href="/blocks?sanction=block" title={words.dashboard.dynamicTitle}>
+          {words.dashboard.dynamic(now.dynamic)}
+        </a>
+        <a href="/blocks?sanction=soft-block" title={words.dashboard.softTitle}>
+          {words.dashboard.soft(now.soft)}
+        </a>
+        <a href="/blocks?sanction=permanent" title={words.dashboard.deniedTitle}>
+          {words.dashboard.denied(now.denied)}
+        </a>
+        {#if now.provisional}<span title={words.dashboard.provisionalTitle}>
+            {words.dashboard.provisional(now.provisional)}
+          </span>{/if}
       </span>
     </dt>
     <dd><a href="/blocks">{formatNumber(blocked)}</a></dd>

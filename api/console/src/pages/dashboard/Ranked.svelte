@@ -21,7 +21,12 @@
 </script>
 
 <!-- svelte-ignore a11y_no_static_element_interactions -->
-<div onpointerenter={() => (held = true)} onpointerleave={() => (held = false)} onfocusin={() => (held = true)} onfocusout={() => (held = false)}>
+<div
+  onpointerenter={() => (held = true)}
+  onpointerleave={() => (held = false)}
+  onfocusin={() => (held = true)}
+  onfocusout={() => (held = false)}
+>
   <Bars bars={inOrder(bars, order)} {label} {tone} />
 </div>
 

@@ -16,21 +16,39 @@
 
 {#snippet share(label: string, href: string, { answering, of, unchecked }: Share)}
   <div>
-    <dt>{label} {#if of > 0 && unchecked > 0}<span class="split small">{say.unchecked(unchecked)}</span>{/if}</dt>
-    <dd class:bad={answering < of}><a {href}>{#if of === 0}<small>{say.unknown}</small>{:else}{formatNumber(answering)} <small>{say.of(of)}</small>{/if}</a></dd>
+    <dt>
+      {label}
+      {#if of > 0 && unchecked > 0}<span class="split small">{say.unchecked(unchecked)}</span>{/if}
+    </dt>
+    <dd class:bad={answering < of}>
+      <a {href}>
+        {#if of === 0}<small>{say.unknown}</small>{:else}{formatNumber(answering)}
+          <small>{say.of(of)}</small>{/if}
+      </a>
+    </dd>
   </div>
 {/snippet}
 
 {#snippet sum(label: string, { value, unknownFor }: Sum)}
   <div>
-    <dt>{label} {#if value !== null && unknownFor > 0}<span class="split small">{say.unknownFor(unknownFor)}</span>{/if}</dt>
-    <dd><a href={list}>{#if value === null}<small>{say.unknown}</small>{:else}{formatNumber(value)}{/if}</a></dd>
+    <dt>
+      {label}
+      {#if value !== null && unknownFor > 0}<span class="split small">{say.unknownFor(unknownFor)}</span>{/if}
+    </dt>
+    <dd>
+      <a href={list}>
+        {#if value === null}<small>{say.unknown}</small>{:else}{formatNumber(value)}{/if}
+      </a>
+    </dd>
   </div>
 {/snippet}
 
 <section aria-label={say.title}>
   {#if served === null}
-    <p class="dim">{say.none} {#if may('settings.edit')}<a href={SYSTEMS}>{say.name}</a>{/if}</p>
+    <p class="dim">
+      {say.none}
+      {#if may('settings.edit')}<a href={SYSTEMS}>{say.name}</a>{/if}
+    </p>
   {:else}
     <Big>
       {#if count(served.servers) > 0}{@render share(say.servers, '/vps', served.servers)}{/if}

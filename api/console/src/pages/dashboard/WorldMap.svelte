@@ -69,7 +69,10 @@
       onfocus={() => (pointed = stop = code)}
       onblur={() => (pointed = null)}
       onkeydown={(press) => move(press, code)}
-      onclick={(click) => open(click, code)}><path d={path} /></a>
+      onclick={(click) => open(click, code)}
+    >
+      <path d={path} />
+    </a>
   {:else if !dot}
     <path d={path} />
   {/if}
@@ -77,14 +80,26 @@
 
 <figure>
   <svg bind:this={map} role="group" aria-label={label} viewBox="0 0 {world.width} {world.height}">
-    {#each OUTLINES as [code, path] (code)}{#if code in world.dots}<path d={path} />{:else}{@render place(code, path, false)}{/if}{/each}
-    {#each DOTS as [code, [x, y]] (code)}{@render place(code, `M${(x ?? 0) - 2} ${y}a2 2 0 1 0 4 0a2 2 0 1 0-4 0z`, true)}{/each}
+    {#each OUTLINES as [code, path] (code)}{#if code in world.dots}<path d={path} />{:else}{@render place(
+          code,
+          path,
+          false,
+        )}{/if}{/each}
+    {#each DOTS as [code, [x, y]] (code)}{@render place(
+        code,
+        `M${(x ?? 0) - 2} ${y}a2 2 0 1 0 4 0a2 2 0 1 0-4 0z`,
+        true,
+      )}{/each}
   </svg>
   <figcaption>
     <span class="figures" aria-hidden="true">{said}</span>
     <ul class="legend small dim" aria-label={words.dashboard.heatLegend}>
       {#each legend as { least, most, heat } (least)}
-        <li><svg width="14" height="10" data-heat={heat} aria-hidden="true"><path d="M0 0h14v10h-14z" /></svg>{formatNumber(least)}{least === most ? '' : `–${formatNumber(most)}`}</li>
+        <li>
+          <svg width="14" height="10" data-heat={heat} aria-hidden="true">
+            <path d="M0 0h14v10h-14z" />
+          </svg>{formatNumber(least)}{least === most ? '' : `–${formatNumber(most)}`}
+        </li>
       {/each}
     </ul>
   </figcaption>

@@ -25,8 +25,14 @@ interface Options {
 }
 
 function count(row: Row): Count {
-  if ('endpoint' in row) return { key: row.endpoint, n: row.attacks, name: row.name ?? null, customer: row.customer ?? null };
-  return { key: row.country ?? '', n: 'addresses' in row ? row.addresses : row.attacks, name: null, customer: null };
+  if ('endpoint' in row)
+    return { key: row.endpoint, n: row.attacks, name: row.name ?? null, customer: row.customer ?? null };
+  return {
+    key: row.country ?? '',
+    n: 'addresses' in row ? row.addresses : row.attacks,
+    name: null,
+    customer: null,
+  };
 }
 
 export class Counts {
@@ -38,7 +44,11 @@ export class Counts {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#answer = new Resource(() => options.path, { params: options.params, every: POLL_MS, changedBy: (event) => this.#changes(event) });
+    this.#answer = new Resource(() => options.path, {
+      params: options.params,
+      every: POLL_MS,
+      changedBy: (event) => this.#changes(event),
+    });
   }
 
   /** Null until they are known. */
@@ -47,7 +57,11 @@ export class Counts {
     const { keyOf } = this.#options;
     if (answer === null) return null;
     const later = this.#recent.filter((attack) => attack.log_index > answer.as_of);
-    return ticked(answer.items.map(count), keyOf === undefined ? [] : later.map(keyOf), answer.total <= answer.items.length);
+    return ticked(
+      answer.items.map(count),
+      keyOf === undefined ? [] : later.map(keyOf),
+      answer.total <= answer.items.length,
+    );
   });
 
   get total(): number {
@@ -64,7 +78,8 @@ export class Counts {
     if (view !== this.#view) this.#answer.value = null;
     this.#view = view;
     const forget = live.listen((event) => {
-      if (event.kind === 'attack' && !live.paused) this.#recent = [...this.#recent.slice(1 - MOST_RECENT), event.data];
+      if (event.kind === 'attack' && !live.paused)
+        this.#recent = [...this.#recent.slice(1 - MOST_RECENT), event.data];
     });
     const stop = this.#answer.follow();
     return () => {
@@ -78,7 +93,8 @@ export class Counts {
   }
 
   #changes({ kind }: LiveEvent): boolean {
-    if (this.#options.keyOf !== undefined || !['block', 'denied', 'release', 'delisted'].includes(kind)) return false;
+    if (this.#options.keyOf !== undefined || !['block', 'denied', 'release', 'delisted'].includes(kind))
+      return false;
     if (performance.now() - this.#blocksAt < BLOCKS_MS) return false;
     this.#blocksAt = performance.now();
     return true;

@@ -27,7 +27,11 @@ export class Trend {
       const between = bounds();
       const seconds = stepOf(route.params, between, now());
       const { since, until } = between;
-      this.#asked = { since: since === null ? 0 : instant(since), until: until === null ? now() : instant(until), step: seconds * 1000 };
+      this.#asked = {
+        since: since === null ? 0 : instant(since),
+        until: until === null ? now() : instant(until),
+        step: seconds * 1000,
+      };
       return { ...between, seconds };
     };
     this.#rate = new Resource(() => '/stats/rate', { params, every: POLL_MS });
@@ -39,7 +43,12 @@ export class Trend {
     if (rate === null) return null;
     const { since, until, step } = this.#asked;
     const first = rate.items[0];
-    const filled = fill(rate.items, since === 0 && first !== undefined ? instant(first.since) : since, until, step);
+    const filled = fill(
+      rate.items,
+      since === 0 && first !== undefined ? instant(first.since) : since,
+      until,
+      step,
+    );
     const later = route.params.has('until') ? 0 : this.#later.filter((index) => index > rate.as_of).length;
     filled.bars.push((filled.bars.pop() ?? 0) + later);
     return { ...filled, step };
@@ -59,7 +68,8 @@ export class Trend {
     if (view !== this.#view) this.#rate.value = null;
     this.#view = view;
     const forget = live.listen((event) => {
-      if (event.kind === 'attack' && !live.paused) this.#later = [...this.#later.slice(1 - MOST_LATER), event.data.log_index];
+      if (event.kind === 'attack' && !live.paused)
+        this.#later = [...this.#later.slice(1 - MOST_LATER), event.data.log_index];
     });
     const stop = this.#rate.follow();
     return () => {

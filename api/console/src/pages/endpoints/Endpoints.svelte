@@ -34,22 +34,44 @@
 
   const all = $derived(names.value?.items ?? []);
   const found = $derived(findNames(all, route.params.get('q') ?? ''));
-  const customers = $derived([...new Set(all.map(({ customer }) => customer))].filter((customer) => customer !== '').sort());
-  const unnamed = $derived((attacked.value?.items ?? []).filter(({ name }) => name === undefined || name === null).slice(0, OFFERED));
+  const customers = $derived(
+    [...new Set(all.map(({ customer }) => customer))].filter((customer) => customer !== '').sort(),
+  );
+  const unnamed = $derived(
+    (attacked.value?.items ?? []).filter(({ name }) => name === undefined || name === null).slice(0, OFFERED),
+  );
   const problem = $derived(names.problem ?? attacked.problem);
 </script>
 
 <Head title={words.titles.endpoints} about={names.value === null ? '' : text.results(all.length)}>
   {#if may('settings.edit')}
-    <button type="button" class="button main" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => (open = hosts.writesRefused === null ? 'new' : null)}>
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={hosts.writesRefused !== null}
+      title={hosts.writesRefused}
+      onclick={() => (open = hosts.writesRefused === null ? 'new' : null)}
+    >
       <Plus size={16} strokeWidth={1.75} />{text.add}
     </button>
   {/if}
 </Head>
-<datalist id={CUSTOMERS}>{#each customers as customer (customer)}<option value={customer}></option>{/each}</datalist>
+<datalist id={CUSTOMERS}>
+  {#each customers as customer (customer)}<option value={customer}></option>{/each}
+</datalist>
 
 {#if problem !== null}
-  <p class="failed" role="alert">{words.blocks.failed} {problem.message} <button type="button" class="button small" onclick={() => void Promise.all([names.load(), attacked.load()])}>{words.blocks.retry}</button></p>
+  <p class="failed" role="alert">
+    {words.blocks.failed}
+    {problem.message}
+    <button
+      type="button"
+      class="button small"
+      onclick={() => void Promise.all([names.load(), attacked.load()])}
+    >
+      {words.blocks.retry}
+    </button>
+  </p>
 {/if}
 
 {#if names.value !== null && all.length === 0}
@@ -73,7 +95,12 @@
   </section>
 {/if}
 
-{#if open !== null}<NameForm {names} before={open === 'new' ? null : open} customers={CUSTOMERS} onclose={() => (open = null)} />{/if}
+{#if open !== null}<NameForm
+    {names}
+    before={open === 'new' ? null : open}
+    customers={CUSTOMERS}
+    onclose={() => (open = null)}
+  />{/if}
 
 <style>
   section {

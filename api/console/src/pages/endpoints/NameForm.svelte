@@ -19,25 +19,52 @@
   const MAX_LENGTH = 100;
   const id = $props.id();
   const text = words.endpoints;
-  let naming = $state(untrack(() => ({ network: before?.network ?? '', name: before?.name ?? '', customer: before?.customer ?? '' })));
+  let naming = $state(
+    untrack(() => ({
+      network: before?.network ?? '',
+      name: before?.name ?? '',
+      customer: before?.customer ?? '',
+    })),
+  );
   let busy = $state(false);
 
-  const missing = $derived(naming.network.trim() === '' ? text.networkMissing : naming.name.trim() === '' ? text.nameMissing : null);
+  const missing = $derived(
+    naming.network.trim() === '' ? text.networkMissing : naming.name.trim() === '' ? text.nameMissing : null,
+  );
 
   async function submit(): Promise<void> {
     busy = true;
     const { network, name, customer } = naming;
-    const done = await names.give({ network: network.trim(), name: name.trim(), customer: customer.trim() }, before);
+    const done = await names.give(
+      { network: network.trim(), name: name.trim(), customer: customer.trim() },
+      before,
+    );
     busy = false;
     if (done) onclose();
   }
 </script>
 
-<DialogForm title={before === null ? text.add : text.renameNamed(before.name)} submit={text.save} refused={missing} {busy} onsubmit={submit} {onclose}>
+<DialogForm
+  title={before === null ? text.add : text.renameNamed(before.name)}
+  submit={text.save}
+  refused={missing}
+  {busy}
+  onsubmit={submit}
+  {onclose}
+>
   {#if before === null}
     <div>
       <label for="{id}-network">{text.network}</label>
-      <input id="{id}-network" class="field mono" autocomplete="off" autocapitalize="off" spellcheck="false" maxlength="50" aria-describedby="{id}-hint" bind:value={naming.network} />
+      <input
+        id="{id}-network"
+        class="field mono"
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck="false"
+        maxlength="50"
+        aria-describedby="{id}-hint"
+        bind:value={naming.network}
+      />
       <p id="{id}-hint" class="dim small">{text.networkHint}</p>
     </div>
   {/if}
@@ -47,6 +74,13 @@
   </div>
   <div>
     <label for="{id}-customer">{text.customer}</label>
-    <input id="{id}-customer" class="field" autocomplete="off" maxlength={MAX_LENGTH} list={customers} bind:value={naming.customer} />
+    <input
+      id="{id}-customer"
+      class="field"
+      autocomplete="off"
+      maxlength={MAX_LENGTH}
+      list={customers}
+      bind:value={naming.customer}
+    />
   </div>
 </DialogForm>

@@ -9,7 +9,11 @@
   import Brief from '../service/Brief.svelte';
   import type { Names } from './names';
 
-  const { names, systems, onrename }: { names: Names; systems: readonly Endpoint[]; onrename: (system: Endpoint) => void } = $props();
+  const {
+    names,
+    systems,
+    onrename,
+  }: { names: Names; systems: readonly Endpoint[]; onrename: (system: Endpoint) => void } = $props();
 
   const text = words.endpoints;
   const refused = $derived(hosts.writesRefused);
@@ -37,16 +41,45 @@
     {#each systems as system (system.network)}
       {@const name = visible(system.name)}
       <tr>
-        <th scope="row" class="first"><a href={attacks('to', system.network)} title={text.attacksOf(name)}><bdi>{name}</bdi></a></th>
-        <td>{#if system.customer !== ''}<a href={attacks('customer', system.customer)} title={text.attacksOfCustomer(visible(system.customer))}><bdi>{visible(system.customer)}</bdi></a>{/if}</td>
+        <th scope="row" class="first">
+          <a href={attacks('to', system.network)} title={text.attacksOf(name)}><bdi>{name}</bdi></a>
+        </th>
+        <td>
+          {#if system.customer !== ''}<a
+              href={attacks('customer', system.customer)}
+              title={text.attacksOfCustomer(visible(system.customer))}
+            >
+              <bdi>{visible(system.customer)}</bdi>
+            </a>{/if}
+        </td>
         <td class="mono">{system.network}</td>
-        <td class="wide">{#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}</td>
+        <td class="wide">
+          {#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}
+        </td>
         <td data-label={text.by}>{visible(system.by)}</td>
         <td class="since" data-label={text.since}><When at={system.since} stacked /></td>
         <td class="act">
           {#if may('settings.edit')}
-            <button type="button" class="button small" aria-label={text.renameNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onrename(system)}>{text.rename}</button>
-            <button type="button" class="button small" aria-label={text.removeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void names.take(system)}>{text.remove}</button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.renameNamed(name)}
+              aria-disabled={refused !== null}
+              title={refused}
+              onclick={() => refused === null && onrename(system)}
+            >
+              {text.rename}
+            </button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.removeNamed(name)}
+              aria-disabled={refused !== null}
+              title={refused}
+              onclick={() => refused === null && void names.take(system)}
+            >
+              {text.remove}
+            </button>
           {/if}
         </td>
       </tr>

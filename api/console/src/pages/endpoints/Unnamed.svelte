@@ -21,7 +21,10 @@
   const given = $derived(new Map(names.value?.items.map(({ network, name }) => [network, name])));
   const refused = $derived(hosts.writesRefused);
 
-  async function save(event: SubmitEvent & { currentTarget: HTMLFormElement }, address: string): Promise<void> {
+  async function save(
+    event: SubmitEvent & { currentTarget: HTMLFormElement },
+    address: string,
+  ): Promise<void> {
     event.preventDefault();
     const form = event.currentTarget;
     const typed = new FormData(form);
@@ -37,12 +40,38 @@
     {@const name = given.get(endpoint)}
     <li>
       <span class="mono address">{endpoint}</span>
-      <a class="figures count" href="/attacks?range=30d&q={encodeURIComponent(`to:${endpoint}`)}">{text.attacks(attacks)}</a>
+      <a class="figures count" href="/attacks?range=30d&q={encodeURIComponent(`to:${endpoint}`)}">
+        {text.attacks(attacks)}
+      </a>
       {#if name === undefined}
         <form onsubmit={(event) => save(event, endpoint)}>
-          <input class="field" name="name" required autocomplete="off" maxlength={MAX_LENGTH} aria-label={text.nameOf(endpoint)} placeholder={text.name} />
-          <input class="field" name="customer" autocomplete="off" maxlength={MAX_LENGTH} list={customers} aria-label={text.customerOf(endpoint)} placeholder={text.customer} />
-          <button type="submit" class="button" aria-label={text.saveNamed(endpoint)} aria-disabled={refused !== null} title={refused}>{text.save}</button>
+          <input
+            class="field"
+            name="name"
+            required
+            autocomplete="off"
+            maxlength={MAX_LENGTH}
+            aria-label={text.nameOf(endpoint)}
+            placeholder={text.name}
+          />
+          <input
+            class="field"
+            name="customer"
+            autocomplete="off"
+            maxlength={MAX_LENGTH}
+            list={customers}
+            aria-label={text.customerOf(endpoint)}
+            placeholder={text.customer}
+          />
+          <button
+            type="submit"
+            class="button"
+            aria-label={text.saveNamed(endpoint)}
+            aria-disabled={refused !== null}
+            title={refused}
+          >
+            {text.save}
+          </button>
         </form>
       {:else}
         <strong><bdi>{visible(name)}</bdi></strong>

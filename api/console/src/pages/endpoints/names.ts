@@ -24,7 +24,10 @@ export class Names extends Resource<Page<Endpoint>> {
     const done = await attempt(network, () => api.write<Written>('PUT', pathOf(network), { name, customer }));
     if (done === null) return false;
     const run = () => void (before === null ? this.take(naming) : this.give(before, naming));
-    toasts.say(network, words.endpoints.named(network, visible(name)), { label: words.addressMenu.undo, run });
+    toasts.say(network, words.endpoints.named(network, visible(name)), {
+      label: words.addressMenu.undo,
+      run,
+    });
     await this.load();
     return true;
   }
@@ -46,6 +49,7 @@ function pathOf(network: string): string {
 /** The names that fit a search, in their order. Pure. */
 export function findNames(all: readonly Endpoint[], text: string): Endpoint[] {
   const wanted = text.trim().toLowerCase();
-  const fits = ({ network, name, customer }: Endpoint) => [network, name, customer].some((part) => part.toLowerCase().includes(wanted));
+  const fits = ({ network, name, customer }: Endpoint) =>
+    [network, name, customer].some((part) => part.toLowerCase().includes(wanted));
   return all.filter(fits).sort((one, two) => one.name.localeCompare(two.name));
 }

@@ -28,7 +28,9 @@
 {#each entry.events as event, place (place)}
   {@const told = tell(event, hostName)}
   <section>
-    <h3><code>{event.kind}</code> <span class="dim small">{say.observed} {fullTime(event.observed_at)}</span></h3>
+    <h3>
+      <code>{event.kind}</code> <span class="dim small">{say.observed} {fullTime(event.observed_at)}</span>
+    </h3>
     {#if entry.events.length > 1 || told.length > SHOWN_CHARACTERS}<p>{whole(told)}</p>{/if}
     <dl>
       {#each event.fields as { name, value }, place (place)}

@@ -29,19 +29,37 @@
 
 <tr class:open>
   <th scope="row" class="first">
-    <button type="button" class="link mono" aria-expanded={open} aria-label={say.open(entry.index)} onclick={toggle}>{formatNumber(entry.index)}</button>
+    <button
+      type="button"
+      class="link mono"
+      aria-expanded={open}
+      aria-label={say.open(entry.index)}
+      onclick={toggle}
+    >
+      {formatNumber(entry.index)}
+    </button>
   </th>
   <td class="time"><When at={entry.at} stacked /></td>
   <td class="wide happened">
     {#each events.slice(0, SHOWN) as event, place (place)}<p><Sentence {event} /></p>{/each}
-    {#if more > 0 && !open}<p><button type="button" class="link small" onclick={toggle}>{say.more(more)}</button></p>{/if}
+    {#if more > 0 && !open}<p>
+        <button type="button" class="link small" onclick={toggle}>{say.more(more)}</button>
+      </p>{/if}
   </td>
   <td class="by" data-label={say.by}>
     {#if by === null}<a class="mono" href="/hosts?open={entry.host.id}">{host}</a>
-    {:else}<bdi>{visible(by)}</bdi> <a class="under dim small" href="/hosts?open={entry.host.id}">{say.on(host)}</a>{/if}
+    {:else}<bdi>{visible(by)}</bdi>
+      <a class="under dim small" href="/hosts?open={entry.host.id}">{say.on(host)}</a>{/if}
   </td>
   <td class="act">
-    <a class="then" href="/?at={entry.index}" aria-label={say.then(entry.index)} title={say.then(entry.index)}><History size={16} strokeWidth={1.75} /></a>
+    <a
+      class="then"
+      href="/?at={entry.index}"
+      aria-label={say.then(entry.index)}
+      title={say.then(entry.index)}
+    >
+      <History size={16} strokeWidth={1.75} />
+    </a>
   </td>
 </tr>
 {#if open}

@@ -16,7 +16,10 @@
   const say = words.events;
   const ALL = '';
   const FILTERS = ['kind', 'source', 'host', 'range', 'since', 'until'];
-  const KINDS = [{ value: ALL, text: say.kinds.all }, ...GROUPS.map((value) => ({ value, text: say.kinds[value] }))];
+  const KINDS = [
+    { value: ALL, text: say.kinds.all },
+    ...GROUPS.map((value) => ({ value, text: say.kinds[value] })),
+  ];
 
   const log = new LogPage();
   const view = $derived(log.view);
@@ -27,7 +30,10 @@
 
   const group = $derived(readGroup(route.params.get('kind')));
   const source = $derived(route.params.get('source') ?? '');
-  const places = $derived([{ value: ALL, text: say.allHosts }, ...(hosts.cluster?.hosts ?? []).map(({ id, name }) => ({ value: id, text: name }))]);
+  const places = $derived([
+    { value: ALL, text: say.allHosts },
+    ...(hosts.cluster?.hosts ?? []).map(({ id, name }) => ({ value: id, text: name })),
+  ]);
   const filtered = $derived(FILTERS.some((name) => route.params.has(name)));
   const cleared = $derived(route.with(Object.fromEntries(FILTERS.map((name) => [name, null]))));
 </script>
@@ -48,7 +54,8 @@
 
 {#if log.problem !== null}
   <p class="state" role="alert">
-    {log.problem.message} <button type="button" class="button small" onclick={() => log.load()}>{words.blocks.retry}</button>
+    {log.problem.message}
+    <button type="button" class="button small" onclick={() => log.load()}>{words.blocks.retry}</button>
   </p>
 {:else if log.answer === null}
   <p class="state dim" aria-busy="true">{say.searching}</p>
@@ -57,22 +64,34 @@
   {#if items.length > 0}
     <table class="rows" class:turning={log.turning} aria-label={say.caption}>
       <thead>
-        <tr><th>{say.entry}</th><th>{say.time}</th><th>{say.happened}</th><th>{say.by}</th><th><span class="unseen">{say.actions}</span></th></tr>
+        <tr>
+          <th>{say.entry}</th><th>{say.time}</th><th>{say.happened}</th><th>{say.by}</th><th>
+            <span class="unseen">{say.actions}</span>
+          </th>
+        </tr>
       </thead>
       <tbody>
         {#each items as entry (entry.index)}
-          <EntryRow {entry} events={matching(entry, group)} open={route.params.get('open') === String(entry.index)} />
+          <EntryRow
+            {entry}
+            events={matching(entry, group)}
+            open={route.params.get('open') === String(entry.index)}
+          />
         {/each}
       </tbody>
     </table>
   {:else if next === null}
-    <p class="state">{#if filtered}{words.blocks.nothing} <a href={cleared}>{words.blocks.clear}</a>{:else}{say.none}{/if}</p>
+    <p class="state">
+      {#if filtered}{words.blocks.nothing} <a href={cleared}>{words.blocks.clear}</a>{:else}{say.none}{/if}
+    </p>
   {:else}
     <p class="state">{say.partial}</p>
   {/if}
   <nav aria-label={words.blocks.pages}>
     {#if log.last !== null}<a class="button small" href={route.with({ open: null })}>{say.newest}</a>{/if}
-    {#if next !== null}<a class="button small" href={route.with({ page: next, open: null })}>{items.length === 0 ? say.further : say.older}</a>
+    {#if next !== null}<a class="button small" href={route.with({ page: next, open: null })}>
+        {items.length === 0 ? say.further : say.older}
+      </a>
     {:else if items.length > 0 && !filtered}<span class="dim">{say.start}</span>{/if}
   </nav>
 {/if}

@@ -25,10 +25,13 @@
   ];
 
   /** Nothing is known of the time before the first entry. */
-  const oldest = new Resource<{ items: Entry[] }>(() => '/log', { params: () => ({ sort: 'index', per: 1 }) });
+  const oldest = new Resource<{ items: Entry[] }>(() => '/log', {
+    params: () => ({ sort: 'index', per: 1 }),
+  });
   $effect(() => oldest.follow());
   const begin = $derived(oldest.value?.items[0]?.at ?? null);
-  const tooEarly = (time: number) => (begin !== null && time < Date.parse(begin) ? say.begins(shortTime(begin, clock.now)) : null);
+  const tooEarly = (time: number) =>
+    begin !== null && time < Date.parse(begin) ? say.begins(shortTime(begin, clock.now)) : null;
 
   let chosen = $state('');
   const at = $derived(chosen === '' ? null : new Date(chosen).toISOString());
@@ -48,11 +51,19 @@
     {:else}<button type="button" class="button small" aria-disabled="true" title={early}>{text}</button>{/if}
   {/each}
   <form onsubmit={open}>
-    <label><span class="dim">{say.moment}</span><input class="field" type="datetime-local" bind:value={chosen} /></label>
+    <label>
+      <span class="dim">{say.moment}</span><input class="field" type="datetime-local" bind:value={chosen} />
+    </label>
     {#if refused !== null}<span class="dim">{refused}</span>
     {:else if at !== null}
       <button type="submit" class="button small main">{say.openConsole}</button>
-      <button type="button" class="button small" onclick={() => route.filter({ range: null, since: null, until: at })}>{say.openLog}</button>
+      <button
+        type="button"
+        class="button small"
+        onclick={() => route.filter({ range: null, since: null, until: at })}
+      >
+        {say.openLog}
+      </button>
     {/if}
   </form>
 </section>

@@ -10,4 +10,6 @@
   const parts = $derived(around(event, tell(event, hostName)));
 </script>
 
-<bdi>{visible(parts.before)}</bdi>{#if parts.subject !== null}<Address address={parts.subject} /><bdi>{visible(parts.after)}</bdi>{/if}
+<bdi>{visible(parts.before)}</bdi>{#if parts.subject !== null}<Address address={parts.subject} /><bdi>
+    {visible(parts.after)}
+  </bdi>{/if}

@@ -13,30 +13,122 @@ export type EntryEvent = Entry['events'][number];
 export const KINDS = {
   attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'StandingSeen', 'AttackRolledUp'],
   blocks: ['AddressBlocked', 'AddressReleased', 'PartitionUnblocked', 'UnblockEnded'],
-  lists: ['AddressDenied', 'AddressAllowed', 'AddressDelisted', 'StandingRemoved', 'FeedSubscribed', 'FeedUnsubscribed', 'FeedRefreshed', 'FeedFailed', 'PartitionListed', 'PartitionDelisted'],
-  settings: ['SettingsChanged', 'GeoDatabaseChosen', 'HostSwitched', 'HostModeSet', 'EndpointNamed', 'EndpointUnnamed', 'PartitionCountriesSet'],
+  lists: [
+    'AddressDenied',
+    'AddressAllowed',
+    'AddressDelisted',
+    'StandingRemoved',
+    'FeedSubscribed',
+    'FeedUnsubscribed',
+    'FeedRefreshed',
+    'FeedFailed',
+    'PartitionListed',
+    'PartitionDelisted',
+  ],
+  settings: [
+    'SettingsChanged',
+    'GeoDatabaseChosen',
+    'HostSwitched',
+    'HostModeSet',
+    'EndpointNamed',
+    'EndpointUnnamed',
+    'PartitionCountriesSet',
+  ],
   hosts: [
-    'HostEnrolled', 'HostActive', 'HostInactive', 'HostRemoved', 'HostKeyAnnounced', 'HostVersionsReported', 'SpoolDropped', 'ProtectionTested',
-    'JoinTokenIssued', 'JoinTokenRevoked', 'AuthorityAdded', 'AuthorityRetired', 'ClusterForced', 'TailLossAccepted',
-    'LicenseApplied', 'LicenseRemoved',
+    'HostEnrolled',
+    'HostActive',
+    'HostInactive',
+    'HostRemoved',
+    'HostKeyAnnounced',
+    'HostVersionsReported',
+    'SpoolDropped',
+    'ProtectionTested',
+    'JoinTokenIssued',
+    'JoinTokenRevoked',
+    'AuthorityAdded',
+    'AuthorityRetired',
+    'ClusterForced',
+    'TailLossAccepted',
+    'LicenseApplied',
+    'LicenseRemoved',
   ],
   servers: [
-    'HostSurveyed', 'NetworkDefined', 'NetworkRemoved', 'VpsAdded', 'VpsChanged', 'VpsPowerSet', 'VpsObserved', 'VpsMoved', 'VpsRemoved',
-    'JobStarted', 'JobStepDone', 'JobStepFailed', 'JobHandedOver', 'JobEnded', 'LeftoversNoted', 'LeftoverRemoved', 'PointKept',
-    'DatasetDefined', 'DatasetRemoved', 'ScheduleDefined', 'ScheduleRemoved', 'RunClaimed', 'LinkJudged',
-    'JobPlanned', 'BridgeObserved', 'NetworkClassified', 'PointLost', 'PointMeasured', 'PointChecked', 'SlotsReset',
-    'VpsEntered', 'GuestSetupSealed', 'NetworkServicesSet', 'ImageDefined', 'ImageUnpacked', 'ImageRemoved',
-    'QuotasSet', 'CapacityMeasured', 'PoolJudged', 'OverbookingSet', 'NetworkPolicySet', 'PacketsFiltered', 'SnapshotRemoved',
-    'SipAnswered', 'FailoverSet', 'LeaseTermsSet', 'LeasesWaived', 'JobDeadlineSet', 'DrainSet',
-    'RepositoryDefined', 'StateBackedUp', 'StateRestored', 'VpsAdopted',
-    'SiteDefined', 'SiteRemoved', 'SiteJudged', 'SitePointExpected', 'SitePointReceived', 'SiteAllowlistSet', 'WhereaboutsSet',
-    'NetworkOffered', 'UsageRecorded',
+    'HostSurveyed',
+    'NetworkDefined',
+    'NetworkRemoved',
+    'VpsAdded',
+    'VpsChanged',
+    'VpsPowerSet',
+    'VpsObserved',
+    'VpsMoved',
+    'VpsRemoved',
+    'JobStarted',
+    'JobStepDone',
+    'JobStepFailed',
+    'JobHandedOver',
+    'JobEnded',
+    'LeftoversNoted',
+    'LeftoverRemoved',
+    'PointKept',
+    'DatasetDefined',
+    'DatasetRemoved',
+    'ScheduleDefined',
+    'ScheduleRemoved',
+    'RunClaimed',
+    'LinkJudged',
+    'JobPlanned',
+    'BridgeObserved',
+    'NetworkClassified',
+    'PointLost',
+    'PointMeasured',
+    'PointChecked',
+    'SlotsReset',
+    'VpsEntered',
+    'GuestSetupSealed',
+    'NetworkServicesSet',
+    'ImageDefined',
+    'ImageUnpacked',
+    'ImageRemoved',
+    'QuotasSet',
+    'CapacityMeasured',
+    'PoolJudged',
+    'OverbookingSet',
+    'NetworkPolicySet',
+    'PacketsFiltered',
+    'SnapshotRemoved',
+    'SipAnswered',
+    'FailoverSet',
+    'LeaseTermsSet',
+    'LeasesWaived',
+    'JobDeadlineSet',
+    'DrainSet',
+    'RepositoryDefined',
+    'StateBackedUp',
+    'StateRestored',
+    'VpsAdopted',
+    'SiteDefined',
+    'SiteRemoved',
+    'SiteJudged',
+    'SitePointExpected',
+    'SitePointReceived',
+    'SiteAllowlistSet',
+    'WhereaboutsSet',
+    'NetworkOffered',
+    'UsageRecorded',
   ],
   alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [
-    'MailServerSet', 'NotificationsSet', 'MailChosen', 'LoginMailOrdered',
-    'MessagesQueued', 'MessageClaimed', 'MessageSent', 'MessageFailed', 'MessageDeferred', 'MessagesRetried',
+    'MailServerSet',
+    'NotificationsSet',
+    'MailChosen',
+    'LoginMailOrdered',
+    'MessagesQueued',
+    'MessageClaimed',
+    'MessageSent',
+    'MessageFailed',
+    'MessageDeferred',
+    'MessagesRetried',
   ],
   log: ['ChapterCut', 'ChapterSealed', 'SealWitnessed', 'RetentionCut', 'LevelRaised', 'LogRanAhead'],
 } as const satisfies Record<string, readonly string[]>;
@@ -58,7 +150,11 @@ export function matching(entry: Entry, group: Group | null): EntryEvent[] {
 export function isSource(text: string): boolean {
   const [address = '', length, ...rest] = text.split('/');
   const most = address.includes(':') ? 128 : 32;
-  return rest.length === 0 && isAddress(address) && (length === undefined || (/^\d{1,3}$/.test(length) && Number(length) <= most));
+  return (
+    rest.length === 0 &&
+    isAddress(address) &&
+    (length === undefined || (/^\d{1,3}$/.test(length) && Number(length) <= most))
+  );
 }
 
 export function field(event: EntryEvent, name: string): string | null {
@@ -77,31 +173,47 @@ export function tell(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
   const of = (name: string) => [event.fields.find((one) => one.name === name)?.value ?? ''].flat().join(', ');
   if (event.fields.length === 0) return words.events.erased;
-  return words.events.sentences[event.kind]?.({ of, host, rule }) ?? forPage(event.sentence, Date.parse(event.observed_at));
+  return (
+    words.events.sentences[event.kind]?.({ of, host, rule }) ??
+    forPage(event.sentence, Date.parse(event.observed_at))
+  );
 }
 
 /** The sentence around its subject, which is shown as a link; without one it is all `before`. */
-export function around(event: EntryEvent, sentence = event.sentence): { before: string; subject: string | null; after: string } {
+export function around(
+  event: EntryEvent,
+  sentence = event.sentence,
+): { before: string; subject: string | null; after: string } {
   const about = subject(event);
   const at = about === null ? -1 : sentence.indexOf(about);
   const end = at + (about?.length ?? 0);
   // `203.0.113.0` is also the beginning of `203.0.113.0/24`.
-  if (at < 0 || /^[\w/]|^:\S/.test(sentence.slice(end))) return { before: sentence, subject: null, after: '' };
+  if (at < 0 || /^[\w/]|^:\S/.test(sentence.slice(end)))
+    return { before: sentence, subject: null, after: '' };
   return { before: sentence.slice(0, at), subject: about, after: sentence.slice(end) };
 }
 
 /** A whole sentence: only its single words are cut. */
-export const whole = (sentence: string) => sentence.split(/(?<=\s)/).map(visible).join('');
+export const whole = (sentence: string) =>
+  sentence
+    .split(/(?<=\s)/)
+    .map(visible)
+    .join('');
 
 /** The administrator behind an entry; null if the system did it by itself. */
 export function author(entry: Entry): string | null {
-  const names = entry.events.map((event) => field(event, 'by')).filter((name) => name !== null && name !== 'system');
+  const names = entry.events
+    .map((event) => field(event, 'by'))
+    .filter((name) => name !== null && name !== 'system');
   return names[0] ?? null;
 }
 
 /** An entry for a ticket or a message. */
 export function asText(entry: Entry): string {
   const host = entry.host.name === '' ? entry.host.id : entry.host.name;
-  const lines = entry.events.flatMap((event) => [event.sentence, ...event.fields.map(({ name, value }) => `  ${name}: ${[value].flat().join(', ')}`)]);
+  const lines = entry.events.flatMap((event) => [
+    event.sentence,
+    ...event.fields.map(({ name, value }) => `  ${name}: ${[value].flat().join(', ')}`),
+  ]);
   return [`${entry.index}  ${entry.at}  ${host}`, ...lines].join('\n');
 }

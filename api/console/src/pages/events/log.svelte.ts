@@ -30,7 +30,11 @@ export class LogPage {
 
   /** What the page shows, as one text: it changes only with the filters, not with an opened row. */
   get view(): string {
-    return JSON.stringify(['kind', 'source', 'host', 'range', 'since', 'until', 'page', 'at'].map((name) => route.params.get(name)));
+    return JSON.stringify(
+      ['kind', 'source', 'host', 'range', 'since', 'until', 'page', 'at'].map((name) =>
+        route.params.get(name),
+      ),
+    );
   }
 
   /** The last entry of the page, if it is not the newest. `page` because every change of a filter removes it. */
@@ -72,11 +76,19 @@ export class LogPage {
   async #read(signal: AbortSignal): Promise<Answer> {
     const filters = this.#filters();
     const { since, until } = between(route.params, clock.read());
-    const first = await api.get<Answer>('/log', { ...filters, since, until: this.last ?? until, per: ROWS }, signal);
+    const first = await api.get<Answer>(
+      '/log',
+      { ...filters, since, until: this.last ?? until, per: ROWS },
+      signal,
+    );
     const items = [...first.items];
     let { next } = first;
     for (let pages = 1; pages < MOST_PAGES && next !== null && items.length < ROWS; pages += 1) {
-      const more = await api.get<Answer>('/log', { ...filters, since, until: next, per: ROWS - items.length }, signal);
+      const more = await api.get<Answer>(
+        '/log',
+        { ...filters, since, until: next, per: ROWS - items.length },
+        signal,
+      );
       items.push(...more.items);
       next = more.next;
     }
@@ -86,15 +98,30 @@ export class LogPage {
   #filters(): Record<string, string | null> {
     const group = readGroup(route.params.get('kind'));
     const source = route.params.get('source') ?? '';
-    return { kind: group === null ? null : KINDS[group].join(','), source: isSource(source) ? source : null, host: route.params.get('host') };
+    return {
+      kind: group === null ? null : KINDS[group].join(','),
+      source: isSource(source) ? source : null,
+      host: route.params.get('host'),
+    };
   }
 
   /** Counts the new entries that the filters let through, while the newest page is shown. */
   async #count(): Promise<void> {
     const known = this.answer?.as_of;
-    if (known === undefined || live.paused || live.index <= known || this.last !== null || route.params.has('until')) return;
+    if (
+      known === undefined ||
+      live.paused ||
+      live.index <= known ||
+      this.last !== null ||
+      route.params.has('until')
+    )
+      return;
     try {
-      const { items } = await api.get<Answer>('/log', { ...this.#filters(), since: known + 1, per: MOST_FRESH });
+      const { items } = await api.get<Answer>('/log', {
+        ...this.#filters(),
+        since: known + 1,
+        per: MOST_FRESH,
+      });
       if (this.answer?.as_of === known) this.fresh = items.length;
     } catch (problem) {
       // The stream shows that the host does not answer.

@@ -10,7 +10,11 @@
   import { deadlineOf, DEFAULT_DEADLINE } from '../compute/spans';
   import { done } from '../compute/writes';
 
-  const { host, verb, onclose }: { host: Vps['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
+  const {
+    host,
+    verb,
+    onclose,
+  }: { host: Vps['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
 
   const say = words.failover;
   const shared = words.compute;
@@ -19,14 +23,35 @@
 
   async function send(): Promise<void> {
     const isBack = verb === 'undrain';
-    if ((await sending.run(() => api.write('POST', `/hosts/${host.id}/${isBack ? 'undrain' : 'drain'}`, { deadline_seconds: deadlineOf(deadline) }))) === null) return;
+    if (
+      (await sending.run(() =>
+        api.write('POST', `/hosts/${host.id}/${isBack ? 'undrain' : 'drain'}`, {
+          deadline_seconds: deadlineOf(deadline),
+        }),
+      )) === null
+    )
+      return;
     done(host.id, (isBack ? say.undrains : say.drains)(host.name));
     onclose();
     await hosts.load();
   }
 </script>
 
-<DialogForm title={shared.named(say[verb === 'undrain' ? verb : 'drain'], host.name)} submit={say[verb]} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(say[verb === 'undrain' ? verb : 'drain'], host.name)}
+  submit={say[verb]}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{say[`${verb}More`]}</p>
-  <Field name="deadline_seconds" autocapitalize="off" label={shared.deadline} hint={shared.deadlineHint} {sending} bind:value={deadline} />
+  <Field
+    name="deadline_seconds"
+    autocapitalize="off"
+    label={shared.deadline}
+    hint={shared.deadlineHint}
+    {sending}
+    bind:value={deadline}
+  />
 </DialogForm>

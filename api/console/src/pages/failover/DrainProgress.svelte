@@ -21,7 +21,11 @@
       <a href="/vps/{vps}">{name}</a>
       <div>
         <span data-state={state}>{say.states[state]}</span>
-        <span class="dim">{[state === 'waiting_for_calls' && `(${say.calls(calls)})`, to !== null && `→\u00a0${to}`].filter(Boolean).join(' ')}</span>
+        <span class="dim">
+          {[state === 'waiting_for_calls' && `(${say.calls(calls)})`, to !== null && `→\u00a0${to}`]
+            .filter(Boolean)
+            .join(' ')}
+        </span>
         {#if overdue}<div class="dim small">{words.compute.overdue}</div>{/if}
         {#if problem !== null}<div class="dim small"><Reason {...reasonOf({ detail: problem })} /></div>{/if}
       </div>

@@ -28,7 +28,10 @@
 
   let asked = $state<Offer | null>(null);
   const onclose = () => (asked = null);
-  const isDown = $derived(!isHeard(host) || (alerts.value ?? []).some(({ kind, subject }) => kind === 'engines-down' && subject.id === host.id));
+  const isDown = $derived(
+    !isHeard(host) ||
+      (alerts.value ?? []).some(({ kind, subject }) => kind === 'engines-down' && subject.id === host.id),
+  );
 </script>
 
 {#if own.problem !== null}<Loading of={own} />{/if}
@@ -46,10 +49,19 @@
         {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
       {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
-      {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>{say.stopped(shortTime(lease.long_lease_until, clock.now))}</p>{/if}
-      {#if drain.length > 0 && (draining || drain.some(({ state }) => state !== 'done'))}<DrainProgress {drain} label={say.progress[draining ? 'drain' : 'undrain']} />{/if}
+      {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>
+          {say.stopped(shortTime(lease.long_lease_until, clock.now))}
+        </p>{/if}
+      {#if drain.length > 0 && (draining || drain.some(({ state }) => state !== 'done'))}<DrainProgress
+          {drain}
+          label={say.progress[draining ? 'drain' : 'undrain']}
+        />{/if}
       {#if may('vps.takeover') && offered.length > 0}
-        <div class="buttons">{#each offered as offer (offer)}<Act kind="small" onclick={() => (asked = offer)}>{say[offer]}</Act>{/each}</div>
+        <div class="buttons">
+          {#each offered as offer (offer)}<Act kind="small" onclick={() => (asked = offer)}>
+              {say[offer]}
+            </Act>{/each}
+        </div>
       {/if}
     </section>
   {/if}

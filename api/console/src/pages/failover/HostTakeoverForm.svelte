@@ -19,18 +19,30 @@
   const all = new Polled<Vps[]>(() => '/vps', { fetch: getAll });
   $effect(() => all.follow());
 
-  const servers = $derived((all.value ?? []).filter((vps) => vps.host.id === host.id).toSorted((a, b) => b.priority - a.priority));
+  const servers = $derived(
+    (all.value ?? []).filter((vps) => vps.host.id === host.id).toSorted((a, b) => b.priority - a.priority),
+  );
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
   const able = $derived(on.filter(({ recovery }) => recovery?.host));
   let wish = $state(newWish());
 
   async function request(): Promise<HostTasks> {
     if (wish.typed.trim() !== host.name) refuse('typed', words.ask.type(host.name));
-    return api.write<HostTasks>('POST', `/hosts/${host.id}/takeover`, { force: wish.isOff, reason: wish.reason.trim() });
+    return api.write<HostTasks>('POST', `/hosts/${host.id}/takeover`, {
+      force: wish.isOff,
+      reason: wish.reason.trim(),
+    });
   }
 </script>
 
-<WholeHostForm title={say.takeOverAllOf(host.name)} submit={say.takeOver} refused={able.length === 0 ? say.noneLeft : null} {sending} {request} {onclose}>
+<WholeHostForm
+  title={say.takeOverAllOf(host.name)}
+  submit={say.takeOver}
+  refused={able.length === 0 ? say.noneLeft : null}
+  {sending}
+  {request}
+  {onclose}
+>
   <Loading of={all} />
   {#if able.length > 0}
     <Targets servers={on} off={servers.filter((vps) => !on.includes(vps))} />

@@ -14,15 +14,26 @@
   import Wait from './Wait.svelte';
 
   /** `word`: what the user types to confirm. */
-  let { servers, word, sending, wish = $bindable() }: { servers: readonly Vps[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
+  let {
+    servers,
+    word,
+    sending,
+    wish = $bindable(),
+  }: { servers: readonly Vps[]; word: string; sending: Sending; wish: ReturnType<typeof newWish> } = $props();
 
   const say = words.failover;
   const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);
 </script>
 
-{#each sources as host (host.id)}<Wait {host} servers={servers.filter((vps) => vps.host.id === host.id)} />{/each}
+{#each sources as host (host.id)}<Wait
+    {host}
+    servers={servers.filter((vps) => vps.host.id === host.id)}
+  />{/each}
 <p class="dim">{say.macKept}</p>
 <Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={wish.reason} />
-{#if may('vps.takeover.force') && sources.length === 1}<Check label={say.sourceIsOff(sources[0]?.name ?? '')} bind:checked={wish.isOff} />{/if}
+{#if may('vps.takeover.force') && sources.length === 1}<Check
+    label={say.sourceIsOff(sources[0]?.name ?? '')}
+    bind:checked={wish.isOff}
+  />{/if}
 {#if wish.isOff}<Remark tone="bad">{say.sourceIsOffMore}</Remark>{/if}
 <Field name="typed" autocapitalize="off" label={words.ask.type(word)} {sending} bind:value={wish.typed} />

@@ -14,7 +14,11 @@
   import Targets from './Targets.svelte';
 
   /** Without a `point`, each server goes on from its newest. */
-  const { servers, point, onclose }: { servers: readonly Vps[]; point: Point | undefined; onclose: () => void } = $props();
+  const {
+    servers,
+    point,
+    onclose,
+  }: { servers: readonly Vps[]; point: Point | undefined; onclose: () => void } = $props();
 
   const say = words.failover;
   const sending = new Sending();
@@ -31,7 +35,12 @@
 
   function takeOver(vps: Vps): Promise<Started> {
     const to = (point ?? vps.recovery)?.host?.id;
-    return api.write<Started>('POST', `/vps/${vps.id}/takeover`, { to, point: point?.id, source_is_off: wish.isOff, reason: wish.reason.trim() });
+    return api.write<Started>('POST', `/vps/${vps.id}/takeover`, {
+      to,
+      point: point?.id,
+      source_is_off: wish.isOff,
+      reason: wish.reason.trim(),
+    });
   }
 
   async function request(): Promise<void> {
@@ -48,7 +57,16 @@
   }
 </script>
 
-<DialogForm title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.vps.several.takeOver(left.length)} submit={say.takeOver} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  {#if only !== undefined}<p>{say.takeOverMore(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets servers={left} />{/if}
+<DialogForm
+  title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.vps.several.takeOver(left.length)}
+  submit={say.takeOver}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  {#if only !== undefined}<p>{say.takeOverMore(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets
+      servers={left}
+    />{/if}
   <TakeoverFields servers={left} {word} {sending} bind:wish />
 </DialogForm>

@@ -16,7 +16,10 @@
   {#each servers as { id, name, recovery } (id)}
     <li>
       <strong>{name}</strong>
-      {#if recovery?.host && recovery.taken_at}{say.goesOn(recovery.host.name, shortTime(recovery.taken_at, clock.now))}{:else}<span>{say.noPoint}</span>{/if}
+      {#if recovery?.host && recovery.taken_at}{say.goesOn(
+          recovery.host.name,
+          shortTime(recovery.taken_at, clock.now),
+        )}{:else}<span>{say.noPoint}</span>{/if}
     </li>
   {/each}
   {#each off as { id, name } (id)}<li class="dim"><strong>{name}</strong> {say.switchedOff}</li>{/each}

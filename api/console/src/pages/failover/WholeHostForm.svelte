@@ -28,19 +28,33 @@
   async function send(): Promise<void> {
     const started = await sending.run(request);
     if (started === null) return;
-    if (started.tasks.length > 0 || started.skipped.length === 0) done(title, `${title}: ${say.begun(started.tasks.length)}`);
+    if (started.tasks.length > 0 || started.skipped.length === 0)
+      done(title, `${title}: ${say.begun(started.tasks.length)}`);
     if (started.skipped.length === 0) onclose();
     else answer = started;
   }
 </script>
 
 {#if answer === null}
-  <DialogForm {title} {submit} {refused} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>{@render children()}</DialogForm>
+  <DialogForm
+    {title}
+    {submit}
+    {refused}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={send}
+    {onclose}
+  >
+    {@render children()}
+  </DialogForm>
 {:else}
   <Dialog {title} {onclose}>
     <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
     <ul>
-      {#each answer.skipped as { vps, name, code, detail } (vps)}<li><a href="/vps/{vps}"><strong>{name}</strong></a> <Reason {...reasonOf({ code, detail })} /></li>{/each}
+      {#each answer.skipped as { vps, name, code, detail } (vps)}<li>
+          <a href="/vps/{vps}"><strong>{name}</strong></a>
+          <Reason {...reasonOf({ code, detail })} />
+        </li>{/each}
     </ul>
     <div><button type="button" class="button main" onclick={onclose}>{say.close}</button></div>
   </Dialog>

@@ -4,7 +4,8 @@ import type { HostServers } from '../compute/dto';
 
 export type Offer = 'takeOverAll' | 'failBackAll' | 'drain' | 'drainAgain' | 'undrain';
 
-export const isDrainAtWork = ({ drain }: HostServers): boolean => drain.some(({ state }) => state === 'queued' || state === 'moving' || state === 'waiting_for_calls');
+export const isDrainAtWork = ({ drain }: HostServers): boolean =>
+  drain.some(({ state }) => state === 'queued' || state === 'moving' || state === 'waiting_for_calls');
 
 /** `isDown`: the host or its engine service does not answer. A host that runs no servers gets no offer. */
 export function offers(host: HostServers, isDown: boolean): Offer[] {

@@ -5,7 +5,12 @@ import { waitOf } from './wait';
 
 const lost = sampleServer({ state: 'unknown', grace_seconds: 60 });
 const wait = (change: Partial<HostServers['lease']>, vps: Vps = lost) =>
-  waitOf('host1', [vps], { seconds: 15, unplugs: true, state: 'running', long_lease_until: null, ...change }, NOW).text;
+  waitOf(
+    'host1',
+    [vps],
+    { seconds: 15, unplugs: true, state: 'running', long_lease_until: null, ...change },
+    NOW,
+  ).text;
 
 test('a takeover waits for the lease, and for the stop only if the host cannot unplug', () => {
   expect(wait({})).toContain('at most about 17 s');
@@ -13,8 +18,12 @@ test('a takeover waits for the lease, and for the stop only if the host cannot u
 });
 
 test('a long lease counts until its end, also while the server still shows as running', () => {
-  expect(wait({ state: 'stopped', long_lease_until: '2026-01-02T03:58:00Z' }, sampleServer())).toContain('in 58 min');
-  expect(wait({ state: 'stopped', long_lease_until: '2026-01-02T02:58:00Z' })).toContain('at most about 17 s');
+  expect(wait({ state: 'stopped', long_lease_until: '2026-01-02T03:58:00Z' }, sampleServer())).toContain(
+    'in 58 min',
+  );
+  expect(wait({ state: 'stopped', long_lease_until: '2026-01-02T02:58:00Z' })).toContain(
+    'at most about 17 s',
+  );
 });
 
 test('a host that answers or has shut down is not waited for', () => {
@@ -24,6 +33,10 @@ test('a host that answers or has shut down is not waited for', () => {
 
 test('without a lease the takeover must be forced, and unknown terms give no figure', () => {
   const failover = { state: 'held', reason: 'no_lease', detail: '', not_before: null } as const;
-  expect([wait({ seconds: 0 }), wait({}, { ...lost, failover })]).toEqual(Array(2).fill(expect.stringContaining('force the takeover')));
-  expect(waitOf('host1', [lost], null, NOW).text).toBe('If host1 does not answer, the takeover waits until its lease has ended.');
+  expect([wait({ seconds: 0 }), wait({}, { ...lost, failover })]).toEqual(
+    Array(2).fill(expect.stringContaining('force the takeover')),
+  );
+  expect(waitOf('host1', [lost], null, NOW).text).toBe(
+    'If host1 does not answer, the takeover waits until its lease has ended.',
+  );
 });

@@ -16,16 +16,29 @@ export interface Wait {
 }
 
 /** `servers` are of one host. `lease` is null if that host's terms are unknown. */
-export function waitOf(host: string, servers: readonly Vps[], lease: HostServers['lease'] | null, now: number): Wait {
+export function waitOf(
+  host: string,
+  servers: readonly Vps[],
+  lease: HostServers['lease'] | null,
+  now: number,
+): Wait {
   const say = words.failover.waits;
   const plain = (text: string) => ({ text, isWarning: false });
   const until = lease?.long_lease_until ?? null;
-  if (lease?.state !== 'stopped' && lease?.state !== 'shut_down' && servers.every(({ state }) => state !== 'unknown')) return plain(say.answers(host));
-  if (lease?.seconds === 0 || servers.some(({ failover }) => failover?.reason === 'no_lease')) return { text: say.none(host), isWarning: true };
+  if (
+    lease?.state !== 'stopped' &&
+    lease?.state !== 'shut_down' &&
+    servers.every(({ state }) => state !== 'unknown')
+  )
+    return plain(say.answers(host));
+  if (lease?.seconds === 0 || servers.some(({ failover }) => failover?.reason === 'no_lease'))
+    return { text: say.none(host), isWarning: true };
   if (lease === null) return plain(say.unknown(host));
   if (lease.state === 'shut_down') return plain(say.shutDown(host));
-  if (until !== null && now < instant(until)) return { text: say.long(host, shortTime(until, now), duration(instant(until) - now)), isWarning: true };
-  if (lease.unplugs) return plain(say.unplugs(host, duration((lease.seconds + UNPLUG_MARGIN_SECONDS) * 1000)));
+  if (until !== null && now < instant(until))
+    return { text: say.long(host, shortTime(until, now), duration(instant(until) - now)), isWarning: true };
+  if (lease.unplugs)
+    return plain(say.unplugs(host, duration((lease.seconds + UNPLUG_MARGIN_SECONDS) * 1000)));
   const grace = Math.max(0, ...servers.map((vps) => vps.grace_seconds));
   return plain(say.stops(host, duration((lease.seconds + grace + STOP_MARGIN_SECONDS) * 1000)));
 }

@@ -5,7 +5,11 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import { MODES, type Subscription, type Subscriptions } from './subscriptions';
 
-  const { feeds, before, onclose }: { feeds: Subscriptions; before: Subscription | null; onclose: () => void } = $props();
+  const {
+    feeds,
+    before,
+    onclose,
+  }: { feeds: Subscriptions; before: Subscription | null; onclose: () => void } = $props();
 
   const NAME = /^[a-z0-9-]{1,32}$/;
   const NEW: Subscription = { name: '', url: '', lasts_seconds: 86_400, mode: 'enforce' };
@@ -16,7 +20,9 @@
 
   /** The usual times, and the one that the feed has. */
   const lengths = Object.entries({ [wish.lasts_seconds]: text.seconds(wish.lasts_seconds), ...text.lengths });
-  const wrong = $derived(!NAME.test(wish.name.trim()) ? text.nameWrong : wish.url.trim() === '' ? text.urlWrong : null);
+  const wrong = $derived(
+    !NAME.test(wish.name.trim()) ? text.nameWrong : wish.url.trim() === '' ? text.urlWrong : null,
+  );
 
   async function submit(): Promise<void> {
     busy = true;
@@ -26,17 +32,41 @@
   }
 </script>
 
-<DialogForm title={before === null ? text.title : words.feeds.changeNamed(before.name)} submit={before === null ? words.feeds.subscribe : text.save} refused={wrong} {busy} onsubmit={submit} {onclose}>
+<DialogForm
+  title={before === null ? text.title : words.feeds.changeNamed(before.name)}
+  submit={before === null ? words.feeds.subscribe : text.save}
+  refused={wrong}
+  {busy}
+  onsubmit={submit}
+  {onclose}
+>
   {#if before === null}
     <div>
       <label for="{id}-name">{text.name}</label>
-      <input id="{id}-name" class="field" autocomplete="off" autocapitalize="off" spellcheck="false" maxlength="32" aria-describedby="{id}-name-hint" bind:value={wish.name} />
+      <input
+        id="{id}-name"
+        class="field"
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck="false"
+        maxlength="32"
+        aria-describedby="{id}-name-hint"
+        bind:value={wish.name}
+      />
       <p id="{id}-name-hint" class="dim small">{text.nameHint}</p>
     </div>
   {/if}
   <div>
     <label for="{id}-url">{text.url}</label>
-    <input id="{id}-url" class="field" type="url" autocomplete="off" maxlength="255" aria-describedby="{id}-url-hint" bind:value={wish.url} />
+    <input
+      id="{id}-url"
+      class="field"
+      type="url"
+      autocomplete="off"
+      maxlength="255"
+      aria-describedby="{id}-url-hint"
+      bind:value={wish.url}
+    />
     <p id="{id}-url-hint" class="dim small">{text.urlHint}</p>
   </div>
   <div>

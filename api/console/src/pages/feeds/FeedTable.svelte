@@ -29,26 +29,73 @@
     {#each feeds.value?.items ?? [] as feed (feed.name)}
       {@const { name, file, failure } = feed}
       <tr>
-        <th scope="row" class="first feed"><strong>{name}</strong><span class="mono dim url">{feed.url}</span></th>
+        <th scope="row" class="first feed">
+          <strong>{name}</strong><span class="mono dim url">{feed.url}</span>
+        </th>
         <td>
-          <select class="field" aria-label={text.modeOf(name)} title={refused ?? text.modeTitles[feed.mode]} disabled={refused !== null || !may('settings.edit')} value={feed.mode} onchange={({ currentTarget }) => feeds.subscribe({ ...feed, mode: currentTarget.value as Mode }, feed)}>
+          <select
+            class="field"
+            aria-label={text.modeOf(name)}
+            title={refused ?? text.modeTitles[feed.mode]}
+            disabled={refused !== null || !may('settings.edit')}
+            value={feed.mode}
+            onchange={({ currentTarget }) =>
+              feeds.subscribe({ ...feed, mode: currentTarget.value as Mode }, feed)}
+          >
             {#each MODES as mode (mode)}<option value={mode}>{text.modes[mode]}</option>{/each}
           </select>
         </td>
         <td class="wide">
           {#if file === null}<span class="dim">{text.noFile}</span>
           {:else}
-            <span title={text.usedUntil(fullTime(file.until))}>{text.entries(file.entries)}, {text.fetched} <When at={file.at} /></span>
-            {#if file.left_out > 0}<span class="dim small line" title={text.leftOutTitle}>{text.leftOut(file.left_out)}</span>{/if}
+            <span title={text.usedUntil(fullTime(file.until))}>
+              {text.entries(file.entries)}, {text.fetched}
+              <When at={file.at} />
+            </span>
+            {#if file.left_out > 0}<span class="dim small line" title={text.leftOutTitle}>
+                {text.leftOut(file.left_out)}
+              </span>{/if}
             {#if !file.holds && feed.mode !== 'off'}<span class="bad line">{text.expired}</span>{/if}
           {/if}
-          {#if failure !== null}<span class="bad line">{text.failing} <time datetime={failure.since} title={fullTime(failure.since)}>{shortTime(failure.since, clock.now)}</time>: <span lang="en">{sentence(failure.reason)}</span></span>{/if}
+          {#if failure !== null}<span class="bad line">
+              {text.failing}
+              <time datetime={failure.since} title={fullTime(failure.since)}>
+                {shortTime(failure.since, clock.now)}
+              </time>: <span lang="en">{sentence(failure.reason)}</span>
+            </span>{/if}
         </td>
         <td class="act">
           {#if may('settings.edit')}
-            <button type="button" class="button small" aria-label={text.refreshNamed(name)} aria-disabled={refused !== null} title={refused ?? text.refreshTitle} onclick={() => refused === null && void feeds.refresh(name)}>{text.refresh}</button>
-            <button type="button" class="button small" aria-label={text.changeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && onchange(feed)}>{text.change}</button>
-            <button type="button" class="button small" aria-label={text.unsubscribeNamed(name)} aria-disabled={refused !== null} title={refused} onclick={() => refused === null && void feeds.unsubscribe(feed)}>{text.unsubscribe}</button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.refreshNamed(name)}
+              aria-disabled={refused !== null}
+              title={refused ?? text.refreshTitle}
+              onclick={() => refused === null && void feeds.refresh(name)}
+            >
+              {text.refresh}
+            </button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.changeNamed(name)}
+              aria-disabled={refused !== null}
+              title={refused}
+              onclick={() => refused === null && onchange(feed)}
+            >
+              {text.change}
+            </button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.unsubscribeNamed(name)}
+              aria-disabled={refused !== null}
+              title={refused}
+              onclick={() => refused === null && void feeds.unsubscribe(feed)}
+            >
+              {text.unsubscribe}
+            </button>
           {/if}
         </td>
       </tr>

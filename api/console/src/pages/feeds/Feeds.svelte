@@ -23,14 +23,24 @@
 
 <Head title={words.titles.feeds} about={all === null ? '' : text.results(all.length)}>
   {#if may('settings.edit')}
-    <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => (open = refused === null ? 'new' : null)}>
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={refused !== null}
+      title={refused}
+      onclick={() => (open = refused === null ? 'new' : null)}
+    >
       <Plus size={16} strokeWidth={1.75} />{text.subscribe}
     </button>
   {/if}
 </Head>
 
 {#if feeds.problem !== null}
-  <p class="state bad" role="alert">{words.blocks.failed} {feeds.problem.message} <button type="button" class="button small" onclick={() => feeds.load()}>{words.blocks.retry}</button></p>
+  <p class="state bad" role="alert">
+    {words.blocks.failed}
+    {feeds.problem.message}
+    <button type="button" class="button small" onclick={() => feeds.load()}>{words.blocks.retry}</button>
+  </p>
 {/if}
 {#if all !== null && all.length > 0}
   <FeedTable {feeds} onchange={(feed) => (open = feed)} />
@@ -42,7 +52,11 @@
 {/if}
 <Own />
 
-{#if open !== null}<FeedForm {feeds} before={open === 'new' ? null : open} onclose={() => (open = null)} />{/if}
+{#if open !== null}<FeedForm
+    {feeds}
+    before={open === 'new' ? null : open}
+    onclose={() => (open = null)}
+  />{/if}
 
 <style>
   .state {

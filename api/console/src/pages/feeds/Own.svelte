@@ -16,14 +16,18 @@
 
   async function count(): Promise<number | null> {
     const answer = await fetch(path).catch(() => null);
-    return answer?.ok ? (await answer.text()).split('\n').filter((line) => line !== '' && !line.startsWith('#')).length : null;
+    return answer?.ok
+      ? (await answer.text()).split('\n').filter((line) => line !== '' && !line.startsWith('#')).length
+      : null;
   }
 </script>
 
 <section>
   <div class="head">
     <h2>{text.title}</h2>
-    {#await count() then n}{#if n !== null}<a class="dim nowrap" href={path} target="_blank" rel="noreferrer">{text.now(n)}</a>{/if}{/await}
+    {#await count() then n}{#if n !== null}<a class="dim nowrap" href={path} target="_blank" rel="noreferrer">
+          {text.now(n)}
+        </a>{/if}{/await}
   </div>
   <p>{text.text}</p>
   <p class="place"><code>{address}</code></p>

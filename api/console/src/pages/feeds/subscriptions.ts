@@ -25,7 +25,9 @@ export class Subscriptions extends Resource<Page<Feed>> {
   /** Returns whether it worked; the user has read why not. `before` is what it replaces. */
   async subscribe(wish: Subscription, before: Subscription | null): Promise<boolean> {
     const { name, url, lasts_seconds, mode } = wish;
-    const done = await attempt(name, () => api.write<Written>('POST', '/feeds', { name, url, lasts_seconds, mode }));
+    const done = await attempt(name, () =>
+      api.write<Written>('POST', '/feeds', { name, url, lasts_seconds, mode }),
+    );
     // Also after a refusal: the list of modes shows what is in force.
     await this.load();
     if (done === null) return false;

@@ -23,7 +23,11 @@
     <p class="title">{words.firewall.changes(draft.changes.length)}</p>
     <ul>
       {#each draft.changes as change (change.text)}
-        <li><a href={route.with({ part: change.part === 'blocking' ? null : change.part, back: null })}>{change.text}</a></li>
+        <li>
+          <a href={route.with({ part: change.part === 'blocking' ? null : change.part, back: null })}>
+            {change.text}
+          </a>
+        </li>
       {/each}
     </ul>
     {#if draft.theirs.length > 0}
@@ -38,9 +42,21 @@
     <p class="refused" role="alert">{draft.refused ?? ''}</p>
   </div>
   <div class="buttons">
-    <a class="button" href={route.with({ part: 'preview' })} aria-current={route.params.get('part') === 'preview' ? 'page' : undefined}>{words.firewall.parts.preview}</a>
+    <a
+      class="button"
+      href={route.with({ part: 'preview' })}
+      aria-current={route.params.get('part') === 'preview' ? 'page' : undefined}
+    >
+      {words.firewall.parts.preview}
+    </a>
     <button type="button" class="button" onclick={() => draft.discard()}>{words.firewall.discard}</button>
-    <button type="button" class="button main" aria-disabled={refused !== null || draft.busy} title={refused} onclick={onsave}>
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={refused !== null || draft.busy}
+      title={refused}
+      onclick={onsave}
+    >
       {draft.busy ? words.firewall.saving : words.firewall.save}
     </button>
   </div>

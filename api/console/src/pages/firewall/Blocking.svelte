@@ -1,14 +1,23 @@
 <!-- What is blocked, for how long, and what a block closes. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { formatPorts, formatSpan, formatSpans, readNumber, readPorts, readSpans, readWebhook } from './fields';
+  import {
+    formatPorts,
+    formatSpan,
+    formatSpans,
+    readNumber,
+    readPorts,
+    readSpans,
+    readWebhook,
+  } from './fields';
   import { PRESETS, presetOf, type Preset, type Settings } from './settings';
   import Options from '../../components/Options.svelte';
   import Setting from './Setting.svelte';
   import TextSetting from './TextSetting.svelte';
   import UserAgents from './UserAgents.svelte';
 
-  const { settings, onchange }: { settings: Settings; onchange: (part: Partial<Settings>) => void } = $props();
+  const { settings, onchange }: { settings: Settings; onchange: (part: Partial<Settings>) => void } =
+    $props();
 
   const { fields, about, right, modes, scopes, presets } = words.firewall;
 
@@ -93,7 +102,10 @@
   />
 </Setting>
 
-<UserAgents agents={settings.blocked_user_agents} onchange={(blocked_user_agents) => onchange({ blocked_user_agents })} />
+<UserAgents
+  agents={settings.blocked_user_agents}
+  onchange={(blocked_user_agents) => onchange({ blocked_user_agents })}
+/>
 
 <TextSetting
   name={fields.quorum}

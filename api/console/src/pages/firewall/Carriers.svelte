@@ -47,7 +47,15 @@
       oninput={() => (wrong = null)}
       onkeydown={key}
     />
-    <button type="button" class="button" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={allow}>{words.addressMenu.allow}</button>
+    <button
+      type="button"
+      class="button"
+      aria-disabled={hosts.writesRefused !== null}
+      title={hosts.writesRefused}
+      onclick={allow}
+    >
+      {words.addressMenu.allow}
+    </button>
   </div>
   <p class="dim"><a href="/allow">{text.open}</a> {text.kept}</p>
 </Setting>

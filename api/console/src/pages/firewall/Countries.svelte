@@ -30,7 +30,11 @@
 </Setting>
 
 {#if geo.enabled}
-  <CountryPicker countries={geo.countries} policy={geo.policy} onchange={(countries) => onchange({ geo: { ...geo, countries } })} />
+  <CountryPicker
+    countries={geo.countries}
+    policy={geo.policy}
+    onchange={(countries) => onchange({ geo: { ...geo, countries } })}
+  />
 {/if}
 
 {#if may('sip.lists')}<Carriers />{/if}

@@ -19,16 +19,22 @@
   const SHOWN = 8;
   const id = $props.id();
 
-  const stats = new Resource<Page<{ country: string | null; attacks: number }>>(() => '/stats/countries', { params: () => ({ per: 200 }) });
+  const stats = new Resource<Page<{ country: string | null; attacks: number }>>(() => '/stats/countries', {
+    params: () => ({ per: 200 }),
+  });
   $effect(() => stats.follow());
 
   let text = $state('');
 
   const attacks = $derived(new Map((stats.value?.items ?? []).map((item) => [item.country, item.attacks])));
-  const busiest = $derived(COUNTRIES.toSorted((one, other) => (attacks.get(other.code) ?? 0) - (attacks.get(one.code) ?? 0)));
+  const busiest = $derived(
+    COUNTRIES.toSorted((one, other) => (attacks.get(other.code) ?? 0) - (attacks.get(one.code) ?? 0)),
+  );
   const found = $derived(text.trim() === '' ? busiest : findCountries(text));
   const shown = $derived(found.slice(0, SHOWN));
-  const wrong = $derived(policy === 'allow' && countries.length === 0 ? words.firewall.right.countries : null);
+  const wrong = $derived(
+    policy === 'allow' && countries.length === 0 ? words.firewall.right.countries : null,
+  );
 
   function toggle(code: string): void {
     onchange(countries.includes(code) ? countries.filter((other) => other !== code) : [...countries, code]);
@@ -59,7 +65,9 @@
     onkeydown={key}
   />
   <p id="{id}-none" class="wrong" role="alert">{wrong ?? ''}</p>
-  <p class="dim small" role="status">{text.trim() === '' ? words.firewall.picker.busiest : words.firewall.picker.found(found.length)}</p>
+  <p class="dim small" role="status">
+    {text.trim() === '' ? words.firewall.picker.busiest : words.firewall.picker.found(found.length)}
+  </p>
   <ul class="found">
     {#each shown as { code, name } (code)}
       {@const count = attacks.get(code) ?? 0}
@@ -68,7 +76,9 @@
           <input type="checkbox" checked={countries.includes(code)} onchange={() => toggle(code)} />
           <span>{name} <span class="dim small">{code}</span></span>
         </label>
-        {#if count > 0}<a class="dim figures" href="/attacks?q=country:{code}">{words.firewall.picker.attacks(count)}</a>{/if}
+        {#if count > 0}<a class="dim figures" href="/attacks?q=country:{code}">
+            {words.firewall.picker.attacks(count)}
+          </a>{/if}
       </li>
     {/each}
   </ul>
@@ -78,7 +88,13 @@
       {#each countries as code (code)}
         <li>
           {countryName(code)}
-          <button type="button" aria-label={words.firewall.remove(countryName(code))} onclick={() => toggle(code)}><X size={14} strokeWidth={1.75} /></button>
+          <button
+            type="button"
+            aria-label={words.firewall.remove(countryName(code))}
+            onclick={() => toggle(code)}
+          >
+            <X size={14} strokeWidth={1.75} />
+          </button>
         </li>
       {/each}
     </ul>

@@ -31,7 +31,9 @@
   let input: HTMLInputElement | undefined;
 
   const all = $derived(hosts.cluster?.hosts ?? []);
-  const built = $derived(geo.value?.database?.built_at ?? all.find((host) => host.this)?.geo?.built_at ?? null);
+  const built = $derived(
+    geo.value?.database?.built_at ?? all.find((host) => host.this)?.geo?.built_at ?? null,
+  );
   const failing = $derived(all.filter((host) => host.geo !== null && host.geo.problem !== ''));
   const refused = $derived(hosts.writesRefused);
 
@@ -55,7 +57,8 @@
       await replaceDatabase(source, false);
     } catch (problem) {
       if (!(problem instanceof Problem) || problem.code !== 'countries_change') throw problem;
-      if (!(await questions.ask({ title: text.differs, text: sentence(problem.message), yes: text.anyway }))) return;
+      if (!(await questions.ask({ title: text.differs, text: sentence(problem.message), yes: text.anyway })))
+        return;
       await replaceDatabase(source, true);
     }
     toasts.say('geo', text.replaced);
@@ -79,21 +82,48 @@
     <p class="warn">{text.none}</p>
   {/if}
   {#each new Set(failing.map((host) => host.geo?.problem ?? '')) as problem (problem)}
-    <p class="dim problem">{failing.filter((host) => host.geo?.problem === problem).map((host) => host.name).join(', ')}: {sentence(problem)}</p>
+    <p class="dim problem">
+      {failing
+        .filter((host) => host.geo?.problem === problem)
+        .map((host) => host.name)
+        .join(', ')}: {sentence(problem)}
+    </p>
   {/each}
   <div class="buttons">
     {#if may('settings.edit')}
-      <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => replace('publisher')}>
+      <button
+        type="button"
+        class="button"
+        aria-disabled={busy !== null || refused !== null}
+        title={refused}
+        onclick={() => replace('publisher')}
+      >
         {busy === 'publisher' ? text.fetching : text.fetch}
       </button>
-      <button type="button" class="button" aria-disabled={busy !== null || refused !== null} title={refused} onclick={() => busy === null && refused === null && input?.click()}>
+      <button
+        type="button"
+        class="button"
+        aria-disabled={busy !== null || refused !== null}
+        title={refused}
+        onclick={() => busy === null && refused === null && input?.click()}
+      >
         {busy === 'file' ? text.uploading : text.upload}
       </button>
     {/if}
-    <input class="unseen" type="file" accept=".mmdb,.gz" tabindex="-1" aria-label={text.file} bind:this={input} onchange={choose} />
+    <input
+      class="unseen"
+      type="file"
+      accept=".mmdb,.gz"
+      tabindex="-1"
+      aria-label={text.file}
+      bind:this={input}
+      onchange={choose}
+    />
   </div>
   {#if geo.value !== null}
-    <p class="small"><a href={geo.value.attribution.url} target="_blank" rel="noreferrer">{geo.value.attribution.text}</a></p>
+    <p class="small">
+      <a href={geo.value.attribution.url} target="_blank" rel="noreferrer">{geo.value.attribution.text}</a>
+    </p>
   {/if}
 </Setting>
 

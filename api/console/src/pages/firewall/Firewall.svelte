@@ -23,8 +23,16 @@
   let form: HTMLElement | undefined = $state();
 
   const part = $derived(PARTS.find((name) => name === route.params.get('part')) ?? 'blocking');
-  const parts = $derived(PARTS.filter((name) => name !== 'preview' || draft.changes.length > 0 || part === 'preview'));
-  const tabs = $derived(parts.map((name) => ({ text: words.firewall.parts[name], href: route.with({ part: name === 'blocking' ? null : name, back: null }), current: name === part })));
+  const parts = $derived(
+    PARTS.filter((name) => name !== 'preview' || draft.changes.length > 0 || part === 'preview'),
+  );
+  const tabs = $derived(
+    parts.map((name) => ({
+      text: words.firewall.parts[name],
+      href: route.with({ part: name === 'blocking' ? null : name, back: null }),
+      current: name === part,
+    })),
+  );
   const until = $derived(route.at === null ? (draft.base?.geo.confirm_until ?? null) : null);
 
   /** Saves, unless a value is wrong: then it leads there. */
@@ -32,7 +40,8 @@
     const wrong = form?.querySelector<HTMLElement>('[aria-invalid="true"]:not(.apart)');
     if (!wrong) return draft.save();
     const of = wrong.closest<HTMLElement>('[data-part]')?.dataset['part'];
-    if (of !== undefined && of !== part) route.go(route.with({ part: of === 'blocking' ? null : of, back: null }));
+    if (of !== undefined && of !== part)
+      route.go(route.with({ part: of === 'blocking' ? null : of, back: null }));
     await tick();
     wrong.focus();
   }
@@ -44,7 +53,8 @@
   {#if draft.problem === null}<div class="skeleton" aria-busy="true"></div>
   {:else}
     <p class="failed" role="alert">
-      {words.firewall.failed} {draft.problem.message}
+      {words.firewall.failed}
+      {draft.problem.message}
       <button type="button" class="button small" onclick={() => draft.load()}>{words.blocks.retry}</button>
     </p>
   {/if}
@@ -57,13 +67,21 @@
   {#key draft.discards}
     <fieldset disabled={route.at !== null || !may('settings.edit')} bind:this={form}>
       <legend class="unseen">{words.firewall.title}</legend>
-      <div data-part="blocking" hidden={part !== 'blocking'}><Blocking {settings} onchange={(change) => draft.change(change)} /></div>
-      <div data-part="rules" hidden={part !== 'rules'}><Rules rules={settings.rules} onchange={(change) => draft.change(change)} /></div>
-      <div data-part="countries" hidden={part !== 'countries'}><Countries geo={settings.geo} onchange={(change) => draft.change(change)} /></div>
+      <div data-part="blocking" hidden={part !== 'blocking'}>
+        <Blocking {settings} onchange={(change) => draft.change(change)} />
+      </div>
+      <div data-part="rules" hidden={part !== 'rules'}>
+        <Rules rules={settings.rules} onchange={(change) => draft.change(change)} />
+      </div>
+      <div data-part="countries" hidden={part !== 'countries'}>
+        <Countries geo={settings.geo} onchange={(change) => draft.change(change)} />
+      </div>
     </fieldset>
   {/key}
   {#if part === 'preview'}
-    {#if draft.changes.length > 0}<Preview {settings} />{:else}<p class="none">{words.firewall.previewed.unchanged}</p>{/if}
+    {#if draft.changes.length > 0}<Preview {settings} />{:else}<p class="none">
+        {words.firewall.previewed.unchanged}
+      </p>{/if}
   {/if}
 
   {#if draft.changes.length > 0}<Bar {draft} onsave={save} />{/if}

@@ -36,7 +36,11 @@
     busy = true;
     try {
       const since = new Date(clock.read() - ms).toISOString();
-      const answer = await api.write<Backtested>('POST', `/settings/firewall/preview${api.query({ since })}`, values);
+      const answer = await api.write<Backtested>(
+        'POST',
+        `/settings/firewall/preview${api.query({ since })}`,
+        values,
+      );
       if (turn !== asked) return;
       result = answer;
       problem = null;
@@ -48,11 +52,17 @@
     }
   }
 
-  const penalty = (of: Penalty | null) => (of === null ? text.notBlocked : `${words.sanctions[of.sanction]}, ${words.rules[of.rule as Rule]}`);
+  const penalty = (of: Penalty | null) =>
+    of === null ? text.notBlocked : `${words.sanctions[of.sanction]}, ${words.rules[of.rule as Rule]}`;
 </script>
 
 <div class="filters">
-  <Choice name="back" label={text.back} shown choices={BACK.map(({ value }) => ({ value, text: words.range.last[value] }))} />
+  <Choice
+    name="back"
+    label={text.back}
+    shown
+    choices={BACK.map(({ value }) => ({ value, text: words.range.last[value] }))}
+  />
   <span class="dim" role="status">{busy ? text.busy : ''}</span>
 </div>
 
@@ -62,7 +72,11 @@
   <div class:busy>
     <p class="lead">{text.lead(words.range.last[back.value])} <strong>{outcome(result)}</strong></p>
     <p class="dim">
-      {text.judged(result.observations, shortTime(result.since, clock.now), shortTime(result.until, clock.now))}
+      {text.judged(
+        result.observations,
+        shortTime(result.since, clock.now),
+        shortTime(result.until, clock.now),
+      )}
       {text.limits}
       {#if result.erased > 0}{text.erased(result.erased)}{/if}
     </p>

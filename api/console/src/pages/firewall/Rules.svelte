@@ -4,7 +4,8 @@
   import type { Rule } from '../../lib/dto';
   import { RULE_GROUPS, RULE_MODES, type RuleMode, type Settings } from './settings';
 
-  const { rules, onchange }: { rules: Settings['rules']; onchange: (part: Partial<Settings>) => void } = $props();
+  const { rules, onchange }: { rules: Settings['rules']; onchange: (part: Partial<Settings>) => void } =
+    $props();
 
   const id = $props.id();
   const groups = Object.entries(RULE_GROUPS) as [keyof typeof RULE_GROUPS, readonly Rule[]][];
@@ -23,13 +24,21 @@
       <fieldset>
         <legend class="unseen">{words.rules[rule]}</legend>
         <div class="what">
-          <a class="name" href="/attacks?q=rule:{rule}" title={words.firewall.ruleAttacks}>{words.rules[rule]}</a>
+          <a class="name" href="/attacks?q=rule:{rule}" title={words.firewall.ruleAttacks}>
+            {words.rules[rule]}
+          </a>
           <p class="dim">{words.firewall.finds[rule]}</p>
         </div>
         <div class="modes">
           {#each RULE_MODES as mode (mode)}
             <label class={mode} class:chosen={rules[rule] === mode}>
-              <input type="radio" name="{id}-{rule}" value={mode} checked={rules[rule] === mode} onchange={() => choose(rule, mode)} />
+              <input
+                type="radio"
+                name="{id}-{rule}"
+                value={mode}
+                checked={rules[rule] === mode}
+                onchange={() => choose(rule, mode)}
+              />
               {words.firewall.ruleModes[mode]}
             </label>
           {/each}

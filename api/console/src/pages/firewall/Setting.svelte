@@ -17,7 +17,12 @@
   const group = $derived(control === undefined);
 </script>
 
-<div class="setting" role={group ? 'group' : undefined} aria-labelledby={group ? `${id}-name` : undefined} aria-describedby={group ? `${id}-about` : undefined}>
+<div
+  class="setting"
+  role={group ? 'group' : undefined}
+  aria-labelledby={group ? `${id}-name` : undefined}
+  aria-describedby={group ? `${id}-about` : undefined}
+>
   <div class="what">
     {#if control === undefined}<span id="{id}-name" class="name">{name}</span>
     {:else}<label class="name" for={control}>{name}</label>{/if}
@@ -25,7 +30,9 @@
   </div>
   <div class="control">
     {@render children()}
-    <p id={control === undefined ? undefined : `${control}-wrong`} class="wrong" role="alert">{wrong ?? ''}</p>
+    <p id={control === undefined ? undefined : `${control}-wrong`} class="wrong" role="alert">
+      {wrong ?? ''}
+    </p>
   </div>
 </div>
 

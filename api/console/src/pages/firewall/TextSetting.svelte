@@ -19,7 +19,18 @@
     means?: string;
   }
 
-  const { name, about, right, value, read, show, onchange, size = 'long', numeric = false, means = '' }: Props = $props();
+  const {
+    name,
+    about,
+    right,
+    value,
+    read,
+    show,
+    onchange,
+    size = 'long',
+    numeric = false,
+    means = '',
+  }: Props = $props();
 
   const id = $props.id();
   let text = $state(untrack(() => show(value)));

@@ -14,7 +14,9 @@
 <section aria-label={words.firewall.trial.label}>
   <p>
     <strong>{words.firewall.trial.label}</strong>
-    <span class="figures">{left > 0 ? words.firewall.trial.left(duration(left)) : words.firewall.trial.over}</span>
+    <span class="figures">
+      {left > 0 ? words.firewall.trial.left(duration(left)) : words.firewall.trial.over}
+    </span>
   </p>
   {#if left > 0}
     {#if may('settings.edit')}
@@ -23,8 +25,10 @@
         class="button main"
         aria-disabled={hosts.writesRefused !== null}
         title={hosts.writesRefused}
-        onclick={() => hosts.writesRefused === null && onkeep()}>{words.firewall.trial.keep}</button
+        onclick={() => hosts.writesRefused === null && onkeep()}
       >
+        {words.firewall.trial.keep}
+      </button>
     {/if}
     <span class="dim">{words.firewall.trial.byItself}</span>
   {/if}

@@ -46,7 +46,13 @@
       {#each agents as agent (agent)}
         <li>
           <a class="mono" href={attacks(agent)} title={words.firewall.agents.attacks}>{visible(agent)}</a>
-          <button type="button" aria-label={words.firewall.remove(visible(agent))} onclick={() => remove(agent)}><X size={14} strokeWidth={1.75} /></button>
+          <button
+            type="button"
+            aria-label={words.firewall.remove(visible(agent))}
+            onclick={() => remove(agent)}
+          >
+            <X size={14} strokeWidth={1.75} />
+          </button>
         </li>
       {/each}
     </ul>

@@ -30,15 +30,27 @@ export function changesBetween(was: Settings, now: Settings): Change[] {
   };
   compare(fields.mode, words.firewall.modes[was.mode].name, words.firewall.modes[now.mode].name);
   compare(fields.sipPorts, formatPorts(was.sip_ports), formatPorts(now.sip_ports));
-  compare(fields.badRegistrations, String(was.bad_registrations_per_minute), String(now.bad_registrations_per_minute));
+  compare(
+    fields.badRegistrations,
+    String(was.bad_registrations_per_minute),
+    String(now.bad_registrations_per_minute),
+  );
   compare(fields.blockTime, formatSpans(was.block_seconds), formatSpans(now.block_seconds));
   compare(fields.threshold, threshold(was), threshold(now));
-  compare(fields.scope, words.firewall.scopes[was.block_scope].name, words.firewall.scopes[now.block_scope].name);
+  compare(
+    fields.scope,
+    words.firewall.scopes[was.block_scope].name,
+    words.firewall.scopes[now.block_scope].name,
+  );
   if (!same(was.blocked_user_agents, now.blocked_user_agents)) {
     add('blocking', fields.userAgents, difference(was.blocked_user_agents, now.blocked_user_agents, visible));
   }
   compare(fields.quorum, String(was.feed_quorum), String(now.feed_quorum));
-  compare(fields.webhook, visible(was.webhook) || words.firewall.none, visible(now.webhook) || words.firewall.none);
+  compare(
+    fields.webhook,
+    visible(was.webhook) || words.firewall.none,
+    visible(now.webhook) || words.firewall.none,
+  );
   return [...changes, ...ruleChanges(was, now), ...geoChanges(was.geo, now.geo)];
 }
 
@@ -50,11 +62,17 @@ function ruleChanges(was: Settings, now: Settings): Change[] {
   const alike = new Map<string, Rule[]>();
   for (const rule of Object.values(RULE_GROUPS).flat()) {
     if (was.rules[rule] === now.rules[rule]) continue;
-    const text = words.firewall.instead(words.firewall.ruleModes[now.rules[rule]], words.firewall.ruleModes[was.rules[rule]]);
+    const text = words.firewall.instead(
+      words.firewall.ruleModes[now.rules[rule]],
+      words.firewall.ruleModes[was.rules[rule]],
+    );
     alike.set(text, [...(alike.get(text) ?? []), rule]);
   }
   return [...alike].flatMap(([text, rules]) => {
-    const names = rules.length > MOST_RULES ? [words.firewall.ruleCount(rules.length)] : rules.map((rule) => words.firewall.ruleNamed(words.rules[rule]));
+    const names =
+      rules.length > MOST_RULES
+        ? [words.firewall.ruleCount(rules.length)]
+        : rules.map((rule) => words.firewall.ruleNamed(words.rules[rule]));
     return names.map((name): Change => ({ part: 'rules', text: `${name}: ${text}` }));
   });
 }
@@ -76,7 +94,10 @@ export function geoText({ enabled, policy, countries }: Geo): string {
 function difference(was: readonly string[], now: readonly string[], show: (item: string) => string): string {
   const added = now.filter((item) => !was.includes(item)).map(show);
   const removed = was.filter((item) => !now.includes(item)).map(show);
-  const parts = [added.length > 0 ? words.firewall.with(few(added)) : '', removed.length > 0 ? words.firewall.without(few(removed)) : ''];
+  const parts = [
+    added.length > 0 ? words.firewall.with(few(added)) : '',
+    removed.length > 0 ? words.firewall.without(few(removed)) : '',
+  ];
   return parts.filter((part) => part !== '').join(', ') || words.firewall.otherOrder;
 }
 

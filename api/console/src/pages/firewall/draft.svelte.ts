@@ -26,7 +26,9 @@ interface Stored {
 }
 
 export class Draft {
-  readonly #document = new Resource<Settings>(() => PATH, { changedBy: (event) => event.kind === 'settings' });
+  readonly #document = new Resource<Settings>(() => PATH, {
+    changedBy: (event) => event.kind === 'settings',
+  });
 
   /** As the cluster has them. */
   base = $state.raw<Settings | null>(null);
@@ -90,7 +92,10 @@ export class Draft {
       this.mine = rebase(mine, this.mine ?? mine, this.base);
       this.theirs = [];
       this.#keep();
-      toasts.say(ABOUT, saved.onTrial ? words.firewall.trial.begun : words.firewall.saved, { label: words.firewall.undo, run: () => void this.#undo(version, base) });
+      toasts.say(ABOUT, saved.onTrial ? words.firewall.trial.begun : words.firewall.saved, {
+        label: words.firewall.undo,
+        run: () => void this.#undo(version, base),
+      });
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
       // Others were faster: what they changed is shown once it is loaded.
@@ -116,7 +121,9 @@ export class Draft {
   /** The new version; null if the user would rather not be locked out. */
   async #put(version: number, settings: Settings): Promise<{ version: number; onTrial: boolean } | null> {
     const send = (confirm: string | null) =>
-      api.write<{ version: number }>('PUT', PATH + api.query({ confirm }), valuesOf(settings), { 'if-match': `"${version}"` });
+      api.write<{ version: number }>('PUT', PATH + api.query({ confirm }), valuesOf(settings), {
+        'if-match': `"${version}"`,
+      });
     try {
       return { version: (await send(null)).version, onTrial: false };
     } catch (problem) {

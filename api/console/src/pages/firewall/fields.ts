@@ -21,7 +21,10 @@ export function formatPorts(ports: readonly Ports[]): string {
 
 /** `5060, 5080-5090` */
 export function readPorts(text: string): Ports[] | null {
-  const parts = text.replace(/\s*[-–]\s*/g, '-').split(/[\s,;]+/).filter((part) => part !== '');
+  const parts = text
+    .replace(/\s*[-–]\s*/g, '-')
+    .split(/[\s,;]+/)
+    .filter((part) => part !== '');
   const ranges = parts.map((part) => {
     const [, from = '', to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part) ?? [];
     return { first: Number(from), last: Number(to) };

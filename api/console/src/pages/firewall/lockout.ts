@@ -12,7 +12,8 @@ export async function lockedOut({ members }: Problem, { policy, countries }: Geo
   const { country } = await api.get<Explanation>(`/ip/${encodeURIComponent(address)}`);
   const { self, sessions, phones } = words.firewall.trial;
   const parts: string[] = [];
-  if (country !== null && (policy === 'deny') === countries.includes(country)) parts.push(self(address, countryName(country)));
+  if (country !== null && (policy === 'deny') === countries.includes(country))
+    parts.push(self(address, countryName(country)));
   const others = Number(members['sessions']);
   if (others > 0) parts.push(sessions(others));
   const registered = Number(members['registered_sources']);

@@ -38,14 +38,20 @@ test('my changes go on top of what others changed meanwhile', () => {
 });
 
 test('changes are told in words, and rules that change alike are counted', () => {
-  const now: Settings = { ...STANDARD, ...PRESETS['sipprot-compat'], geo: { ...STANDARD.geo, countries: ['CN', 'PL'] } };
+  const now: Settings = {
+    ...STANDARD,
+    ...PRESETS['sipprot-compat'],
+    geo: { ...STANDARD.geo, countries: ['CN', 'PL'] },
+  };
   expect(changesBetween(STANDARD, now).map(({ text }) => text)).toEqual([
     'Block time: 1 h instead of 1 h, 4 h, 1 d',
     'What a block closes: Everything instead of Signalling',
     '17 rules: Observed instead of Enforced',
     'Countries: with Poland, without Russia',
   ]);
-  expect(changesBetween(STANDARD, { ...STANDARD, version: 9, geo: { ...STANDARD.geo, confirm_seconds: 3 } })).toEqual([]);
+  expect(
+    changesBetween(STANDARD, { ...STANDARD, version: 9, geo: { ...STANDARD.geo, confirm_seconds: 3 } }),
+  ).toEqual([]);
 });
 
 test('a preset is known by its values, whatever the mode', () => {
@@ -56,6 +62,8 @@ test('a preset is known by its values, whatever the mode', () => {
 
 test('networks are checked as the lists do', () => {
   expect(['203.0.113.9', '203.0.113.0/24', '2001:db8::/32', '10.0.0.0/8'].every(isNetwork)).toBe(true);
-  expect(['10.0.0.0/7', '1.2.3.4/33', '1.2.3', '1.2.3.4/', '::/0', 'office', '1.2.3.4/8/8'].some(isNetwork)).toBe(false);
+  expect(
+    ['10.0.0.0/7', '1.2.3.4/33', '1.2.3', '1.2.3.4/', '::/0', 'office', '1.2.3.4/8/8'].some(isNetwork),
+  ).toBe(false);
   expect(networksIn(' 10.0.0.0/8,\n192.0.2.1 10.0.0.0/8 ')).toEqual(['10.0.0.0/8', '192.0.2.1']);
 });

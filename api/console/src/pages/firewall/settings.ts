@@ -21,7 +21,15 @@ export const RULE_MODES: readonly RuleMode[] = ['off', 'observe', 'enforce'];
 
 /** Each rule once, by what it protects from. */
 export const RULE_GROUPS = {
-  passwords: ['bad-registrations', 'slow-guessing', 'very-slow-guessing', 'account-under-attack', 'distributed-guessing', 'volume', 'digest-leak'],
+  passwords: [
+    'bad-registrations',
+    'slow-guessing',
+    'very-slow-guessing',
+    'account-under-attack',
+    'distributed-guessing',
+    'volume',
+    'digest-leak',
+  ],
   tools: ['blocked-user-agent', 'tool-fingerprint', 'decoy', 'uri-injection'],
   scans: ['enumeration', 'sweep', 'malformed', 'not-sip', 'tls-sessions'],
   calls: ['prefix-walk', 'toll-fraud', 'account-fraud'],
@@ -66,7 +74,8 @@ export function presetOf(settings: Settings): Preset | null {
 
 /** Whether two values mean the same; the order of an object's members is of no importance. */
 export function same(one: unknown, other: unknown): boolean {
-  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
+    return one === other;
   const [left, right] = [one as Record<string, unknown>, other as Record<string, unknown>];
   const names = Object.keys(left);
   return names.length === Object.keys(right).length && names.every((name) => same(left[name], right[name]));
@@ -88,9 +97,23 @@ export function rebase(base: Settings, mine: Settings, theirs: Settings): Settin
   const take = <Name extends keyof Values>(name: Name) => {
     if (!same(mine[name], base[name])) merged[name] = mine[name];
   };
-  for (const name of ['sip_ports', 'bad_registrations_per_minute', 'block_seconds', 'block_threshold', 'mode', 'block_scope', 'feed_quorum', 'webhook'] as const) take(name);
+  for (const name of [
+    'sip_ports',
+    'bad_registrations_per_minute',
+    'block_seconds',
+    'block_threshold',
+    'mode',
+    'block_scope',
+    'feed_quorum',
+    'webhook',
+  ] as const)
+    take(name);
   for (const rule of RULES) if (mine.rules[rule] !== base.rules[rule]) merged.rules[rule] = mine.rules[rule];
-  merged.blocked_user_agents = union(base.blocked_user_agents, mine.blocked_user_agents, theirs.blocked_user_agents);
+  merged.blocked_user_agents = union(
+    base.blocked_user_agents,
+    mine.blocked_user_agents,
+    theirs.blocked_user_agents,
+  );
   merged.geo = rebaseGeo(base.geo, mine.geo, theirs.geo);
   return merged;
 }
@@ -98,7 +121,11 @@ export function rebase(base: Settings, mine: Settings, theirs: Settings): Settin
 function rebaseGeo(base: Geo, mine: Geo, theirs: Geo): Geo {
   if (same(geoValues(mine), geoValues(base))) return theirs;
   const comparable = mine.policy === base.policy && theirs.policy === base.policy;
-  return { ...theirs, ...mine, countries: comparable ? union(base.countries, mine.countries, theirs.countries) : mine.countries };
+  return {
+    ...theirs,
+    ...mine,
+    countries: comparable ? union(base.countries, mine.countries, theirs.countries) : mine.countries,
+  };
 }
 
 /** Their list with what I added, and without what I removed. */

@@ -11,7 +11,11 @@
   import { savedName } from './paths';
   import { save } from './save';
 
-  const { vps, point = null, onclose }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
+  const {
+    vps,
+    point = null,
+    onclose,
+  }: { vps: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
   const say = words.guest;
   const sending = new Sending();
@@ -23,7 +27,12 @@
   function download(): Promise<void> {
     const path = typed.trim();
     if (!path.startsWith('/')) refuse('path', say.notPath(path));
-    return save(`/vps/${vps.id}/files`, { path, from: point?.id, archive: isArchive ? 'true' : null }, savedName(path, isArchive), request.signal);
+    return save(
+      `/vps/${vps.id}/files`,
+      { path, from: point?.id, archive: isArchive ? 'true' : null },
+      savedName(path, isArchive),
+      request.signal,
+    );
   }
 
   async function send(): Promise<void> {
@@ -31,7 +40,14 @@
   }
 </script>
 
-<DialogForm title={say.downloadFrom(vps.name)} submit={sending.busy ? say.downloading : say.download} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.downloadFrom(vps.name)}
+  submit={sending.busy ? say.downloading : say.download}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   {#if point !== null}<p>{say.asOf(fullTime(point.taken_at))}</p>{/if}
   <Field name="path" autocapitalize="off" label={say.path} hint={say.pathHint} {sending} bind:value={typed} />
   <Check label={say.asArchive} bind:checked={isArchive} />

@@ -63,13 +63,20 @@
 <div class="filters">
   <p role="status" class:dim={ending === null}>{ending ?? say.following}</p>
   {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{say.reconnect}</Act>{/if}
-  <a class="button small" href={api.download(path, { at: null })} download="{vps.name}.log">{say.downloadOutput}</a>
+  <a class="button small" href={api.download(path, { at: null })} download="{vps.name}.log">
+    {say.downloadOutput}
+  </a>
 </div>
 {#if shown === ''}
   <Nothing text={say.noOutput} more={say.noOutputMore} />
 {:else}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls the output) -->
-  <pre class="mono" role="region" aria-label={words.vps.parts.output} tabindex="0" bind:this={box}>{shown}</pre>
+  <pre
+    class="mono"
+    role="region"
+    aria-label={words.vps.parts.output}
+    tabindex="0"
+    bind:this={box}>{shown}</pre>
 {/if}
 
 <style>

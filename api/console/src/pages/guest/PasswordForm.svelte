@@ -24,7 +24,21 @@
   }
 </script>
 
-<DialogForm title={say.title(vps.name)} submit={say.set} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.title(vps.name)}
+  submit={say.set}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   {#if vps.engine === 'qemu'}<p>{words.guest.needsAgent}</p>{/if}
-  <Field name="root_password" type="password" autocomplete="new-password" label={words.vps.password} {sending} bind:value={password} />
+  <Field
+    name="root_password"
+    type="password"
+    autocomplete="new-password"
+    label={words.vps.password}
+    {sending}
+    bind:value={password}
+  />
 </DialogForm>

@@ -18,7 +18,13 @@
   let screen: RFB | null = null;
 
   const hasEnded = $derived(session === 'refused' || session === 'cut');
-  const status = $derived(session === 'idle' || session === 'open' ? say.screen[session](vps.name) : reason ? sentence(reason) : say.session[session](vps.name));
+  const status = $derived(
+    session === 'idle' || session === 'open'
+      ? say.screen[session](vps.name)
+      : reason
+        ? sentence(reason)
+        : say.session[session](vps.name),
+  );
 
   function connect(): void {
     if (frame === undefined) return;
@@ -51,7 +57,9 @@
 <section aria-label={words.vps.parts.screen}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{status}</p>
-    {#if hasEnded}<Act kind="small" refused={vps.booted ? null : words.vps.notRunning} onclick={connect}>{say.reconnect}</Act>{/if}
+    {#if hasEnded}<Act kind="small" refused={vps.booted ? null : words.vps.notRunning} onclick={connect}>
+        {say.reconnect}
+      </Act>{/if}
     {#if session === 'open'}
       <Act kind="small" onclick={() => screen?.focus()}>{say.screen.type}</Act>
       <Act kind="small" onclick={() => screen?.sendCtrlAltDel()}>{say.screen.ctrlAltDel}</Act>

@@ -15,13 +15,30 @@
   let label = $state('');
 
   async function send(): Promise<void> {
-    const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/snapshots`, { label: label.trim() }));
+    const started = await sending.run(() =>
+      api.write<Started>('POST', `/vps/${vps.id}/snapshots`, { label: label.trim() }),
+    );
     if (started === null) return;
     began(vps.name, 'snapshot', started);
     onclose();
   }
 </script>
 
-<DialogForm title={say.snapshotOf(vps.name)} submit={say.take} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="label" autocapitalize="off" placeholder="before-upgrade" label={say.label} hint={words.compute.nameHint} {sending} bind:value={label} />
+<DialogForm
+  title={say.snapshotOf(vps.name)}
+  submit={say.take}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="label"
+    autocapitalize="off"
+    placeholder="before-upgrade"
+    label={say.label}
+    hint={words.compute.nameHint}
+    {sending}
+    bind:value={label}
+  />
 </DialogForm>

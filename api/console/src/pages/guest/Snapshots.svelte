@@ -31,22 +31,45 @@
   const say = words.guest;
   const shared = words.compute;
   const keyOf = ({ id, kind, host, pool }: Point) => `${id} ${kind} ${host.id} ${pool}`;
-  const points = new Polled<Point[]>(() => `/vps/${vps.id}/points`, { fetch: (path, signal) => getAllBy(keyOf, path, signal), isBusy: () => vps.task !== null });
+  const points = new Polled<Point[]>(() => `/vps/${vps.id}/points`, {
+    fetch: (path, signal) => getAllBy(keyOf, path, signal),
+    isBusy: () => vps.task !== null,
+  });
   $effect(() => points.follow());
 
   const snapshots = $derived((points.value ?? []).filter(({ kind }) => kind === 'snapshot'));
-  let open = $state.raw<{ form: 'snapshot' | 'upload' } | { form: 'download'; point: Point | null } | null>(null);
+  let open = $state.raw<{ form: 'snapshot' | 'upload' } | { form: 'download'; point: Point | null } | null>(
+    null,
+  );
   const onclose = () => (open = null);
 
   async function rollBack({ id, taken_at: at }: Point, label: string): Promise<void> {
-    if (!(await questions.ask({ title: say.rollBackTo(label), text: say.replaceAbout(vps.name, fullTime(at)), yes: say.rollBack }))) return;
-    const started = await attempt(vps.name, () => api.write<Started>('POST', `/vps/${vps.id}/rollback`, { to: id }));
+    if (
+      !(await questions.ask({
+        title: say.rollBackTo(label),
+        text: say.replaceAbout(vps.name, fullTime(at)),
+        yes: say.rollBack,
+      }))
+    )
+      return;
+    const started = await attempt(vps.name, () =>
+      api.write<Started>('POST', `/vps/${vps.id}/rollback`, { to: id }),
+    );
     if (started !== null) began(vps.name, 'rollback', started);
   }
 
   async function remove({ taken_at: at }: Point, label: string): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, label), text: shared.removeCopyMore(fullTime(at)), yes: shared.remove }))) return;
-    await act(vps.name, shared.removed(label), () => api.write('DELETE', `/vps/${vps.id}/snapshots/${encodeURIComponent(label)}`));
+    if (
+      !(await questions.ask({
+        title: shared.named(shared.remove, label),
+        text: shared.removeCopyMore(fullTime(at)),
+        yes: shared.remove,
+      }))
+    )
+      return;
+    await act(vps.name, shared.removed(label), () =>
+      api.write('DELETE', `/vps/${vps.id}/snapshots/${encodeURIComponent(label)}`),
+    );
   }
 </script>
 
@@ -61,11 +84,23 @@
 {/if}
 
 <Section title={say.snapshots}>
-  {#snippet actions()}{#if mayAct('vps.edit')}<Act kind="small" {refused} onclick={() => (open = { form: 'snapshot' })}>{say.take}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if mayAct('vps.edit')}<Act
+        kind="small"
+        {refused}
+        onclick={() => (open = { form: 'snapshot' })}
+      >
+        {say.take}
+      </Act>{/if}{/snippet}
   <Loading of={points} />
   {#if snapshots.length > 0}
     <table class="rows" aria-label={say.snapshots}>
-      <thead><tr><th>{say.label}</th><th>{shared.taken}</th><th>{shared.host}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.label}</th><th>{shared.taken}</th><th>{shared.host}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each snapshots as point (keyOf(point))}
           {@const label = point.keeper ?? point.id}
@@ -75,10 +110,29 @@
             <td>{point.host.name} <span class="dim">{point.pool}</span></td>
             <td class="act wide">
               <div class="buttons">
-                {#if hasFiles && vps.engine === 'lxc'}<Act kind="small" label="{shared.downloadFile}: {label}" onclick={() => (open = { form: 'download', point })}>{shared.downloadFile}</Act>{/if}
+                {#if hasFiles && vps.engine === 'lxc'}<Act
+                    kind="small"
+                    label="{shared.downloadFile}: {label}"
+                    onclick={() => (open = { form: 'download', point })}
+                  >
+                    {shared.downloadFile}
+                  </Act>{/if}
                 {#if mayAct('vps.edit')}
-                  <Act kind="small" label={say.rollBackTo(label)} {refused} onclick={() => rollBack(point, label)}>{say.rollBack}</Act>
-                  <Act kind="small" label={shared.named(shared.remove, label)} onclick={() => remove(point, label)}>{shared.remove}</Act>
+                  <Act
+                    kind="small"
+                    label={say.rollBackTo(label)}
+                    {refused}
+                    onclick={() => rollBack(point, label)}
+                  >
+                    {say.rollBack}
+                  </Act>
+                  <Act
+                    kind="small"
+                    label={shared.named(shared.remove, label)}
+                    onclick={() => remove(point, label)}
+                  >
+                    {shared.remove}
+                  </Act>
                 {/if}
               </div>
             </td>

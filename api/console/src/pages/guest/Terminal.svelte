@@ -59,13 +59,20 @@
 <section aria-label={words.vps.parts.terminal} hidden={!isShown}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
-    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.vps.notRunning} onclick={reconnect}>{say.reconnect}</Act>{/if}
-    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', vps })}>{say.password.open}</Act>{/if}
+    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.vps.notRunning} onclick={reconnect}>
+        {say.reconnect}
+      </Act>{/if}
+    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', vps })}>
+        {say.password.open}
+      </Act>{/if}
     <div class="reader"><Check label={say.screenReader} bind:checked={forScreenReader} /></div>
   </div>
   {#if shell?.hasDropped}<Remark>{say.dropped}</Remark>{/if}
   <div class="frame"><div class="screen" {@attach open}></div></div>
-  <p id="terminal-keys" class="dim small">{say.keys} {vps.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}</p>
+  <p id="terminal-keys" class="dim small">
+    {say.keys}
+    {vps.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}
+  </p>
 </section>
 
 <style>

@@ -34,10 +34,24 @@
   }
 </script>
 
-<DialogForm title={say.uploadTo(vps.name)} submit={sending.busy ? say.uploading : say.upload} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.uploadTo(vps.name)}
+  submit={sending.busy ? say.uploading : say.upload}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <div>
     <label for={id}>{say.file}</label>
     <input {id} type="file" class="field" aria-invalid={sending.isWrong('file')} bind:files />
   </div>
-  <Field name="path" autocapitalize="off" label={say.path} hint={say.targetHint} {sending} bind:value={typed} />
+  <Field
+    name="path"
+    autocapitalize="off"
+    label={say.path}
+    hint={say.targetHint}
+    {sending}
+    bind:value={typed}
+  />
 </DialogForm>

@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import { keepEnd, MAX_KEPT, plainText } from './output';
 
 test('colours, titles and links are removed, and their text stays', () => {
-  expect(plainText('[\x1b[0;32m  OK  \x1b[0m] Started\r\r\n\x1b]0;title\x07\x1b(Bnext')).toBe('[  OK  ] Started\nnext');
+  expect(plainText('[\x1b[0;32m  OK  \x1b[0m] Started\r\r\n\x1b]0;title\x07\x1b(Bnext')).toBe(
+    '[  OK  ] Started\nnext',
+  );
   expect(plainText('\x1b]8;;https://example.com\x1b\\here\x1b]8;;\x1b\\')).toBe('here');
   expect(plainText('half\x1b[0;3')).toBe('half');
 });

@@ -8,7 +8,12 @@ const MAX_HELD_BYTES = 32 * 1024 * 1024;
 const SAVE_MS = 60_000;
 
 /** The page fetches the file itself where it can, since the browser's download would not show the host's error. */
-export async function save(path: string, params: api.Params, name: string, signal: AbortSignal): Promise<void> {
+export async function save(
+  path: string,
+  params: api.Params,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
   const parts: Uint8Array<ArrayBuffer>[] = [];
   let held = 0;
   for await (const bytes of api.stream(path, params, signal)) {

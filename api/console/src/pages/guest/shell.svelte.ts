@@ -27,7 +27,9 @@ export class Shell {
   ) {
     terminal.onData((text) => this.#send(inputFrames(new TextEncoder().encode(text))));
     // Old mouse reports are bytes, not UTF-8.
-    terminal.onBinary((text) => this.#send(inputFrames(Uint8Array.from(text, (character) => character.charCodeAt(0)))));
+    terminal.onBinary((text) =>
+      this.#send(inputFrames(Uint8Array.from(text, (character) => character.charCodeAt(0)))),
+    );
     terminal.onResize(({ cols, rows }) => this.#send([resizeFrame(cols, rows)]));
   }
 
@@ -40,7 +42,14 @@ export class Shell {
     const socket = (this.#socket = new WebSocket(socketUrl(`/vps/${this.vps}/exec`)));
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => {
-      socket.send(JSON.stringify({ command: [], user: null, env: [], terminal: { columns: this.terminal.cols, rows: this.terminal.rows } }));
+      socket.send(
+        JSON.stringify({
+          command: [],
+          user: null,
+          env: [],
+          terminal: { columns: this.terminal.cols, rows: this.terminal.rows },
+        }),
+      );
       this.state = { kind: 'open' };
     };
     socket.onmessage = ({ data }) => data instanceof ArrayBuffer && this.#receive(new Uint8Array(data));

@@ -10,7 +10,12 @@ const SCROLLBACK_LINES = 5000;
 /** The ratio that WCAG asks of text. xterm.js lightens colours that have less, such as dark blue. */
 const MIN_CONTRAST = 4.5;
 /** The terminal is dark in both themes, since programs choose their colours for a dark background. */
-const THEME = { background: '#0d1517', foreground: '#e9e8e2', cursor: '#62cdbf', selectionBackground: '#2f5b5a' };
+const THEME = {
+  background: '#0d1517',
+  foreground: '#e9e8e2',
+  cursor: '#62cdbf',
+  selectionBackground: '#2f5b5a',
+};
 
 /**
  * Stands in for the `<style>` elements of xterm.js, which the policy forbids; `scripts/xterm.ts`
@@ -37,7 +42,15 @@ customElements.define('adopted-style', AdoptedStyle);
 /** Opens a terminal that fills this element. The guest gets no links, and no addon gives it the clipboard. */
 export function openTerminal(parent: HTMLElement): Terminal {
   const fontFamily = getComputedStyle(parent).getPropertyValue('--mono');
-  const terminal = new Terminal({ fontFamily, fontSize: 13, lineHeight: 1.15, scrollback: SCROLLBACK_LINES, minimumContrastRatio: MIN_CONTRAST, theme: THEME, logLevel: 'off' });
+  const terminal = new Terminal({
+    fontFamily,
+    fontSize: 13,
+    lineHeight: 1.15,
+    scrollback: SCROLLBACK_LINES,
+    minimumContrastRatio: MIN_CONTRAST,
+    theme: THEME,
+    logLevel: 'off',
+  });
   terminal.parser.registerOscHandler(OSC_LINK, () => true);
   terminal.attachCustomKeyEventHandler((event) => !isForBrowser(event, terminal));
   terminal.open(parent);

@@ -26,7 +26,8 @@
     await hosts.load();
   }
 
-  const refused = ({ hosts: users }: Authority) => hosts.writesRefused ?? (users.length > 0 ? say.retireInUse(list.format(users)) : null);
+  const refused = ({ hosts: users }: Authority) =>
+    hosts.writesRefused ?? (users.length > 0 ? say.retireInUse(list.format(users)) : null);
 
   async function retire(authority: Authority): Promise<void> {
     if (refused(authority) !== null) return;
@@ -41,22 +42,46 @@
   <div class="title">
     <h2 id="authorities">{say.authorities}</h2>
     {#if may('host.members')}
-      <button type="button" class="button small" aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={rotate}>{say.rotate}</button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={hosts.writesRefused !== null}
+        title={hosts.writesRefused}
+        onclick={rotate}
+      >
+        {say.rotate}
+      </button>
     {/if}
   </div>
   <p class="dim">{say.authoritiesMore}</p>
   <table class="rows" aria-labelledby="authorities">
-    <thead><tr><th>{say.authority}</th><th>{say.part}</th><th>{say.certificates}</th><th><span class="unseen">{say.actions}</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>{say.authority}</th><th>{say.part}</th><th>{say.certificates}</th><th>
+          <span class="unseen">{say.actions}</span>
+        </th>
+      </tr>
+    </thead>
     <tbody>
       {#each rows as row (row.hash)}
         <tr>
           <th scope="row" class="first"><code title={row.hash}>{row.hash.slice(0, SHOWN)}</code></th>
           <td>{row.signs ? say.signs : say.retiring}</td>
-          <td data-label={say.certificates}>{row.hosts.length === 0 ? say.noCertificates : list.format(row.hosts)}</td>
+          <td data-label={say.certificates}>
+            {row.hosts.length === 0 ? say.noCertificates : list.format(row.hosts)}
+          </td>
           <td class="act">
             {#if !row.signs}
               {#if may('host.members')}
-                <button type="button" class="button small" aria-disabled={refused(row) !== null} title={refused(row)} onclick={() => retire(row)}>{say.retire}</button>
+                <button
+                  type="button"
+                  class="button small"
+                  aria-disabled={refused(row) !== null}
+                  title={refused(row)}
+                  onclick={() => retire(row)}
+                >
+                  {say.retire}
+                </button>
               {/if}
             {/if}
           </td>

@@ -47,7 +47,10 @@
     await hosts.load();
     next = null;
     if (done === null) return;
-    const undo = before && { label: say.undo(before.name), run: () => void lead(hosts.cluster?.hosts.find(({ id }) => id === before.id) ?? before) };
+    const undo = before && {
+      label: say.undo(before.name),
+      run: () => void lead(hosts.cluster?.hosts.find(({ id }) => id === before.id) ?? before),
+    };
     toasts.say('leader', say.leadsNow(host.name), undo ?? null);
   }
 </script>
@@ -71,12 +74,20 @@
             {#if host.this}<span class="dim small">{words.cluster.thisHost}</span>{/if}
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>
-          <td class="figures" data-label={say.lag}>{heard && host.lag !== null ? formatNumber(host.lag) : '–'}</td>
-          <td class="figures" class:wrong={heard && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS} data-label={say.clock} title={say.clockTitle}>
+          <td class="figures" data-label={say.lag}>
+            {heard && host.lag !== null ? formatNumber(host.lag) : '–'}
+          </td>
+          <td
+            class="figures"
+            class:wrong={heard && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS}
+            data-label={say.clock}
+            title={say.clockTitle}
+          >
             {heard ? clockOf(host.clock_offset_ms) : '–'}
           </td>
           <td data-label={say.heard}>
-            {#if host.unknown_since !== null}<When at={host.unknown_since} />{:else if heard}{words.time.justNow}{:else}–{/if}
+            {#if host.unknown_since !== null}<When at={host.unknown_since} />{:else if heard}{words.time
+                .justNow}{:else}–{/if}
           </td>
           <td class="act">
             {#if may('host.operate')}
@@ -86,8 +97,10 @@
                 aria-label={say.makeLeaderNamed(host.name)}
                 aria-disabled={next !== null || refused(host) !== null}
                 title={refused(host)}
-                onclick={() => lead(host)}>{next === host.id ? say.transferring : say.makeLeader}</button
+                onclick={() => lead(host)}
               >
+                {next === host.id ? say.transferring : say.makeLeader}
+              </button>
             {/if}
           </td>
         </tr>

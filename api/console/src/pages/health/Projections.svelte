@@ -23,7 +23,8 @@
   const refused = $derived(hosts.writesRefused ?? (rebuilding ? say.rebuilding : null));
 
   function checked({ diverged_at: diverged, last_rebuild: last }: Projection): string {
-    if (last !== null) return `${say.outcomes[last.outcome]}${last.detail === '' ? '' : `: ${visible(last.detail)}`}`;
+    if (last !== null)
+      return `${say.outcomes[last.outcome]}${last.detail === '' ? '' : `: ${visible(last.detail)}`}`;
     return diverged === null ? say.neverRebuilt : say.divergedAt(diverged);
   }
 
@@ -39,7 +40,15 @@
   <div class="title">
     <h2 id="projections">{say.projections}</h2>
     {#if may('host.operate')}
-      <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={rebuild}>{rebuilding ? say.rebuilding : say.rebuild}</button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={refused !== null}
+        title={refused}
+        onclick={rebuild}
+      >
+        {rebuilding ? say.rebuilding : say.rebuild}
+      </button>
     {/if}
   </div>
   <p class="dim">{say.projectionsMore}</p>
@@ -47,14 +56,20 @@
     <p class="bad" role="alert">{projections.problem.message}</p>
   {:else if projections.value !== null}
     <table class="rows" aria-labelledby="projections">
-      <thead><tr><th>{say.projection}</th><th>{say.progress}</th><th>{say.checkpoint}</th><th>{say.check}</th></tr></thead>
+      <thead>
+        <tr><th>{say.projection}</th><th>{say.progress}</th><th>{say.checkpoint}</th><th>{say.check}</th></tr>
+      </thead>
       <tbody>
         {#each rows as row (row.name)}
           <tr>
             <th scope="row" class="first" title={row.name}>{say.projectionNames[row.name] ?? row.name}</th>
             <td>{row.rebuild === null ? say.upTo(row.applied) : say.rebuildingAt(row.rebuild.folded)}</td>
-            <td data-label={say.checkpoint}>{row.checkpoint === null ? say.readsAll : say.continuesAt(row.checkpoint)}</td>
-            <td class="wide" class:bad={row.diverged_at !== null || row.last_rebuild?.outcome === 'failed'}>{checked(row)}</td>
+            <td data-label={say.checkpoint}>
+              {row.checkpoint === null ? say.readsAll : say.continuesAt(row.checkpoint)}
+            </td>
+            <td class="wide" class:bad={row.diverged_at !== null || row.last_rebuild?.outcome === 'failed'}>
+              {checked(row)}
+            </td>
           </tr>
         {/each}
       </tbody>

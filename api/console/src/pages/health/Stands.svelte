@@ -9,7 +9,9 @@
   const say = words.health;
   const list = new Intl.ListFormat(words.locale);
   const now = $derived(standing(cluster));
-  const tone = $derived(now.is !== 'led' ? 'bad' : now.silent.length + now.behind.length > 0 || now.hosts === 1 ? 'warn' : 'good');
+  const tone = $derived(
+    now.is !== 'led' ? 'bad' : now.silent.length + now.behind.length > 0 || now.hosts === 1 ? 'warn' : 'good',
+  );
 
   const names = (some: readonly Host[]) => list.format(some.map((host) => host.name));
 
@@ -31,17 +33,23 @@
 
 <section data-tone={tone} role="status">
   <p class="lead">{lead} <span class="more">{more}</span></p>
-  <p class="dim figures"><a href="/events" title={say.termTitle}>{say.facts(cluster.term, cluster.commit)}</a></p>
+  <p class="dim figures">
+    <a href="/events" title={say.termTitle}>{say.facts(cluster.term, cluster.commit)}</a>
+  </p>
 </section>
 {#if now.is !== 'led'}
   <div class="still">
     <div>
       <h2>{say.stillWorks}</h2>
-      <ul>{#each say.works as text (text)}<li>{text}</li>{/each}</ul>
+      <ul>
+        {#each say.works as text (text)}<li>{text}</li>{/each}
+      </ul>
     </div>
     <div>
       <h2>{say.waits}</h2>
-      <ul>{#each say.waiting as text (text)}<li>{text}</li>{/each}</ul>
+      <ul>
+        {#each say.waiting as text (text)}<li>{text}</li>{/each}
+      </ul>
     </div>
   </div>
 {/if}

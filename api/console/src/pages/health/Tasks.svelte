@@ -33,7 +33,11 @@
       {#each rows as task (task.name)}
         <tr>
           <th scope="row" class="first name" title={task.name}>{say.taskNames[task.name] ?? task.name}</th>
-          <td class="run">{#if task.last_run === null}<span class="dim">{say.noRun}</span>{:else}<When at={task.last_run} />{/if}</td>
+          <td class="run">
+            {#if task.last_run === null}<span class="dim">{say.noRun}</span>{:else}<When
+                at={task.last_run}
+              />{/if}
+          </td>
           <td class="wide" class:bad={task.problem !== null}>{result(task)}</td>
         </tr>
       {/each}
@@ -46,7 +50,9 @@
   {#if tasks.problem !== null}
     <p class="bad" role="alert">{tasks.problem.message}</p>
   {:else if tasks.value !== null}
-    <p class:bad={failing.length > 0} class:dim={failing.length === 0}>{failing.length > 0 ? say.tasksFailing(failing.length) : say.tasksFine(all.length)}</p>
+    <p class:bad={failing.length > 0} class:dim={failing.length === 0}>
+      {failing.length > 0 ? say.tasksFailing(failing.length) : say.tasksFine(all.length)}
+    </p>
     {#if failing.length > 0}{@render table(failing, say.tasksFailing(failing.length))}{/if}
     <details>
       <summary>{say.allTasks}</summary>

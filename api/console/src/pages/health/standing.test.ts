@@ -4,7 +4,13 @@ import { authorities, cannotLead, standing } from './standing';
 
 const SILENT = { status: 'inactive', role: 'unknown', unknown_since: '2026-01-02T02:50:00.000000Z' } as const;
 const hosts = (silent: number, of: number) =>
-  Array.from({ length: of }, (_, place) => sampleHost({ id: String(place + 1), role: place === 0 ? 'leader' : 'follower', ...(place < of - silent ? {} : SILENT) }));
+  Array.from({ length: of }, (_, place) =>
+    sampleHost({
+      id: String(place + 1),
+      role: place === 0 ? 'leader' : 'follower',
+      ...(place < of - silent ? {} : SILENT),
+    }),
+  );
 
 test.each([
   [0, 1, 0],
@@ -29,8 +35,20 @@ test('a few entries on their way are not a delay', () => {
 });
 
 test('only a follower that is up to date can lead', () => {
-  const reasons = [{ role: 'leader' }, { role: 'follower' }, { role: 'learner' }, { role: 'follower', lag: 4000 }, SILENT] as const;
-  expect(reasons.map((change) => cannotLead(sampleHost(change)))).toEqual(['leads', null, 'learner', 'behind', 'silent']);
+  const reasons = [
+    { role: 'leader' },
+    { role: 'follower' },
+    { role: 'learner' },
+    { role: 'follower', lag: 4000 },
+    SILENT,
+  ] as const;
+  expect(reasons.map((change) => cannotLead(sampleHost(change)))).toEqual([
+    'leads',
+    null,
+    'learner',
+    'behind',
+    'silent',
+  ]);
 });
 
 test('the newest authority signs, and each has the hosts with its certificates', () => {

@@ -54,7 +54,10 @@ export interface Authority {
   hosts: string[];
 }
 
-export function authorities({ authorities: hashes, hosts }: Pick<Cluster, 'authorities' | 'hosts'>): Authority[] {
+export function authorities({
+  authorities: hashes,
+  hosts,
+}: Pick<Cluster, 'authorities' | 'hosts'>): Authority[] {
   return hashes.map((hash, place) => ({
     hash,
     signs: place === hashes.length - 1,

@@ -35,18 +35,38 @@
 
 <p>{say.about}</p>
 <Loading of={datasets.value === null ? datasets : schedules} />
-{#if hasNoPool}<Remark tone="plain">{say.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a></Remark>{/if}
+{#if hasNoPool}<Remark tone="plain">
+    {say.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a>
+  </Remark>{/if}
 {#if datasets.value !== null && schedules.value !== null}
   {@const { items, total } = datasets.value}
   <Need name={words.compute.dataset} isDone={total > 0}>
     <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneMore}</p>
-    {#snippet action()}<Act refused={hasNoPool ? say.poolFirst : null} onclick={() => (adding = 'dataset')}>{words.backups.add}</Act>{/snippet}
+    {#snippet action()}<Act refused={hasNoPool ? say.poolFirst : null} onclick={() => (adding = 'dataset')}>
+        {words.backups.add}
+      </Act>{/snippet}
   </Need>
   <Need name={say.job} isDone={jobs.length > 0}>
-    <p class="dim">{jobs.map(({ name, every_minutes: minutes }) => `${name}: ${words.jobs.every(minutes)}`).join(', ') || words.jobs.noneMore.backup}</p>
-    {#snippet action()}<Act refused={total === 0 ? words.backups.datasetFirst : null} onclick={() => (adding = 'job')}>{words.jobs.add.backup}</Act>{/snippet}
+    <p class="dim">
+      {jobs.map(({ name, every_minutes: minutes }) => `${name}: ${words.jobs.every(minutes)}`).join(', ') ||
+        words.jobs.noneMore.backup}
+    </p>
+    {#snippet action()}<Act
+        refused={total === 0 ? words.backups.datasetFirst : null}
+        onclick={() => (adding = 'job')}
+      >
+        {words.jobs.add.backup}
+      </Act>{/snippet}
   </Need>
 {/if}
 {@render buttons(jobs.length > 0)}
 
-{#if adding === 'dataset' && datasetForm.Component !== null}<datasetForm.Component dataset={null} {onclose} />{:else if adding === 'job' && jobForm.Component !== null}<jobForm.Component kind="backup" job={null} site={null} {onclose} />{/if}
+{#if adding === 'dataset' && datasetForm.Component !== null}<datasetForm.Component
+    dataset={null}
+    {onclose}
+  />{:else if adding === 'job' && jobForm.Component !== null}<jobForm.Component
+    kind="backup"
+    job={null}
+    site={null}
+    {onclose}
+  />{/if}

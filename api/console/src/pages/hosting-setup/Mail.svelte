@@ -22,7 +22,8 @@
   {@const { server } = mail.value}
   <Need name={say.parts.server} isDone={server !== null}>
     <p class="dim">
-      {#if server === null}{say.noServer}{:else}{say.through(visible(server.host))} <a href="/settings/notifications?part=reports">{words.setup.mail.recipients}</a>{/if}
+      {#if server === null}{say.noServer}{:else}{say.through(visible(server.host))}
+        <a href="/settings/notifications?part=reports">{words.setup.mail.recipients}</a>{/if}
     </p>
   </Need>
   <Server {server} reload={() => mail.load()} />

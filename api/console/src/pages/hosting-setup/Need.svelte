@@ -3,12 +3,20 @@
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
 
-  const { name, isDone, action, children }: { name: string; isDone: boolean; action?: Snippet; children: Snippet } = $props();
+  const {
+    name,
+    isDone,
+    action,
+    children,
+  }: { name: string; isDone: boolean; action?: Snippet; children: Snippet } = $props();
 </script>
 
 <div class="need" role="group" aria-label={name}>
   <div class="text">
-    <p><strong>{name}</strong> <span class:done={isDone} role="status">{isDone ? words.setup.isDone : words.setup.isOpen}</span></p>
+    <p>
+      <strong>{name}</strong>
+      <span class:done={isDone} role="status">{isDone ? words.setup.isDone : words.setup.isOpen}</span>
+    </p>
     {@render children()}
   </div>
   {#if !isDone}{@render action?.()}{/if}

@@ -34,18 +34,33 @@
 {#each hosts as row (row.host.id)}
   <Need name={words.storage.poolsOf(row.host.name)} isDone={isReady(row)}>
     {#if row.pools.length > 0}<p class="dim">{row.pools.map(({ name }) => name).join(', ')}</p>{/if}
-    {#if row.missing !== null && !lacksOnlyPool(row.missing)}<Missing lack={row.missing} about={words.storage.cannotRun} tone="plain" />{/if}
+    {#if row.missing !== null && !lacksOnlyPool(row.missing)}<Missing
+        lack={row.missing}
+        about={words.storage.cannotRun}
+        tone="plain"
+      />{/if}
     {#snippet action()}
-      {#if whyNoPool(row) === null}<Act label="{words.storage.addPool}: {row.host.name}" onclick={() => (adding = row)}>{words.storage.addPool}</Act>{/if}
+      {#if whyNoPool(row) === null}<Act
+          label="{words.storage.addPool}: {row.host.name}"
+          onclick={() => (adding = row)}
+        >
+          {words.storage.addPool}
+        </Act>{/if}
     {/snippet}
   </Need>
 {/each}
 {#if networks.value !== null}
   <Need name={words.compute.network} isDone={networks.value.length > 0}>
-    <p class="dim">{networks.value.map(({ name, range }) => `${name} (${range})`).join(', ') || words.storage.noNetworksMore}</p>
+    <p class="dim">
+      {networks.value.map(({ name, range }) => `${name} (${range})`).join(', ') ||
+        words.storage.noNetworksMore}
+    </p>
     {#snippet action()}<Act onclick={() => (adding = 'network')}>{words.storage.addNetwork}</Act>{/snippet}
   </Need>
 {/if}
 {@render buttons(hosts.some(isReady) && Boolean(networks.value?.length))}
 
-{#if adding === 'network'}<NetworkForm {onclose} />{:else if adding !== null}<PoolForm row={adding} {onclose} />{/if}
+{#if adding === 'network'}<NetworkForm {onclose} />{:else if adding !== null}<PoolForm
+    row={adding}
+    {onclose}
+  />{/if}

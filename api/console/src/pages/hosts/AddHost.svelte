@@ -24,7 +24,8 @@
 
   function wrong(): typeof problem {
     if (!HOST_NAME.test(host.name)) return { field: 'name', text: say.nameHint };
-    if (hosts.cluster?.hosts.some(({ name }) => name === host.name)) return { field: 'name', text: say.nameTaken };
+    if (hosts.cluster?.hosts.some(({ name }) => name === host.name))
+      return { field: 'name', text: say.nameTaken };
     if (!isAddress(host.address)) return { field: 'address', text: say.addressWrong };
     return DEVICE.test(host.device) ? null : { field: 'device', text: say.deviceHint };
   }
@@ -40,7 +41,12 @@
       const token = await makeToken(hosts.cluster?.authorities[0] ?? '');
       if (token !== null) {
         const { id, verifier } = token;
-        await api.write('POST', '/join-tokens', { id, verifier, role: votes ? 'voter-capable' : 'sensor-only', seconds: SECONDS });
+        await api.write('POST', '/join-tokens', {
+          id,
+          verifier,
+          role: votes ? 'voter-capable' : 'sensor-only',
+          seconds: SECONDS,
+        });
       }
       made = { token: token?.text ?? null, until: clock.now + SECONDS * 1000 };
     } catch (cause) {
@@ -68,7 +74,14 @@
       bind:value={() => host[name], (text) => (host[name] = text.trim())}
       oninput={() => (problem = null)}
     />
-    <p id="new-{name}-hint" class="small" class:dim={problem?.field !== name} class:bad={problem?.field === name}>{problem?.field === name ? problem.text : hint}</p>
+    <p
+      id="new-{name}-hint"
+      class="small"
+      class:dim={problem?.field !== name}
+      class:bad={problem?.field === name}
+    >
+      {problem?.field === name ? problem.text : hint}
+    </p>
   </div>
 {/snippet}
 
@@ -79,7 +92,11 @@
       {@render field('name', say.name, say.nameHint)}
       {@render field('address', say.newAddress, say.newAddressHint)}
       {@render field('device', say.device, say.deviceHint)}
-      <label class="check"><input type="checkbox" bind:checked={votes} /><span>{say.vote}<span class="dim small">{say.voteHint}</span></span></label>
+      <label class="check">
+        <input type="checkbox" bind:checked={votes} /><span>
+          {say.vote}<span class="dim small">{say.voteHint}</span>
+        </span>
+      </label>
       <p class="bad" role="alert">{problem?.field === null ? problem.text : ''}</p>
       <div class="buttons">
         <button type="button" class="button" onclick={onclose}>{say.cancel}</button>

@@ -38,15 +38,30 @@
     const { reason, fastPathDrops } = splitReason(firewall);
     return [
       { name: say.firewall, text: visible(reason), long: true },
-      { name: say.fastPath, text: fastPathDrops === null ? null : say.fastPathDrops(fastPathDrops), long: true },
-      { name: say.database, text: geo === null || geo.problem === '' ? built : visible(geo.problem), long: true },
+      {
+        name: say.fastPath,
+        text: fastPathDrops === null ? null : say.fastPathDrops(fastPathDrops),
+        long: true,
+      },
+      {
+        name: say.database,
+        text: geo === null || geo.problem === '' ? built : visible(geo.problem),
+        long: true,
+      },
       ...known,
       { name: say.sensorOn, text: sensor === null ? null : visible(sensor.source) },
       { name: say.kernel, text: kernel },
       { name: say.messages, text: number(sensor?.sip_messages) },
       { name: say.malformed, text: number(sensor?.malformed) },
       { name: say.lostPackets, text: number(sensor?.dropped) },
-      { name: say.reports, text: reports && (reports.last_at === null ? say.noReport(reports.listen) : say.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))) },
+      {
+        name: say.reports,
+        text:
+          reports &&
+          (reports.last_at === null
+            ? say.noReport(reports.listen)
+            : say.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))),
+      },
     ];
   });
 </script>
@@ -59,13 +74,24 @@
 {#if heard && load.Component !== null}<load.Component id={host.id} />{/if}
 <dl>
   {#each facts as { name, text, long } (name)}
-    {#if text}<div class:long><dt class="dim">{name}</dt><dd>{text}</dd></div>{/if}
+    {#if text}<div class:long>
+        <dt class="dim">{name}</dt>
+        <dd>{text}</dd>
+      </div>{/if}
   {/each}
 </dl>
 <div class="links">
   {#if may('log.read')}<a class="button small" href="/events?host={host.id}">{say.events}</a>{/if}
   {#if may('host.members')}
-    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => refused === null && remove(host)}>{say.remove}</button>
+    <button
+      type="button"
+      class="button small"
+      aria-disabled={refused !== null}
+      title={refused}
+      onclick={() => refused === null && remove(host)}
+    >
+      {say.remove}
+    </button>
   {/if}
 </div>
 {#if heard}<SelfTest {host} />{/if}

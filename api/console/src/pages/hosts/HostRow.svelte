@@ -43,14 +43,22 @@
 
 <tr class:open>
   <th scope="row" class="first">
-    <button type="button" class="name" aria-expanded={open} aria-label={say.details(host.name)} onclick={() => route.filter({ open: open ? null : host.id })}>
+    <button
+      type="button"
+      class="name"
+      aria-expanded={open}
+      aria-label={say.details(host.name)}
+      onclick={() => route.filter({ open: open ? null : host.id })}
+    >
       <ChevronRight size={14} strokeWidth={2} /><span class="mono">{host.name}</span>
     </button>
     <span class="under dim small mono">{host.address?.replace(/:\d+$/, '') ?? ''}</span>
     {#if host.draining || lease !== null}
       <div class="badges small">
         {#if host.draining}<span>{say.draining}</span>{/if}
-        {#if lease !== null}<span>{say.stoppedInOrder}, {say.leaseUntil(shortTime(lease, clock.now))}</span>{/if}
+        {#if lease !== null}<span>
+            {say.stoppedInOrder}, {say.leaseUntil(shortTime(lease, clock.now))}
+          </span>{/if}
       </div>
     {/if}
   </th>
@@ -63,7 +71,8 @@
     {#if heard && host.sensor !== null}
       {say.packets(host.sensor.packets)}
       <span class="under dim small">
-        {say.sip(host.sensor.sip_messages)}, <span class:bad={host.sensor.dropped > 0} title={say.lostTitle}>{say.lost(host.sensor.dropped)}</span>
+        {say.sip(host.sensor.sip_messages)},
+        <span class:bad={host.sensor.dropped > 0} title={say.lostTitle}>{say.lost(host.sensor.dropped)}</span>
       </span>
     {:else}–{/if}
   </td>
@@ -82,19 +91,49 @@
   <td data-label={say.version}>
     {#if host.version === ''}–{:else}
       <span class="nowrap">{host.version}</span>
-      {#if older}<span class="under warn small nowrap">{say.outdated}</span>{:else}<span class="under dim small kernel" title={host.kernel}>{host.kernel}</span>{/if}
+      {#if older}<span class="under warn small nowrap">{say.outdated}</span>{:else}<span
+          class="under dim small kernel"
+          title={host.kernel}
+        >
+          {host.kernel}
+        </span>{/if}
     {/if}
   </td>
   <td data-label={say.heard}>
-    {#if host.unknown_since !== null}<When at={host.unknown_since} stacked />{:else if heard}{words.time.justNow}{:else}–{/if}
+    {#if host.unknown_since !== null}<When at={host.unknown_since} stacked />{:else if heard}{words.time
+        .justNow}{:else}–{/if}
   </td>
   <td class="act">
-    {#if may('sip.read')}<a class="button small" href={attacksLink(host)} aria-label={say.attacksOf(host.name)}>{say.attacks}</a>{/if}
+    {#if may('sip.read')}<a
+        class="button small"
+        href={attacksLink(host)}
+        aria-label={say.attacksOf(host.name)}
+      >
+        {say.attacks}
+      </a>{/if}
     {#if may('host.edit')}
       {#if host.excluded}
-        <button type="button" class="button small" aria-label={say.includeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => setMode(host, 'block')}>{say.include}</button>
+        <button
+          type="button"
+          class="button small"
+          aria-label={say.includeNamed(host.name)}
+          aria-disabled={hosts.writesRefused !== null}
+          title={hosts.writesRefused}
+          onclick={() => setMode(host, 'block')}
+        >
+          {say.include}
+        </button>
       {:else}
-        <button type="button" class="button small" aria-label={say.excludeNamed(host.name)} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused ?? say.excludeTitle} onclick={() => setMode(host, 'watch')}>{say.exclude}</button>
+        <button
+          type="button"
+          class="button small"
+          aria-label={say.excludeNamed(host.name)}
+          aria-disabled={hosts.writesRefused !== null}
+          title={hosts.writesRefused ?? say.excludeTitle}
+          onclick={() => setMode(host, 'watch')}
+        >
+          {say.exclude}
+        </button>
       {/if}
     {/if}
   </td>

@@ -26,7 +26,11 @@
     if (route.at !== null) return say.pastNote;
     if (all === null) return '';
     if (query !== '') return say.found(rows.length);
-    return words.cluster.sentence(all.length, blocking(all).length, all.filter((host) => !isHeard(host)).length);
+    return words.cluster.sentence(
+      all.length,
+      blocking(all).length,
+      all.filter((host) => !isHeard(host)).length,
+    );
   });
 </script>
 
@@ -37,8 +41,10 @@
       class="button main"
       aria-disabled={hosts.writesRefused !== null}
       title={hosts.writesRefused}
-      onclick={() => (adding = hosts.writesRefused === null)}><Plus size={16} strokeWidth={1.75} />{say.add}</button
+      onclick={() => (adding = hosts.writesRefused === null)}
     >
+      <Plus size={16} strokeWidth={1.75} />{say.add}
+    </button>
   {/if}
 </Head>
 
@@ -56,8 +62,12 @@
   <table class="rows" aria-label={say.title}>
     <thead>
       <tr>
-        <th>{say.host}</th><th>{say.firewall}</th><th>{say.sensor}</th><th title={say.delayTitle}>{say.delay}</th>
-        <th>{say.countries}</th><th>{say.version}</th><th>{say.heard}</th><th><span class="unseen">{say.actions}</span></th>
+        <th>{say.host}</th><th>{say.firewall}</th><th>{say.sensor}</th><th title={say.delayTitle}>
+          {say.delay}
+        </th>
+        <th>{say.countries}</th><th>{say.version}</th><th>{say.heard}</th><th>
+          <span class="unseen">{say.actions}</span>
+        </th>
       </tr>
     </thead>
     <tbody>

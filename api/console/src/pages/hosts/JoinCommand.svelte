@@ -51,8 +51,12 @@
     <p role="status">{say.waiting(host.name)}</p>
   {/if}
   <div class="buttons">
-    {#if !joined}<button type="button" class="button" onclick={() => copy(command)}>{copied === command ? words.copied : say.copy}</button>{/if}
-    {#if !joined && token !== null}<button type="button" class="button" onclick={() => copy(token)}>{copied === token ? words.copied : say.copyToken}</button>{/if}
+    {#if !joined}<button type="button" class="button" onclick={() => copy(command)}>
+        {copied === command ? words.copied : say.copy}
+      </button>{/if}
+    {#if !joined && token !== null}<button type="button" class="button" onclick={() => copy(token)}>
+        {copied === token ? words.copied : say.copyToken}
+      </button>{/if}
     <button type="button" class="button main" onclick={onclose}>{say.done}</button>
   </div>
 </div>

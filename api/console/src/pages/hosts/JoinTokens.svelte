@@ -20,10 +20,12 @@
   const tokens = new Resource<Page<JoinToken>>(() => '/join-tokens', { every: EVERY_MS });
   $effect(() => tokens.follow());
 
-  const open = $derived((tokens.value?.items ?? []).flatMap((token) => {
-    const left = remaining(token.expires, token.expires, clock.now);
-    return left.state === 'running' ? [{ ...token, left: left.text }] : [];
-  }));
+  const open = $derived(
+    (tokens.value?.items ?? []).flatMap((token) => {
+      const left = remaining(token.expires, token.expires, clock.now);
+      return left.state === 'running' ? [{ ...token, left: left.text }] : [];
+    }),
+  );
 
   async function revoke(id: string): Promise<void> {
     if (hosts.writesRefused !== null) return;
@@ -37,7 +39,13 @@
   <section>
     <h2 id="tokens">{say.tokens}</h2>
     <table class="rows" aria-labelledby="tokens">
-      <thead><tr><th>{say.token}</th><th>{say.newHost}</th><th>{say.left}</th><th><span class="unseen">{say.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.token}</th><th>{say.newHost}</th><th>{say.left}</th><th>
+            <span class="unseen">{say.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each open as { id, role, left } (id)}
           <tr>
@@ -45,7 +53,16 @@
             <td>{role === 'voter-capable' ? say.mayVote : say.sensorOnly}</td>
             <td class="figures" data-label={say.left}>{left}</td>
             <td class="act">
-              <button type="button" class="button small" aria-label={say.revokeNamed(id.slice(0, SHOWN))} aria-disabled={hosts.writesRefused !== null} title={hosts.writesRefused} onclick={() => revoke(id)}>{say.revoke}</button>
+              <button
+                type="button"
+                class="button small"
+                aria-label={say.revokeNamed(id.slice(0, SHOWN))}
+                aria-disabled={hosts.writesRefused !== null}
+                title={hosts.writesRefused}
+                onclick={() => revoke(id)}
+              >
+                {say.revoke}
+              </button>
             </td>
           </tr>
         {/each}

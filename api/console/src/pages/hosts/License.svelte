@@ -21,7 +21,9 @@
   const license = $derived(licensing.value?.license);
 
   async function renew(): Promise<void> {
-    const applied = await attempt('license', () => api.write<components['schemas']['LicenseApplied']>('POST', '/license/fetch', {}));
+    const applied = await attempt('license', () =>
+      api.write<components['schemas']['LicenseApplied']>('POST', '/license/fetch', {}),
+    );
     if (applied === null) return;
     toasts.say('license', applied.changed ? words.hosts.renewed : words.hosts.notRenewed);
     await Promise.all([licensing.load(), banner.load()]);
@@ -31,11 +33,22 @@
 <section aria-label={say.title}>
   {#if license}
     <dl>
-      <div><dt class="dim">{say.expiry}</dt><dd>{licenseDay(license.expires_at)}</dd></div>
-      <div><dt class="dim">{say.limit}</dt><dd>{license.host_limit} <span class="dim">{say.used(licensing.value?.hosts ?? 0)}</span></dd></div>
-      <div><dt class="dim">{say.title}</dt><dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd></div>
+      <div>
+        <dt class="dim">{say.expiry}</dt>
+        <dd>{licenseDay(license.expires_at)}</dd>
+      </div>
+      <div>
+        <dt class="dim">{say.limit}</dt>
+        <dd>{license.host_limit} <span class="dim">{say.used(licensing.value?.hosts ?? 0)}</span></dd>
+      </div>
+      <div>
+        <dt class="dim">{say.title}</dt>
+        <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
+      </div>
     </dl>
-    {#if license.state !== 'valid' && may('host.members')}<Act kind="small" onclick={renew}>{words.hosts.renew}</Act>{/if}
+    {#if license.state !== 'valid' && may('host.members')}<Act kind="small" onclick={renew}>
+        {words.hosts.renew}
+      </Act>{/if}
   {:else if license === null}
     <p class="dim">{say.none}</p>
   {:else if licensing.problem !== null}

@@ -18,15 +18,33 @@
   <p role="alert">{past.problem.message}</p>
 {:else if past.value !== null}
   <table class="rows" aria-label={say.title}>
-    <thead><tr><th>{say.host}</th><th>{say.state}</th><th>{say.heard}</th><th><span class="unseen">{say.actions}</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>{say.host}</th><th>{say.state}</th><th>{say.heard}</th><th>
+          <span class="unseen">{say.actions}</span>
+        </th>
+      </tr>
+    </thead>
     <tbody>
       {#each search(past.value.items, query) as host (host.id)}
         {@const does = doing(host)}
         <tr>
           <th scope="row" class="first mono">{host.name}</th>
-          <td class:bad={does === 'silent'}>{does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? say.excluded : say.answers}</td>
-          <td data-label={say.heard}>{#if host.unknown_since === null}–{:else}<When at={host.unknown_since} />{/if}</td>
-          <td class="act">{#if may('sip.read')}<a class="button small" href={attacksLink(host)} aria-label={say.attacksOf(host.name)}>{say.attacks}</a>{/if}</td>
+          <td class:bad={does === 'silent'}>
+            {does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? say.excluded : say.answers}
+          </td>
+          <td data-label={say.heard}>
+            {#if host.unknown_since === null}–{:else}<When at={host.unknown_since} />{/if}
+          </td>
+          <td class="act">
+            {#if may('sip.read')}<a
+                class="button small"
+                href={attacksLink(host)}
+                aria-label={say.attacksOf(host.name)}
+              >
+                {say.attacks}
+              </a>{/if}
+          </td>
         </tr>
       {/each}
     </tbody>

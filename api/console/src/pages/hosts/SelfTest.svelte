@@ -27,7 +27,9 @@
   let asking = $state(false);
   const running = $derived(asking || (test.value?.running ?? false));
   const refused = $derived(hosts.writesRefused ?? (running ? say.testing : null));
-  const tester = $derived(hosts.cluster?.hosts.find((other) => other.id === test.value?.tester)?.name ?? null);
+  const tester = $derived(
+    hosts.cluster?.hosts.find((other) => other.id === test.value?.tester)?.name ?? null,
+  );
   /** Systems whose packets take another way: the log has no result of them. */
   const elsewhere = $derived((test.value?.systems ?? []).filter(({ outcome }) => outcome === null));
   const finished = $derived(test.value !== null && test.value.started !== null && !running);
@@ -47,12 +49,22 @@
   <div class="title">
     <h2 id="tests-{host.id}">{say.tests}</h2>
     {#if may('host.operate')}
-      <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={start}>{running ? say.testing : say.testNow}</button>
+      <button
+        type="button"
+        class="button small"
+        aria-disabled={refused !== null}
+        title={refused}
+        onclick={start}
+      >
+        {running ? say.testing : say.testNow}
+      </button>
     {/if}
   </div>
   <p class="dim" role="status">
     {#if running && tester !== null}{say.testingBy(tester)}
-    {:else if test.value !== null && test.value.failure !== ''}<span class="bad">{visible(test.value.failure)}</span>
+    {:else if test.value !== null && test.value.failure !== ''}<span class="bad">
+        {visible(test.value.failure)}
+      </span>
     {:else}{say.testsMore}{/if}
   </p>
   {#if host.protection.length + elsewhere.length > 0}
@@ -61,9 +73,14 @@
         <li>
           <span class="mono">{system}</span>
           <span class:good={outcome === 'passed'} class:bad={outcome === 'unprotected'}>
-            {words.protection.outcomes[outcome]}{#if detail !== ''}<span class="dim small">: {visible(detail)}</span>{/if}
+            {words.protection.outcomes[outcome]}{#if detail !== ''}<span class="dim small">
+                : {visible(detail)}
+              </span>{/if}
           </span>
-          <span class="dim">{#if passed === null}{words.protection.never}{:else}{words.protection.passed} <When at={passed} />{/if}</span>
+          <span class="dim">
+            {#if passed === null}{words.protection.never}{:else}{words.protection.passed}
+              <When at={passed} />{/if}
+          </span>
         </li>
       {/each}
       {#each elsewhere as { system } (system)}

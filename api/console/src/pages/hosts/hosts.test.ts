@@ -7,17 +7,28 @@ const SILENT = { status: 'inactive', unknown_since: '2026-01-02T02:50:00.000000Z
 test('a host that does not answer is not shown as blocking, nor one that is excluded', () => {
   expect(doing(sampleHost())).toBe('enforcing');
   expect(doing(sampleHost(SILENT))).toBe('silent');
-  expect(doing({ ...sampleHost(), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } })).toBe('excluded');
-  expect(doing({ ...sampleHost(SILENT), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } })).toBe('silent');
+  expect(
+    doing({ ...sampleHost(), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
+  ).toBe('excluded');
+  expect(
+    doing({ ...sampleHost(SILENT), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
+  ).toBe('silent');
 });
 
 test('hosts with an older version than the others are marked, silent ones are not', () => {
-  const hosts = [sampleHost({ version: '0.10.0' }), sampleHost({ id: '2', version: '0.9.3' }), sampleHost({ id: '3', version: '0.1.0', ...SILENT })];
+  const hosts = [
+    sampleHost({ version: '0.10.0' }),
+    sampleHost({ id: '2', version: '0.9.3' }),
+    sampleHost({ id: '3', version: '0.1.0', ...SILENT }),
+  ];
   expect([...outdated(hosts)]).toEqual(['2']);
 });
 
 test('hosts are found by name, address and version', () => {
-  const hosts = [sampleHost({ name: 'proc1', address: '10.0.0.1:7100' }), sampleHost({ id: '2', name: 'edge', address: null })];
+  const hosts = [
+    sampleHost({ name: 'proc1', address: '10.0.0.1:7100' }),
+    sampleHost({ id: '2', name: 'edge', address: null }),
+  ];
   expect(search(hosts, ' PROC').map(({ name }) => name)).toEqual(['proc1']);
   expect(search(hosts, '10.0.0.1').map(({ name }) => name)).toEqual(['proc1']);
 });
@@ -31,10 +42,17 @@ test('the command for a new host has the port of the others, and brackets around
   expect(joinCommand(host, '10.0.0.1:7200')).toBe(
     'palisade cluster join --via 10.0.0.1:7200 --name proc4 --address 10.0.0.4:7200 --device eth0',
   );
-  expect(joinCommand({ ...host, address: '2001:db8::4' }, '[2001:db8::1]:7100')).toContain('--address [2001:db8::4]:7100 ');
+  expect(joinCommand({ ...host, address: '2001:db8::4' }, '[2001:db8::1]:7100')).toContain(
+    '--address [2001:db8::4]:7100 ',
+  );
 });
 
 test('the packets that the fast path has dropped do not pass for those of the firewall', () => {
-  expect(splitReason({ mode: 'enforcing', reason: 'on eth0; fast path: generic on eth0; 0 packets dropped' })).toEqual({ reason: 'on eth0; fast path: generic on eth0', fastPathDrops: 0 });
-  expect(splitReason({ mode: 'enforcing', reason: 'on eth0' })).toEqual({ reason: 'on eth0', fastPathDrops: null });
+  expect(
+    splitReason({ mode: 'enforcing', reason: 'on eth0; fast path: generic on eth0; 0 packets dropped' }),
+  ).toEqual({ reason: 'on eth0; fast path: generic on eth0', fastPathDrops: 0 });
+  expect(splitReason({ mode: 'enforcing', reason: 'on eth0' })).toEqual({
+    reason: 'on eth0',
+    fastPathDrops: null,
+  });
 });

@@ -13,30 +13,41 @@ export function doing(host: Host): Doing {
 }
 
 /** A blocking host's reason ends with the packets that its fast path has dropped. The firewall behind it drops more. */
-export function splitReason({ mode, reason }: Host['firewall']): { reason: string; fastPathDrops: number | null } {
+export function splitReason({ mode, reason }: Host['firewall']): {
+  reason: string;
+  fastPathDrops: number | null;
+} {
   const counted = mode === 'enforcing' ? /; (\d+) packets dropped$/.exec(reason) : null;
-  return counted === null ? { reason, fastPathDrops: null } : { reason: reason.slice(0, counted.index), fastPathDrops: Number(counted[1]) };
+  return counted === null
+    ? { reason, fastPathDrops: null }
+    : { reason: reason.slice(0, counted.index), fastPathDrops: Number(counted[1]) };
 }
 
 /** Hosts with an older version than another host that answers. */
 export function outdated(hosts: readonly Host[]): Set<string> {
   const heard = hosts.filter((host) => isHeard(host) && host.version !== '');
-  const older = heard.filter((host) => heard.some((other) => compareVersions(other.version, host.version) > 0));
+  const older = heard.filter((host) =>
+    heard.some((other) => compareVersions(other.version, host.version) > 0),
+  );
   return new Set(older.map((host) => host.id));
 }
 
 const compareVersions = (one: string, other: string) => one.localeCompare(other, 'en', { numeric: true });
 
-export const unprotected = (tests: readonly Protection[]) => tests.filter((test) => test.outcome === 'unprotected');
+export const unprotected = (tests: readonly Protection[]) =>
+  tests.filter((test) => test.outcome === 'unprotected');
 
 /** Hosts whose name, address, version or kernel has the text. */
 export function search(hosts: readonly Host[], text: string): Host[] {
   const wanted = text.trim().toLowerCase();
-  return hosts.filter((host) => [host.name, host.address, host.version, host.kernel].some((part) => part?.toLowerCase().includes(wanted)));
+  return hosts.filter((host) =>
+    [host.name, host.address, host.version, host.kernel].some((part) => part?.toLowerCase().includes(wanted)),
+  );
 }
 
 /** The attacks that a host saw. */
-export const attacksLink = ({ name }: Pick<Host, 'name'>) => `/attacks?q=${encodeURIComponent(term('host', name))}`;
+export const attacksLink = ({ name }: Pick<Host, 'name'>) =>
+  `/attacks?q=${encodeURIComponent(term('host', name))}`;
 
 const DAY_MS = 86_400_000;
 

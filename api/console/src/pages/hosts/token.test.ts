@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { makeToken, verifierOf } from './token';
 
-const bytes = (digits: string) => Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
-const decode = (part = '') => Uint8Array.from(atob(part.replaceAll('-', '+').replaceAll('_', '/')), (digit) => digit.charCodeAt(0));
+const bytes = (digits: string) =>
+  Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+const decode = (part = '') =>
+  Uint8Array.from(atob(part.replaceAll('-', '+').replaceAll('_', '/')), (digit) => digit.charCodeAt(0));
 
 test('the verifier is the Ed25519 key of the secret (RFC 8032, 7.1, test 1)', async () => {
   const secret = bytes('9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60');

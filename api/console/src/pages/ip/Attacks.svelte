@@ -11,7 +11,8 @@
   import When from '../../components/When.svelte';
   import { term } from '../attacks/query';
 
-  const { address, attacks, total }: { address: string; attacks: readonly Attack[]; total: number } = $props();
+  const { address, attacks, total }: { address: string; attacks: readonly Attack[]; total: number } =
+    $props();
 
   const LATEST = 8;
   const MOST_VICTIMS = 6;
@@ -37,15 +38,28 @@
 </script>
 
 <section>
-  <div class="head"><h2 id="its-attacks">{words.ip.attacks}</h2><a href={link(own)}>{words.ip.allAttacks(total)}</a></div>
+  <div class="head">
+    <h2 id="its-attacks">{words.ip.attacks}</h2>
+    <a href={link(own)}>{words.ip.allAttacks(total)}</a>
+  </div>
   <table class="rows" aria-labelledby="its-attacks">
     <thead class="unseen">
-      <tr><th>{words.attackLog.victim}</th><th>{words.attackLog.types}</th><th>{words.attackLog.userAgent}</th><th>{words.dashboard.time}</th></tr>
+      <tr>
+        <th>{words.attackLog.victim}</th><th>{words.attackLog.types}</th><th>
+          {words.attackLog.userAgent}
+        </th><th>{words.dashboard.time}</th>
+      </tr>
     </thead>
     <tbody>
       {#each attacks.slice(0, LATEST) as attack (attack.id)}
         <tr>
-          <td class="first"><Victim address={attack.victim} name={attack.victim_name ?? null} customer={attack.victim_customer ?? null} /></td>
+          <td class="first">
+            <Victim
+              address={attack.victim}
+              name={attack.victim_name ?? null}
+              customer={attack.victim_customer ?? null}
+            />
+          </td>
           <td><Type type={attack.type} /></td>
           <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
           <td class="act"><a class="when" href="{link(own)}&open={attack.id}"><When at={attack.at} /></a></td>

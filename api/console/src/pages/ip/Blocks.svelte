@@ -12,13 +12,17 @@
 <section>
   <h2 id="its-blocks">{words.ip.blocks}</h2>
   <table class="rows" aria-labelledby="its-blocks">
-    <thead class="unseen"><tr><th>{words.blocks.address}</th><th>{words.blocks.why}</th><th>{words.blocks.unblocksIn}</th></tr></thead>
+    <thead class="unseen">
+      <tr><th>{words.blocks.address}</th><th>{words.blocks.why}</th><th>{words.blocks.unblocksIn}</th></tr>
+    </thead>
     <tbody>
       {#each blocks as block (`${block.block_id} ${block.address} ${block.port}`)}
         <tr>
           <td class="first">
             <span class="mono">{block.address}</span>
-            {#if block.port !== null}<a class="nowrap" href={route.with({ port: block.port })}>{words.ip.port(block.port)}</a>{/if}
+            {#if block.port !== null}<a class="nowrap" href={route.with({ port: block.port })}>
+                {words.ip.port(block.port)}
+              </a>{/if}
           </td>
           <td class="wide"><Why {block} /></td>
           <td><TimeLeft since={block.since} until={block.until} /></td>

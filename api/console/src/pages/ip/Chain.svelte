@@ -13,13 +13,19 @@
 
   const block = $derived(decisive(told));
   const allowed = $derived(told.decision === 'allowed' ? told.allowed : null);
-  const steps = $derived([...told.passed.map(({ step, reason }) => ({ step, says: ip.passed[reason] ?? visible(reason) })), { step: told.step, says: why() }]);
+  const steps = $derived([
+    ...told.passed.map(({ step, reason }) => ({ step, says: ip.passed[reason] ?? visible(reason) })),
+    { step: told.step, says: why() },
+  ]);
   const later = $derived(STEPS.slice(STEPS.indexOf(told.step) + 1));
   const links = $derived.by((): Partial<Record<Step, string>> => {
     const own = encodeURIComponent(told.address);
     const listed = allowed?.network ?? block?.address;
     return {
-      lists: told.step === 'lists' && listed !== undefined ? `${allowed === null ? '/deny' : '/allow'}?q=${encodeURIComponent(listed)}` : '/deny',
+      lists:
+        told.step === 'lists' && listed !== undefined
+          ? `${allowed === null ? '/deny' : '/allow'}?q=${encodeURIComponent(listed)}`
+          : '/deny',
       'narrow-block': `/blocks?q=${own}`,
       block: `/blocks?q=${own}`,
       permanent: `/deny?q=${own}`,
@@ -32,16 +38,22 @@
   function why(): string {
     const found = [allowed?.network, allowed?.by, allowed?.note, ...(block === null ? [] : reasons(block))];
     if (told.step === 'feeds') found.push(...(told.feeds ?? []).map(({ feed }) => feed));
-    const said = found.filter((text) => typeof text === 'string' && text !== '').map((text) => visible(String(text)));
+    const said = found
+      .filter((text) => typeof text === 'string' && text !== '')
+      .map((text) => visible(String(text)));
     return said.length === 0 ? ip.decides : said.join(' · ');
   }
 
   function reasons(block: Block): (string | null)[] {
-    return block.rule === null ? [block.address, block.by, block.note] : [words.rules[block.rule], block.user_agent];
+    return block.rule === null
+      ? [block.address, block.by, block.note]
+      : [words.rules[block.rule], block.user_agent];
   }
 </script>
 
-{#snippet name(step: Step)}{#if links[step] === undefined}{ip.steps[step]}{:else}<a href={links[step]}>{ip.steps[step]}</a>{/if}{/snippet}
+{#snippet name(step: Step)}{#if links[step] === undefined}{ip.steps[step]}{:else}<a href={links[step]}>
+      {ip.steps[step]}
+    </a>{/if}{/snippet}
 
 <section>
   <h2>{ip.chain}</h2>
@@ -51,7 +63,9 @@
       {@const decides = step === told.step}
       <li class:decides data-decision={told.decision}>
         <svg viewBox="0 0 12 12" width="12" height="12" aria-hidden="true">
-          {#if decides}<rect x="1" y="1" width="10" height="10" rx="2" />{:else}<path d="M2 6.5 5 9.5 10.5 3" />{/if}
+          {#if decides}<rect x="1" y="1" width="10" height="10" rx="2" />{:else}<path
+              d="M2 6.5 5 9.5 10.5 3"
+            />{/if}
         </svg>
         <span>{@render name(step)}</span>
         <span class="says">{says}</span>
@@ -59,7 +73,10 @@
     {/each}
   </ol>
   {#if later.length > 0}
-    <p class="dim small later">{ip.notReached} {#each later as step, place (step)}{place > 0 ? ', ' : ''}{@render name(step)}{/each}</p>
+    <p class="dim small later">
+      {ip.notReached}
+      {#each later as step, place (step)}{place > 0 ? ', ' : ''}{@render name(step)}{/each}
+    </p>
   {/if}
 </section>
 

@@ -29,8 +29,14 @@
   const asked = addressIn(route.path);
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
 
-  const told = new Resource<Explanation>(() => `/ip/${encodeURIComponent(asked)}`, { params: () => ({ port: route.params.get('port') }), changedBy });
-  const seen = new Resource<Page<AttackSource>>(() => '/attacks/sources', { params: () => ({ q: term('from', asked) }), changedBy });
+  const told = new Resource<Explanation>(() => `/ip/${encodeURIComponent(asked)}`, {
+    params: () => ({ port: route.params.get('port') }),
+    changedBy,
+  });
+  const seen = new Resource<Page<AttackSource>>(() => '/attacks/sources', {
+    params: () => ({ q: term('from', asked) }),
+    changedBy,
+  });
 
   const isRight = isAddress(asked);
   const it = $derived(told.value);
@@ -40,16 +46,31 @@
   const about = $derived(
     [
       it === null || it.port === null ? null : words.ip.port(it.port),
-      it?.server ? words.ip.server(visible(it.server.name)) : it?.system_name ? words.ip.system(visible(it.system_name)) : null,
+      it?.server
+        ? words.ip.server(visible(it.server.name))
+        : it?.system_name
+          ? words.ip.system(visible(it.system_name))
+          : null,
       country === null ? null : (names.of(country) ?? country),
-      history === undefined ? null : words.ip.attacksSince(history.attacks, shortTime(history.first_at, clock.now)),
+      history === undefined
+        ? null
+        : words.ip.attacksSince(history.attacks, shortTime(history.first_at, clock.now)),
     ].filter((text) => text !== null),
   );
   let hasPhones = $state(false);
-  const isUnknown = $derived(it !== null && !hasPhones && it.decision === 'free' && it.server === null && it.system_name === null && it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0);
+  const isUnknown = $derived(
+    it !== null &&
+      !hasPhones &&
+      it.decision === 'free' &&
+      it.server === null &&
+      it.system_name === null &&
+      it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0,
+  );
 
   // Few addresses have these parts.
-  const hasBlocks = $derived(it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)));
+  const hasBlocks = $derived(
+    it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)),
+  );
   const blocks = new Later(() => import('./Blocks.svelte'));
   const notes = new Later(() => import('./Notes.svelte'));
   const standing = new Later(() => import('./Standing.svelte'));
@@ -67,7 +88,8 @@
   /** Lists, settings and networks may concern any address. */
   function changedBy(event: LiveEvent): boolean {
     if (event.kind === 'attack') return event.data.source === address;
-    if (event.kind === 'block' || event.kind === 'denied' || event.kind === 'release') return event.data.address === address || event.data.address.includes('/');
+    if (event.kind === 'block' || event.kind === 'denied' || event.kind === 'release')
+      return event.data.address === address || event.data.address.includes('/');
     return event.kind === 'allowed' || event.kind === 'delisted' || event.kind === 'settings';
   }
 
@@ -89,16 +111,28 @@
     <Head title={address} about={about.join(' · ')}>
       {#if it !== null}
         {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
-        {#if it.server !== null && route.at === null && may('vps.read')}<a class="button" href="/vps/{encodeURIComponent(it.server.name)}">{words.ip.openServer}</a>{/if}
-        {#if may('audit.read')}<a class="button" href="/audit?q={encodeURIComponent(address)}&automatic=true">{words.ip.audit}</a>{/if}
-        <button type="button" class="button" onclick={() => void copy(it)}><Copy size={16} strokeWidth={1.75} />{words.ip.copy}</button>
+        {#if it.server !== null && route.at === null && may('vps.read')}<a
+            class="button"
+            href="/vps/{encodeURIComponent(it.server.name)}"
+          >
+            {words.ip.openServer}
+          </a>{/if}
+        {#if may('audit.read')}<a class="button" href="/audit?q={encodeURIComponent(address)}&automatic=true">
+            {words.ip.audit}
+          </a>{/if}
+        <button type="button" class="button" onclick={() => void copy(it)}>
+          <Copy size={16} strokeWidth={1.75} />{words.ip.copy}
+        </button>
       {/if}
     </Head>
   </div>
   {#if told.problem !== null}
     <p class="failed" role="alert">
-      {words.ip.failed} {visible(told.problem.message)}
-      <button type="button" class="button small" onclick={() => void told.load()}>{words.blocks.retry}</button>
+      {words.ip.failed}
+      {visible(told.problem.message)}
+      <button type="button" class="button small" onclick={() => void told.load()}>
+        {words.blocks.retry}
+      </button>
     </p>
   {/if}
   {#if it === null}
@@ -106,11 +140,18 @@
   {:else}
     {@const block = decisive(it)}
     <Verdict told={it} {isUnknown} onchange={() => void told.load()} />
-    {#if phones.Component !== null}<phones.Component {address} isSystem={it.server !== null || it.system_name !== null} bind:hasPhones />{/if}
+    {#if phones.Component !== null}<phones.Component
+        {address}
+        isSystem={it.server !== null || it.system_name !== null}
+        bind:hasPhones
+      />{/if}
     <div class="columns">
       <div class="parts">
         <Chain told={it} />
-        {#if block !== null && route.at === null && may('host.read')}<Enforced {block} isSparedHere={it.never_dropped_here !== null} />{/if}
+        {#if block !== null && route.at === null && may('host.read')}<Enforced
+            {block}
+            isSparedHere={it.never_dropped_here !== null}
+          />{/if}
         {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={it.blocks} />{/if}
         {#if it.standing.length > 0 && standing.Component !== null}<standing.Component told={it} />{/if}
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
@@ -118,7 +159,9 @@
       </div>
       {#if may('log.read')}<Story {address} {changedBy} />{/if}
     </div>
-    {#if country !== null}<p class="small by"><a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a></p>{/if}
+    {#if country !== null}<p class="small by">
+        <a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a>
+      </p>{/if}
   {/if}
 {/if}
 

@@ -12,7 +12,11 @@
   <h2>{words.ip.notes}</h2>
   <ul>
     {#each notes as note (note.id)}
-      <li><span>{words.ip.noteKinds[note.kind]}</span> <Victim address={note.victim} /> <When at={note.at} /></li>
+      <li>
+        <span>{words.ip.noteKinds[note.kind]}</span>
+        <Victim address={note.victim} />
+        <When at={note.at} />
+      </li>
     {/each}
   </ul>
 </section>

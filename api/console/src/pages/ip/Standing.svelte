@@ -16,8 +16,14 @@
     {#each told.standing as row (row.system)}
       <li>
         <span>{reasonOf(row)}</span>
-        {#if row.system !== null}<Victim address={row.system} name={row.system_name} customer={row.customer} />{/if}
-        <time class="dim" datetime={row.until}>{words.partners.untilTime(shortTime(row.until, clock.now))}</time>
+        {#if row.system !== null}<Victim
+            address={row.system}
+            name={row.system_name}
+            customer={row.customer}
+          />{/if}
+        <time class="dim" datetime={row.until}>
+          {words.partners.untilTime(shortTime(row.until, clock.now))}
+        </time>
       </li>
     {/each}
   </ul>

@@ -17,17 +17,30 @@
 
   const PER = 30;
   const { ip } = words;
-  const TONES: Record<string, string | undefined> = { AddressBlocked: 'bad', AddressDenied: 'bad', AddressReleased: 'good', AddressAllowed: 'good' };
+  const TONES: Record<string, string | undefined> = {
+    AddressBlocked: 'bad',
+    AddressDenied: 'bad',
+    AddressReleased: 'good',
+    AddressAllowed: 'good',
+  };
 
   const log = new Resource<Page<Entry> & { next: number | null }>(() => '/log', {
-    params: () => ({ source: address, per: PER, kind: route.params.get('story') === 'decisions' ? DECISIONS.join(',') : null }),
+    params: () => ({
+      source: address,
+      per: PER,
+      kind: route.params.get('story') === 'decisions' ? DECISIONS.join(',') : null,
+    }),
     changedBy: (event) => changedBy(event),
   });
   const scenes = $derived(log.value === null ? null : story(log.value.items, address));
 
   /** The host's sentences are English. Another language has its own among the texts of the page Events. */
   const teller = new Later(async () => {
-    const [{ tell, whole }, { hostName }] = await Promise.all([import('../events/entries'), import('../events/names'), loadWords(['events'])]);
+    const [{ tell, whole }, { hostName }] = await Promise.all([
+      import('../events/entries'),
+      import('../events/names'),
+      loadWords(['events']),
+    ]);
     return { default: (event: Entry['events'][number]) => whole(tell(event, hostName)) };
   });
   const told = (event: Entry['events'][number]) => teller.Component?.(event);
@@ -39,7 +52,14 @@
 <section>
   <div class="head">
     <h2>{ip.story}</h2>
-    <Choice name="story" label={ip.storyShows} choices={[{ value: 'all', text: ip.storyAll }, { value: 'decisions', text: ip.storyDecisions }]} />
+    <Choice
+      name="story"
+      label={ip.storyShows}
+      choices={[
+        { value: 'all', text: ip.storyAll },
+        { value: 'decisions', text: ip.storyDecisions },
+      ]}
+    />
   </div>
   {#if scenes !== null && scenes.length === 0}<p class="dim">{ip.storyNone}</p>{/if}
   <ol>
@@ -47,7 +67,11 @@
       <li>
         {#each scene.events as event, place (place)}
           <div class="event" data-tone={TONES[event.kind]}>
-            <strong>{scene.entries > 1 ? ip.attacksInRow(scene.entries, scene === scenes?.at(-1) && log.value?.next !== null) : (ip.events[event.kind] ?? visible(event.kind))}</strong>
+            <strong>
+              {scene.entries > 1
+                ? ip.attacksInRow(scene.entries, scene === scenes?.at(-1) && log.value?.next !== null)
+                : (ip.events[event.kind] ?? visible(event.kind))}
+            </strong>
             <p class="small">{told(event) ?? forPage(sentence(event.sentence), clock.now)}</p>
           </div>
         {/each}
@@ -59,7 +83,9 @@
       </li>
     {/each}
   </ol>
-  {#if scenes !== null && scenes.length > 0}<p><a href="/events?source={encodeURIComponent(address)}">{ip.storyMore}</a></p>{/if}
+  {#if scenes !== null && scenes.length > 0}<p>
+      <a href="/events?source={encodeURIComponent(address)}">{ip.storyMore}</a>
+    </p>{/if}
 </section>
 
 <style>

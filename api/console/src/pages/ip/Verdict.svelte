@@ -13,7 +13,8 @@
   import { sentence, verdictText } from './ticket';
   import { decisive, isDropped, keeper } from './verdict';
 
-  const { told, isUnknown, onchange }: { told: Explanation; isUnknown: boolean; onchange: () => void } = $props();
+  const { told, isUnknown, onchange }: { told: Explanation; isUnknown: boolean; onchange: () => void } =
+    $props();
 
   let busy = $state(false);
 
@@ -45,8 +46,18 @@
     const refused = hosts.writesRefused ?? (isNever ? ip.protected : null);
     const hasBlocks = isDropped(told) || (told.decision === 'free' && told.blocks.length > 0);
     return [
-      { name: hasBlocks ? ip.unblock : ip.isFree, needs: 'sip.block', refused: refused ?? kept, run: hasBlocks ? unblock : null },
-      { name: isAllowed ? ip.isAllowed : ip.allow, needs: 'sip.lists', refused, run: isAllowed ? null : () => addresses.list('allow', address) },
+      {
+        name: hasBlocks ? ip.unblock : ip.isFree,
+        needs: 'sip.block',
+        refused: refused ?? kept,
+        run: hasBlocks ? unblock : null,
+      },
+      {
+        name: isAllowed ? ip.isAllowed : ip.allow,
+        needs: 'sip.lists',
+        refused,
+        run: isAllowed ? null : () => addresses.list('allow', address),
+      },
       { name: isDenied ? ip.isDenied : ip.deny, needs: 'sip.lists', refused, run: isDenied ? null : deny },
     ];
   });
@@ -71,7 +82,11 @@
     const allowance: Entry = { network, note, expires: until };
     const denial: Entry = { network, note: '', expires: null };
     if ((await delist('allow', [allowance], 'nothing')) === 0) return;
-    await enlist('deny', [denial], () => void delist('deny', [denial], 'nothing').then(() => enlist('allow', [allowance], 'nothing')));
+    await enlist(
+      'deny',
+      [denial],
+      () => void delist('deny', [denial], 'nothing').then(() => enlist('allow', [allowance], 'nothing')),
+    );
   }
 
   async function act({ refused, run }: Action): Promise<void> {
@@ -97,11 +112,21 @@
   </div>
   <div class="actions" role="group" aria-label={ip.actions}>
     {#each actions.filter(({ needs }) => may(needs)) as action, place (place)}
-      <button type="button" class="button" aria-disabled={action.refused !== null || action.run === null || busy} title={action.refused} onclick={() => void act(action)}>{action.name}</button>
+      <button
+        type="button"
+        class="button"
+        aria-disabled={action.refused !== null || action.run === null || busy}
+        title={action.refused}
+        onclick={() => void act(action)}
+      >
+        {action.name}
+      </button>
     {/each}
   </div>
   {#if left?.state === 'running'}
-    <svg viewBox="0 0 100 2" preserveAspectRatio="none" aria-hidden="true"><rect width={left.share * 100} height="2" class:soon={left.soon} /></svg>
+    <svg viewBox="0 0 100 2" preserveAspectRatio="none" aria-hidden="true">
+      <rect width={left.share * 100} height="2" class:soon={left.soon} />
+    </svg>
   {/if}
 </section>
 

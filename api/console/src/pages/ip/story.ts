@@ -6,7 +6,15 @@ export type Entry = components['schemas']['Entry'];
 type Event = components['schemas']['EntryEvent'];
 
 /** Kinds that decide something; the attacks that led to it stand in the same entry. */
-export const DECISIONS = ['AddressBlocked', 'AddressReleased', 'AddressDenied', 'AddressAllowed', 'AddressDelisted', 'NoteObserved', 'StandingRemoved'];
+export const DECISIONS = [
+  'AddressBlocked',
+  'AddressReleased',
+  'AddressDenied',
+  'AddressAllowed',
+  'AddressDelisted',
+  'NoteObserved',
+  'StandingRemoved',
+];
 
 /** One entry of the log, or several with nothing but attacks. */
 export interface Scene {
@@ -37,6 +45,12 @@ function isAttack(events: readonly Event[]): boolean {
 
 /** An entry may block many addresses at once. Without an event about this one, its network is meant. */
 function eventsAbout(events: readonly Event[], address: string): Event[] {
-  const own = events.filter(({ fields }) => fields.some(({ value }) => [value].flat().some((text) => text === address || text.startsWith(`${address}/`))));
-  return own.length > 0 ? own : events.filter(({ fields }) => fields.some(({ name }) => name === 'network')).slice(0, 1);
+  const own = events.filter(({ fields }) =>
+    fields.some(({ value }) =>
+      [value].flat().some((text) => text === address || text.startsWith(`${address}/`)),
+    ),
+  );
+  return own.length > 0
+    ? own
+    : events.filter(({ fields }) => fields.some(({ name }) => name === 'network')).slice(0, 1);
 }

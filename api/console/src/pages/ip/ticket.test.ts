@@ -4,15 +4,27 @@ import { sampleAttack } from '../../lib/samples';
 import { sentence, ticket } from './ticket';
 
 test('a ticket has the verdict, the reason, the newest attacks and a link', () => {
-  const attacks = [sampleAttack({ user_agent: 'a\u202eb' }), ...Array.from({ length: 9 }, () => sampleAttack())];
-  const told = { address: '203.0.113.9', port: null, now: '2026-01-02T03:00:00.000000Z', sentence: 'It is blocked.', attacks } as unknown as Explanation;
+  const attacks = [
+    sampleAttack({ user_agent: 'a\u202eb' }),
+    ...Array.from({ length: 9 }, () => sampleAttack()),
+  ];
+  const told = {
+    address: '203.0.113.9',
+    port: null,
+    now: '2026-01-02T03:00:00.000000Z',
+    sentence: 'It is blocked.',
+    attacks,
+  } as unknown as Explanation;
   expect(ticket(told, 'Blocked', 'https://host/ip/203.0.113.9').split('\n')).toEqual([
     '203.0.113.9: Blocked (2026-01-02 03:00:00 UTC)',
     'It is blocked.',
     '',
     'Latest attacks:',
     '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  bad registrations  a\\u202eb',
-    ...Array.from({ length: 4 }, () => '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  bad registrations  friendly-scanner'),
+    ...Array.from(
+      { length: 4 },
+      () => '2026-01-02 02:59:59 UTC  REGISTER  192.0.2.1  bad registrations  friendly-scanner',
+    ),
     '',
     'https://host/ip/203.0.113.9',
   ]);

@@ -6,7 +6,14 @@ import { addressIn, decisive, keeper } from './verdict';
 const UNTIL = '2026-01-02T03:30:00.000000Z';
 
 function told(change: Partial<Explanation>): Explanation {
-  return { decision: 'blocked', step: 'block', port: null, until: UNTIL, blocks: [], ...change } as Explanation;
+  return {
+    decision: 'blocked',
+    step: 'block',
+    port: null,
+    until: UNTIL,
+    blocks: [],
+    ...change,
+  } as Explanation;
 }
 
 test('the block that decides is the one that ends with the verdict', () => {
@@ -21,7 +28,10 @@ test('an own denial can be lifted, that of a network around it cannot', () => {
   const network = sampleBlock({ address: '203.0.113.0/24', until: null });
   const own = sampleBlock({ until: null });
   const denied = { decision: 'denied', step: 'lists', until: null } as const;
-  expect(keeper(told({ ...denied, blocks: [network] }))).toEqual({ by: 'network', network: '203.0.113.0/24' });
+  expect(keeper(told({ ...denied, blocks: [network] }))).toEqual({
+    by: 'network',
+    network: '203.0.113.0/24',
+  });
   expect(keeper(told({ ...denied, blocks: [network, own] }))).toBeNull();
   expect(keeper(told({ step: 'countries' }))).toEqual({ by: 'countries' });
 });

@@ -11,7 +11,9 @@ export function isDropped(told: Explanation): boolean {
 /** The block that decides; null if there is none, or if a feed or the country does. */
 export function decisive(told: Explanation): Block | null {
   if (!isDropped(told) || told.step === 'feeds' || told.step === 'countries') return null;
-  const fits = told.blocks.filter((block) => block.until === told.until && (block.port === null || block.port === told.port));
+  const fits = told.blocks.filter(
+    (block) => block.until === told.until && (block.port === null || block.port === told.port),
+  );
   // The narrowest network is what the lists go by.
   return fits.toSorted((a, b) => prefix(b.address) - prefix(a.address))[0] ?? null;
 }
@@ -21,10 +23,14 @@ function prefix(network: string): number {
 }
 
 /** What would keep the address out after its own blocks have ended; null: nothing. */
-export function keeper(told: Explanation): { by: 'network'; network: string } | { by: 'feeds' | 'countries' } | null {
+export function keeper(
+  told: Explanation,
+): { by: 'network'; network: string } | { by: 'feeds' | 'countries' } | null {
   if (told.step === 'feeds' || told.step === 'countries') return { by: told.step };
   const block = decisive(told);
-  return block !== null && block.until === null && block.address.includes('/') ? { by: 'network', network: block.address } : null;
+  return block !== null && block.until === null && block.address.includes('/')
+    ? { by: 'network', network: block.address }
+    : null;
 }
 
 /** The address in the path of its page; as it stands there if it cannot be decoded. */

@@ -20,17 +20,34 @@
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
 
-  const rights = $derived({ isProvider: isProvider(), editsServers: mayAct('vps.edit'), editsNetworks: mayAct('storage.edit'), networks: networks.value ?? [] });
-  const hasAddresses = $derived(rights.isProvider || rights.networks.length > 0 || vps.allowed_addresses.length > 0);
+  const rights = $derived({
+    isProvider: isProvider(),
+    editsServers: mayAct('vps.edit'),
+    editsNetworks: mayAct('storage.edit'),
+    networks: networks.value ?? [],
+  });
+  const hasAddresses = $derived(
+    rights.isProvider || rights.networks.length > 0 || vps.allowed_addresses.length > 0,
+  );
   let editing = $state(false);
 </script>
 
 <Section title={say.filter}>
   {#snippet actions()}
-    {#if rights.editsServers && (hasAddresses || vps.address_filter !== 'on')}<Act kind="small" onclick={() => (editing = true)}>{say.changeFilter}</Act>{/if}
+    {#if rights.editsServers && (hasAddresses || vps.address_filter !== 'on')}<Act
+        kind="small"
+        onclick={() => (editing = true)}
+      >
+        {say.changeFilter}
+      </Act>{/if}
   {/snippet}
-  <p><strong>{say.modes[vps.address_filter]}.</strong> <span class="dim">{say.modesMore[vps.address_filter]}</span></p>
-  {#if vps.allowed_addresses.length > 0}<Facts facts={[[say.allowed, vps.allowed_addresses.join(', ')]]} />{/if}
+  <p>
+    <strong>{say.modes[vps.address_filter]}.</strong>
+    <span class="dim">{say.modesMore[vps.address_filter]}</span>
+  </p>
+  {#if vps.allowed_addresses.length > 0}<Facts
+      facts={[[say.allowed, vps.allowed_addresses.join(', ')]]}
+    />{/if}
 </Section>
 
 <Section title={say.met}>
@@ -38,7 +55,13 @@
     <Nothing text={say.nothingMet} />
   {:else}
     <table class="rows" aria-label={say.met}>
-      <thead><tr><th>{say.packets}</th><th>{say.outcome}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.packets}</th><th>{say.outcome}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each vps.filtered as packets (`${packets.kind} ${packets.value}`)}
           {@const what = say.kinds[packets.kind](packets.value ?? '')}
@@ -49,9 +72,15 @@
             <td class="act">
               {#if remedy !== null}
                 {@const { button } = say.remedies[remedy.is]}
-                <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, vps)}>{button}</Act>
+                <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, vps)}>
+                  {button}
+                </Act>
               {:else if packets.kind === 'peer_port'}<span class="dim small">{say.never}</span>
-              {:else if !rights.isProvider && rights.editsServers && networks.value !== null}<span class="dim small">{say.askProvider}</span>{/if}
+              {:else if !rights.isProvider && rights.editsServers && networks.value !== null}<span
+                  class="dim small"
+                >
+                  {say.askProvider}
+                </span>{/if}
             </td>
           </tr>
         {/each}

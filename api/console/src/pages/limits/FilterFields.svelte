@@ -9,13 +9,26 @@
   import { modesFor, type Mode } from './filter';
 
   /** `hasAddresses`: whether the user has any address to allow or to take back. */
-  let { mode = $bindable(), allowed = $bindable(), hasAddresses, sending }: { mode: Mode; allowed: string; hasAddresses: boolean; sending: Sending } = $props();
+  let {
+    mode = $bindable(),
+    allowed = $bindable(),
+    hasAddresses,
+    sending,
+  }: { mode: Mode; allowed: string; hasAddresses: boolean; sending: Sending } = $props();
 
   const say = words.limits;
   const modes = untrack(() => modesFor(mode, isProvider()));
 </script>
 
 {#if modes.length > 1}
-  <Select label={say.filter} hint="{say.modesMore[mode]} {isProvider() ? '' : say.staysOn}" bind:value={mode}>{#each modes as one (one)}<option value={one}>{say.modes[one]}</option>{/each}</Select>
+  <Select label={say.filter} hint="{say.modesMore[mode]} {isProvider() ? '' : say.staysOn}" bind:value={mode}>
+    {#each modes as one (one)}<option value={one}>{say.modes[one]}</option>{/each}
+  </Select>
 {/if}
-{#if hasAddresses}<Lines name="allowed_addresses" label={say.allowed} hint={isProvider() ? say.allowedHint : say.allowedOwnHint} {sending} bind:value={allowed} />{/if}
+{#if hasAddresses}<Lines
+    name="allowed_addresses"
+    label={say.allowed}
+    hint={isProvider() ? say.allowedHint : say.allowedOwnHint}
+    {sending}
+    bind:value={allowed}
+  />{/if}

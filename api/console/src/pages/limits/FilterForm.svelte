@@ -19,14 +19,24 @@
   const wish = $state({ ...had });
 
   async function send(): Promise<void> {
-    const changes = { address_filter: wish.mode === had.mode ? undefined : wish.mode, allowed_addresses: wish.allowed === had.allowed ? undefined : (linesOf(wish.allowed) ?? []) };
+    const changes = {
+      address_filter: wish.mode === had.mode ? undefined : wish.mode,
+      allowed_addresses: wish.allowed === had.allowed ? undefined : (linesOf(wish.allowed) ?? []),
+    };
     if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, changes))) === null) return;
     done(vps.name, words.compute.saved(vps.name));
     onclose();
   }
 </script>
 
-<DialogForm title={say.filterOf(vps.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.filterOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <FilterFields {hasAddresses} {sending} bind:mode={wish.mode} bind:allowed={wish.allowed} />
   {#if wish.mode === 'on' && vps.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
 </DialogForm>

@@ -6,12 +6,23 @@
   import type { Vps } from '../compute/dto';
   import { limitsOf, type TypedLimits } from './limits';
 
-  let { typed = $bindable(), engine, sending }: { typed: TypedLimits; engine: Vps['engine']; sending: Sending } = $props();
+  let {
+    typed = $bindable(),
+    engine,
+    sending,
+  }: { typed: TypedLimits; engine: Vps['engine']; sending: Sending } = $props();
 
   const say = words.limits;
 </script>
 
 {#each limitsOf(engine) as limit (limit)}
   {@const unit = limit === 'io_mbps' || limit === 'bandwidth_mbps' ? say.units[limit] : null}
-  <Field name={limit} inputmode={limit.endsWith('_bytes') ? 'text' : 'numeric'} label={unit === null ? say.names[limit] : `${say.names[limit]} in ${unit}`} hint={engine === 'qemu' && limit === 'disk_bytes' ? say.diskOfMachine : say.hints[limit]} {sending} bind:value={typed[limit]} />
+  <Field
+    name={limit}
+    inputmode={limit.endsWith('_bytes') ? 'text' : 'numeric'}
+    label={unit === null ? say.names[limit] : `${say.names[limit]} in ${unit}`}
+    hint={engine === 'qemu' && limit === 'disk_bytes' ? say.diskOfMachine : say.hints[limit]}
+    {sending}
+    bind:value={typed[limit]}
+  />
 {/each}

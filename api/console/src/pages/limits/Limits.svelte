@@ -18,8 +18,19 @@
 
 <div class="limits">
   <Section title={say.limits}>
-    {#snippet actions()}{#if mayAct('vps.edit')}<Act kind="small" onclick={() => (editing = true)}>{say.changeLimits}</Act>{/if}{/snippet}
-    <div class="facts"><Facts facts={limitsOf(vps.engine).map((limit) => [say.names[limit], vps.engine === 'qemu' && limit === 'disk_bytes' && vps[limit] === null ? say.asItsImage : shownLimit(limit, vps[limit])])} /></div>
+    {#snippet actions()}{#if mayAct('vps.edit')}<Act kind="small" onclick={() => (editing = true)}>
+          {say.changeLimits}
+        </Act>{/if}{/snippet}
+    <div class="facts">
+      <Facts
+        facts={limitsOf(vps.engine).map((limit) => [
+          say.names[limit],
+          vps.engine === 'qemu' && limit === 'disk_bytes' && vps[limit] === null
+            ? say.asItsImage
+            : shownLimit(limit, vps[limit]),
+        ])}
+      />
+    </div>
   </Section>
   <Filter {vps} />
 </div>

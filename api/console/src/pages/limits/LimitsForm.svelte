@@ -21,7 +21,12 @@
   const had = untrack(() => vps);
   let typed = $state(typedLimits(had));
 
-  const changes = () => changedLimits(typed, { engine: had.engine, memoryBytes: had.memory_bytes, had, mayLoosen: isProvider() }, refuse);
+  const changes = () =>
+    changedLimits(
+      typed,
+      { engine: had.engine, memoryBytes: had.memory_bytes, had, mayLoosen: isProvider() },
+      refuse,
+    );
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${had.id}`, changes()))) === null) return;
@@ -30,7 +35,14 @@
   }
 </script>
 
-<DialogForm title={say.limitsOf(had.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.limitsOf(had.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <LimitFields engine={had.engine} {sending} bind:typed />
   {#if !isProvider()}<Remark>{say.onlyProvider}</Remark>{/if}
 </DialogForm>

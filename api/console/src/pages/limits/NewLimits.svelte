@@ -13,7 +13,12 @@
   import { changedLimits, typedLimits } from './limits';
 
   /** `onrefused` is called when one of these fields is wrong, so that the form can show it. */
-  const { engine, memory, sending, onrefused }: { engine: Vps['engine']; memory: string; sending: Sending; onrefused: () => void } = $props();
+  const {
+    engine,
+    memory,
+    sending,
+    onrefused,
+  }: { engine: Vps['engine']; memory: string; sending: Sending; onrefused: () => void } = $props();
 
   const networks = ownNetworks();
   $effect(() => networks.follow());
@@ -27,8 +32,16 @@
 
   /** Only what differs from the defaults, since an older cluster refuses these members. Call it within `Sending.run`. */
   export function request(): object {
-    const limits = changedLimits(typed, { engine, memoryBytes: bytes('memory', memory), had: null, mayLoosen: isProvider() }, refuse);
-    return { ...limits, address_filter: mode === 'on' ? undefined : mode, allowed_addresses: linesOf(allowed) };
+    const limits = changedLimits(
+      typed,
+      { engine, memoryBytes: bytes('memory', memory), had: null, mayLoosen: isProvider() },
+      refuse,
+    );
+    return {
+      ...limits,
+      address_filter: mode === 'on' ? undefined : mode,
+      allowed_addresses: linesOf(allowed),
+    };
   }
 </script>
 

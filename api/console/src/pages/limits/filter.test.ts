@@ -13,17 +13,32 @@ const MET: Pick<Filtered, 'kind' | 'value'>[] = [
   { kind: 'closed_network', value: '10.2.0.7' },
   { kind: 'peer_port', value: '7100' },
 ];
-const remedies = (rights: Rights) => MET.map((packets) => Object.values(remedyFor(packets, { network: 'LAN' }, rights) ?? {}).join(' '));
+const remedies = (rights: Rights) =>
+  MET.map((packets) => Object.values(remedyFor(packets, { network: 'LAN' }, rights) ?? {}).join(' '));
 
 test('the provider can allow all packets but those for the hosts’ own port', () => {
-  expect(remedies(provider)).toEqual(['allow 10.2.0.9', 'allow 10.1.0.9', 'allow 02:00:00:00:00:09', 'filter_off', 'reach_console LAN', 'open OWN', '']);
+  expect(remedies(provider)).toEqual([
+    'allow 10.2.0.9',
+    'allow 10.1.0.9',
+    'allow 02:00:00:00:00:09',
+    'filter_off',
+    'reach_console LAN',
+    'open OWN',
+    '',
+  ]);
 });
 
 test('a customer can allow only addresses of the partition’s own networks, and a viewer nothing', () => {
-  expect(remedies({ ...provider, isProvider: false, editsNetworks: false }).filter(Boolean)).toEqual(['allow 10.2.0.9']);
+  expect(remedies({ ...provider, isProvider: false, editsNetworks: false }).filter(Boolean)).toEqual([
+    'allow 10.2.0.9',
+  ]);
   expect(remedies({ ...provider, editsServers: false, editsNetworks: false }).filter(Boolean)).toEqual([]);
 });
 
 test('a customer can only turn the filter on', () => {
-  expect([modesFor('on', true), modesFor('on', false), modesFor('off', false)]).toEqual([['on', 'observe', 'off'], ['on'], ['on', 'off']]);
+  expect([modesFor('on', true), modesFor('on', false), modesFor('off', false)]).toEqual([
+    ['on', 'observe', 'off'],
+    ['on'],
+    ['on', 'off'],
+  ]);
 });

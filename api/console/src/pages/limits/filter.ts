@@ -6,12 +6,11 @@ import { isInRange } from './range';
 export type Mode = Vps['address_filter'];
 
 /** A customer can only turn the filter on. */
-export const modesFor = (present: Mode, isProvider: boolean): Mode[] => (['on', 'observe', 'off'] as const).filter((mode) => isProvider || mode === 'on' || mode === present);
+export const modesFor = (present: Mode, isProvider: boolean): Mode[] =>
+  (['on', 'observe', 'off'] as const).filter((mode) => isProvider || mode === 'on' || mode === present);
 
 export type Remedy =
-  | { is: 'allow'; address: string }
-  | { is: 'filter_off' }
-  | { is: 'reach_console' | 'open'; network: string };
+  { is: 'allow'; address: string } | { is: 'filter_off' } | { is: 'reach_console' | 'open'; network: string };
 
 export interface Rights {
   isProvider: boolean;
@@ -22,13 +21,19 @@ export interface Rights {
 }
 
 /** The change that lets such packets pass; null if there is none that this user may make. */
-export function remedyFor({ kind, value }: Pick<Filtered, 'kind' | 'value'>, vps: Pick<Vps, 'network'>, rights: Rights): Remedy | null {
+export function remedyFor(
+  { kind, value }: Pick<Filtered, 'kind' | 'value'>,
+  vps: Pick<Vps, 'network'>,
+  rights: Rights,
+): Remedy | null {
   const { isProvider, editsServers, editsNetworks, networks } = rights;
   const around = networks.find(({ range }) => value !== null && isInRange(value, range));
   switch (kind) {
     case 'address':
     case 'mac':
-      return editsServers && value !== null && (isProvider || around !== undefined) ? { is: 'allow', address: value } : null;
+      return editsServers && value !== null && (isProvider || around !== undefined)
+        ? { is: 'allow', address: value }
+        : null;
     case 'dhcp_answer':
     case 'router_advertisement':
     case 'other_protocol':

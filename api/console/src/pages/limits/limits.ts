@@ -11,29 +11,45 @@ export type Limits = Pick<Vps, Limit>;
 export type TypedLimits = Record<Limit, string>;
 
 export const DEFAULT_PROCESSES = 4096;
-const RANGES = { processes: [32, 4_194_304], io_mbps: [1, 1_000_000], bandwidth_mbps: [1, 1_000_000] } as const;
+const RANGES = {
+  processes: [32, 4_194_304],
+  io_mbps: [1, 1_000_000],
+  bandwidth_mbps: [1, 1_000_000],
+} as const;
 const ALL: readonly Limit[] = ['disk_bytes', 'processes', 'swap_bytes', 'io_mbps', 'bandwidth_mbps'];
 
 const isSize = (limit: Limit) => limit === 'disk_bytes' || limit === 'swap_bytes';
 
 /** A virtual machine has its processes and swap inside. */
-export const limitsOf = (engine: Vps['engine']): readonly Limit[] => (engine === 'lxc' ? ALL : ['disk_bytes', 'io_mbps', 'bandwidth_mbps']);
+export const limitsOf = (engine: Vps['engine']): readonly Limit[] =>
+  engine === 'lxc' ? ALL : ['disk_bytes', 'io_mbps', 'bandwidth_mbps'];
 
 /** The limits of a container for which none is set. */
 export function defaultLimits(memoryBytes: number): Limits {
-  return { disk_bytes: null, processes: DEFAULT_PROCESSES, swap_bytes: Math.floor(memoryBytes / 2), io_mbps: null, bandwidth_mbps: null };
+  return {
+    disk_bytes: null,
+    processes: DEFAULT_PROCESSES,
+    swap_bytes: Math.floor(memoryBytes / 2),
+    io_mbps: null,
+    bandwidth_mbps: null,
+  };
 }
 
 export function shownLimit(limit: Limit, value: number | null): string {
   if (value === null) return limit === 'disk_bytes' ? words.limits.poolsRoom : words.limits.none;
   if (isSize(limit)) return size(value);
-  return limit === 'processes' ? formatNumber(value) : `${formatNumber(value)}\u00a0${words.limits.units[limit]}`;
+  return limit === 'processes'
+    ? formatNumber(value)
+    : `${formatNumber(value)}\u00a0${words.limits.units[limit]}`;
 }
 
 /** The texts of a form's fields; empty ones for a new server. */
 export function typedLimits(limits: Limits | null): TypedLimits {
-  const write = (limit: Limit, value: number | null) => (value === null ? '' : isSize(limit) ? writeSize(value) : String(value));
-  return Object.fromEntries(ALL.map((limit) => [limit, write(limit, limits?.[limit] ?? null)])) as TypedLimits;
+  const write = (limit: Limit, value: number | null) =>
+    value === null ? '' : isSize(limit) ? writeSize(value) : String(value);
+  return Object.fromEntries(
+    ALL.map((limit) => [limit, write(limit, limits?.[limit] ?? null)]),
+  ) as TypedLimits;
 }
 
 export interface Terms {
@@ -46,18 +62,31 @@ export interface Terms {
 }
 
 /** The members of a request for the fields that the user has changed. `refuse` gets the first wrong one. */
-export function changedLimits(typed: TypedLimits, { engine, memoryBytes, had, mayLoosen }: Terms, refuse: (field: Limit, text: string) => never): Partial<Limits> {
+export function changedLimits(
+  typed: TypedLimits,
+  { engine, memoryBytes, had, mayLoosen }: Terms,
+  refuse: (field: Limit, text: string) => never,
+): Partial<Limits> {
   const [before, defaults] = [typedLimits(had), defaultLimits(memoryBytes)];
   const member = (limit: Limit) => {
     const value = read(limit, typed[limit].trim(), refuse);
     const most = (had ?? defaults)[limit];
-    if (!mayLoosen && limit !== 'disk_bytes' && most !== null && (value ?? defaults[limit] ?? Infinity) > most) {
+    if (
+      !mayLoosen &&
+      limit !== 'disk_bytes' &&
+      most !== null &&
+      (value ?? defaults[limit] ?? Infinity) > most
+    ) {
       refuse(limit, words.limits.onlyLower(words.limits.names[limit], shownLimit(limit, most)));
     }
     // The API takes 0 for the default, except for swap, of which 0 is an amount.
     return [limit, limit === 'swap_bytes' ? value : (value ?? 0)];
   };
-  return Object.fromEntries(limitsOf(engine).filter((limit) => typed[limit].trim() !== before[limit]).map(member));
+  return Object.fromEntries(
+    limitsOf(engine)
+      .filter((limit) => typed[limit].trim() !== before[limit])
+      .map(member),
+  );
 }
 
 /** Null for the default. */

@@ -16,6 +16,10 @@ function bitsOf(address: string): string {
 
 /** A group of IPv6, or a whole IPv4 address. */
 function bitsOfGroup(group: string): string {
-  if (group.includes('.')) return group.split('.').map((byte) => Number(byte).toString(2).padStart(8, '0')).join('');
+  if (group.includes('.'))
+    return group
+      .split('.')
+      .map((byte) => Number(byte).toString(2).padStart(8, '0'))
+      .join('');
   return group === '' ? '' : Number.parseInt(group, 16).toString(2).padStart(16, '0');
 }

@@ -10,9 +10,17 @@ import type { Remedy } from './filter';
 
 /** Asks first: the guest decides what is on the list, and may have sent the packets to get them allowed. */
 export async function applyRemedy(remedy: Remedy, vps: Vps): Promise<void> {
-  const subject = remedy.is === 'allow' ? remedy.address : remedy.is === 'filter_off' ? vps.name : remedy.network;
+  const subject =
+    remedy.is === 'allow' ? remedy.address : remedy.is === 'filter_off' ? vps.name : remedy.network;
   const { button, effect } = words.limits.remedies[remedy.is];
-  if (!(await questions.ask({ title: `${button}: ${subject}`, text: effect(subject, vps.partition), yes: button }))) return;
+  if (
+    !(await questions.ask({
+      title: `${button}: ${subject}`,
+      text: effect(subject, vps.partition),
+      yes: button,
+    }))
+  )
+    return;
   const changed = 'network' in remedy ? remedy.network : vps.name;
   await act(changed, words.compute.saved(changed), () => write(remedy, vps));
 }
@@ -22,7 +30,9 @@ async function write(remedy: Remedy, { id, partition }: Vps): Promise<unknown> {
   const path = 'network' in remedy ? `/networks/${encodeURIComponent(remedy.network)}` : `/vps/${id}`;
   switch (remedy.is) {
     case 'allow':
-      return api.write('PATCH', path, { allowed_addresses: [...(await api.get<Vps>(path)).allowed_addresses, remedy.address] });
+      return api.write('PATCH', path, {
+        allowed_addresses: [...(await api.get<Vps>(path)).allowed_addresses, remedy.address],
+      });
     case 'filter_off':
       return api.write('PATCH', path, { address_filter: 'off' });
     case 'reach_console':

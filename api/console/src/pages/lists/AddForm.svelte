@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';
-    import { enlist, type Entry, type ListName } from '../../state/lists';
+  import { enlist, type Entry, type ListName } from '../../state/lists';
   import DialogForm from '../../components/DialogForm.svelte';
   import Effect from './Effect.svelte';
   import { compareTyped, type Imported } from './file';
@@ -59,7 +59,11 @@
 
   async function submit(): Promise<void> {
     busy = true;
-    const entries = good.map((line): Entry => ({ network: line.network, note: line.note ?? note.trim(), expires }));
+    const entries = good.map((line): Entry => ({
+      network: line.network,
+      note: line.note ?? note.trim(),
+      expires,
+    }));
     // Entries that were there before are replaced: removing them would not bring them back.
     const isNew = found !== null && found.new === good.length;
     const written = await enlist(list, entries, isNew ? 'remove' : 'nothing');
@@ -70,19 +74,45 @@
   }
 </script>
 
-<DialogForm title={text.title[list]} submit={text.submit[list]} refused={good.length === 0 ? text.nothing : null} {busy} {problem} onsubmit={submit} {onclose}>
+<DialogForm
+  title={text.title[list]}
+  submit={text.submit[list]}
+  refused={good.length === 0 ? text.nothing : null}
+  {busy}
+  {problem}
+  onsubmit={submit}
+  {onclose}
+>
   <div>
     <label for="{id}-networks">{text.networks}</label>
-    <textarea id="{id}-networks" class="field mono" rows="4" autocapitalize="off" autocomplete="off" spellcheck="false" aria-describedby="{id}-hint" bind:value={typed}></textarea>
+    <textarea
+      id="{id}-networks"
+      class="field mono"
+      rows="4"
+      autocapitalize="off"
+      autocomplete="off"
+      spellcheck="false"
+      aria-describedby="{id}-hint"
+      bind:value={typed}></textarea>
     <p id="{id}-hint" class="dim small">{text.networksHint}</p>
   </div>
   {#if found !== null}
-    <Effect {found} note={good.length > 0 ? text.covers(words.lists.addressCount(formatSize(covered), covered)) : ''} />
+    <Effect
+      {found}
+      note={good.length > 0 ? text.covers(words.lists.addressCount(formatSize(covered), covered)) : ''}
+    />
   {/if}
   <Until bind:value={expires} />
   <div>
     <label for="{id}-note">{text.note}</label>
-    <input id="{id}-note" class="field" autocomplete="off" maxlength={MAX_NOTE} aria-describedby="{id}-note-hint" bind:value={note} />
+    <input
+      id="{id}-note"
+      class="field"
+      autocomplete="off"
+      maxlength={MAX_NOTE}
+      aria-describedby="{id}-note-hint"
+      bind:value={note}
+    />
     <p id="{id}-note-hint" class="dim small">{text.noteHint}</p>
   </div>
 </DialogForm>

@@ -22,12 +22,16 @@
 <div class="effect">
   <p role="status"><strong class="figures">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
   {#if note !== ''}<p class="dim small">{note}</p>{/if}
-  {#if found.would_lock_out}<p class="warn">{found.server === null ? text.lockOut : text.server(visible(found.server.name))}</p>{/if}
+  {#if found.would_lock_out}<p class="warn">
+      {found.server === null ? text.lockOut : text.server(visible(found.server.name))}
+    </p>{/if}
   {#if missing > 0}
     {#if missing > found.left_out.length}<p class="dim small">{text.first(found.left_out.length)}</p>{/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex: the keyboard scrolls it -->
     <ul tabindex="0" aria-label={text.leftOut(missing)}>
-      {#each found.left_out as { line, reason }, place (place)}<li><span class="dim nowrap">{text.line(line)}</span> <span>{visible(reason)}</span></li>{/each}
+      {#each found.left_out as { line, reason }, place (place)}<li>
+          <span class="dim nowrap">{text.line(line)}</span> <span>{visible(reason)}</span>
+        </li>{/each}
     </ul>
   {/if}
 </div>

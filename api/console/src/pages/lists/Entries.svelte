@@ -47,15 +47,32 @@
   <tbody>
     {#each rows as row (row.network)}
       <tr class:gone={row.gone} class:picked={selection.has(row.network)}>
-        <td class="pick">{#if !row.gone && may('sip.lists')}<Pick {selection} key={row.network} {keys} name={row.network} />{/if}</td>
+        <td class="pick">
+          {#if !row.gone && may('sip.lists')}<Pick
+              {selection}
+              key={row.network}
+              {keys}
+              name={row.network}
+            />{/if}
+        </td>
         <th scope="row" class="first"><Address address={row.network} strong /></th>
         <td class="number" data-label={text.addresses}>
-          <a href="/attacks?q={encodeURIComponent(`from:${row.network}`)}" title={text.attacksFrom(row.network)}>{formatSize(row.addresses)}</a>
+          <a
+            href="/attacks?q={encodeURIComponent(`from:${row.network}`)}"
+            title={text.attacksFrom(row.network)}
+          >
+            {formatSize(row.addresses)}
+          </a>
         </td>
         <td class="wide note">
           <bdi>{visible(row.note)}</bdi>
           {#if row.shadowed_by !== null}
-            <span class="shadow small">{text.overruled[list][row.shadowed_by.extent]} <a class="mono" href="{other}?q={encodeURIComponent(row.shadowed_by.network)}">{row.shadowed_by.network}</a></span>
+            <span class="shadow small">
+              {text.overruled[list][row.shadowed_by.extent]}
+              <a class="mono" href="{other}?q={encodeURIComponent(row.shadowed_by.network)}">
+                {row.shadowed_by.network}
+              </a>
+            </span>
           {/if}
         </td>
         <td data-label={text.by}>{row.source === 'threshold' ? text.afterBlocks : visible(row.by)}</td>
@@ -67,8 +84,26 @@
         </td>
         <td class="act">
           {#if may('sip.lists')}
-            <button type="button" class="button small" aria-label={text.editNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onedit(row)}>{text.edit}</button>
-            <button type="button" class="button small" aria-label={text.removeNamed(row.network)} aria-disabled={refused !== null || row.gone} title={refused} onclick={() => refused === null && !row.gone && onremove(row)}>{text.remove}</button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.editNamed(row.network)}
+              aria-disabled={refused !== null || row.gone}
+              title={refused}
+              onclick={() => refused === null && !row.gone && onedit(row)}
+            >
+              {text.edit}
+            </button>
+            <button
+              type="button"
+              class="button small"
+              aria-label={text.removeNamed(row.network)}
+              aria-disabled={refused !== null || row.gone}
+              title={refused}
+              onclick={() => refused === null && !row.gone && onremove(row)}
+            >
+              {text.remove}
+            </button>
           {/if}
         </td>
       </tr>

@@ -65,16 +65,37 @@
   }
 </script>
 
-<DialogForm title={text.title[list]} submit={busy ? text.busy : text.submit(effective)} refused={effective === 0 ? text.submit(0) : null} {busy} {problem} onsubmit={submit} {onclose}>
+<DialogForm
+  title={text.title[list]}
+  submit={busy ? text.busy : text.submit(effective)}
+  refused={effective === 0 ? text.submit(0) : null}
+  {busy}
+  {problem}
+  onsubmit={submit}
+  {onclose}
+>
   <div>
     <label for="{id}-file">{text.choose}</label>
-    <input id="{id}-file" class="field" type="file" aria-describedby="{id}-hint" onchange={({ currentTarget }) => choose(currentTarget.files?.[0] ?? null)} />
+    <input
+      id="{id}-file"
+      class="field"
+      type="file"
+      aria-describedby="{id}-hint"
+      onchange={({ currentTarget }) => choose(currentTarget.files?.[0] ?? null)}
+    />
     <p id="{id}-hint" class="dim small">{text.hint}</p>
   </div>
   {#if file !== null}
     <div>
       <label for="{id}-set">{text.set}</label>
-      <input id="{id}-set" class="field" autocomplete="off" aria-describedby="{id}-set-hint" bind:value={set} onchange={compare} />
+      <input
+        id="{id}-set"
+        class="field"
+        autocomplete="off"
+        aria-describedby="{id}-set-hint"
+        bind:value={set}
+        onchange={compare}
+      />
       <p id="{id}-set-hint" class="dim small">{text.setHint}</p>
     </div>
   {/if}

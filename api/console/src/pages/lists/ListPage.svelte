@@ -46,7 +46,9 @@
 
   const refused = $derived(hosts.writesRefused);
   const total = $derived(entries.answer?.total ?? null);
-  const about = $derived(total === null ? '' : entries.filtered ? text.resultsFiltered(total) : text.results(total));
+  const about = $derived(
+    total === null ? '' : entries.filtered ? text.resultsFiltered(total) : text.results(total),
+  );
   const keys = $derived(rows.filter((row) => !row.gone).map(({ network }) => network));
   const picked = $derived(rows.filter((row) => !row.gone && selection.has(row.network)));
 
@@ -57,13 +59,18 @@
   /** Whether an event adds a row that is not shown. */
   function isNew(event: LiveEvent): boolean {
     const entry = entryOf(list, event);
-    return entry !== null && entry.log_index > (entries.answer?.as_of ?? 0) && !rows.some(({ network }) => network === entry.network);
+    return (
+      entry !== null &&
+      entry.log_index > (entries.answer?.as_of ?? 0) &&
+      !rows.some(({ network }) => network === entry.network)
+    );
   }
 
   async function remove(some: Row[]): Promise<void> {
     if (refused !== null || some.length === 0) return;
     if ((await delist(list, some)) === 0) return;
-    for (const { network } of some) take({ kind: 'delisted', data: { list, network, cause: 'manual', log_index: 0 } });
+    for (const { network } of some)
+      take({ kind: 'delisted', data: { list, network, cause: 'manual', log_index: 0 } });
     selection.clear();
   }
 
@@ -73,40 +80,101 @@
 </script>
 
 <Head title={words.titles[list]} {about}>
-  <a class="button" href={api.download(`/lists/${list}/export`, { format: 'csv' })} download="{list}list.csv" title={text.exportTitle}>{text.export}</a>
+  <a
+    class="button"
+    href={api.download(`/lists/${list}/export`, { format: 'csv' })}
+    download="{list}list.csv"
+    title={text.exportTitle}
+  >
+    {text.export}
+  </a>
   {#if may('sip.lists')}
-    <button type="button" class="button" aria-disabled={refused !== null} title={refused} onclick={() => show('importing')}>{text.import}</button>
-    <button type="button" class="button main" aria-disabled={refused !== null} title={refused} onclick={() => show('adding')}><Plus size={16} strokeWidth={1.75} />{text.add}</button>
+    <button
+      type="button"
+      class="button"
+      aria-disabled={refused !== null}
+      title={refused}
+      onclick={() => show('importing')}
+    >
+      {text.import}
+    </button>
+    <button
+      type="button"
+      class="button main"
+      aria-disabled={refused !== null}
+      title={refused}
+      onclick={() => show('adding')}
+    >
+      <Plus size={16} strokeWidth={1.75} />{text.add}
+    </button>
   {/if}
 </Head>
 
 <search class="filters">
   <Search hint={text.searchHint} />
-  <Choice name="sort" label={text.sort} choices={Object.entries(text.sorts).map(([value, name]) => ({ value, text: name }))} />
+  <Choice
+    name="sort"
+    label={text.sort}
+    choices={Object.entries(text.sorts).map(([value, name]) => ({ value, text: name }))}
+  />
   <Reset />
   <span class="per">
-    <Choice name="per" label={words.blocks.perPage} shown choices={[USUAL_ROWS, ...ROWS.filter((per) => per !== USUAL_ROWS)].map((per) => ({ value: String(per), text: String(per) }))} />
+    <Choice
+      name="per"
+      label={words.blocks.perPage}
+      shown
+      choices={[USUAL_ROWS, ...ROWS.filter((per) => per !== USUAL_ROWS)].map((per) => ({
+        value: String(per),
+        text: String(per),
+      }))}
+    />
   </span>
 </search>
 
 {#if rows.length > 0}
-  <ListBar selection={may('sip.lists') ? selection : null} {keys} fresh={entries.fresh} onshow={() => entries.show()} />
-  <Entries {list} {rows} {selection} {keys} onedit={(row) => (open = { is: 'editing', row })} onremove={(row) => remove([row])} />
+  <ListBar
+    selection={may('sip.lists') ? selection : null}
+    {keys}
+    fresh={entries.fresh}
+    onshow={() => entries.show()}
+  />
+  <Entries
+    {list}
+    {rows}
+    {selection}
+    {keys}
+    onedit={(row) => (open = { is: 'editing', row })}
+    onremove={(row) => remove([row])}
+  />
 {/if}
 <ListEnd list={entries}>
   <h2>{text.empty[list]}</h2>
   <p class="dim">{text.emptyMore[list]}</p>
   <p class="order">{text.order}</p>
-  <ol>{#each text.orders as step (step)}<li>{step}</li>{/each}</ol>
+  <ol>
+    {#each text.orders as step (step)}<li>{step}</li>{/each}
+  </ol>
 </ListEnd>
 <Selected {selection} count={picked.length}>
   {#if may('sip.lists')}
-    <button type="button" class="button small" aria-disabled={refused !== null} title={refused} onclick={() => remove(picked)}>{text.remove}</button>
+    <button
+      type="button"
+      class="button small"
+      aria-disabled={refused !== null}
+      title={refused}
+      onclick={() => remove(picked)}
+    >
+      {text.remove}
+    </button>
   {/if}
 </Selected>
 
 {#if open?.is === 'adding'}<AddForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />
-{:else if open?.is === 'importing'}<ImportForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />
+{:else if open?.is === 'importing'}<ImportForm
+    {list}
+    onclose={() => (open = null)}
+    onadded={() => entries.show()}
+  />
 {:else if open?.is === 'editing'}<EditForm {list} entry={open.row} onclose={() => (open = null)} />{/if}
 
 <style>

@@ -40,7 +40,8 @@
         class="field"
         type="datetime-local"
         value={local(value)}
-        onchange={({ currentTarget }) => currentTarget.value !== '' && (value = new Date(currentTarget.value).toISOString())}
+        onchange={({ currentTarget }) =>
+          currentTarget.value !== '' && (value = new Date(currentTarget.value).toISOString())}
       />
     </div>
   {/if}

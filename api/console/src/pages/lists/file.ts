@@ -32,10 +32,20 @@ function chosen({ set, doubtful }: Choice): Record<string, string | null> {
 
 /** The host recognises the form from the content. */
 function send(list: ListName, file: Blob, params: Record<string, string | null>): Promise<Imported> {
-  return api.write('POST', `/lists/${list}/import${api.query(params)}`, file, { 'content-type': 'text/plain' });
+  return api.write('POST', `/lists/${list}/import${api.query(params)}`, file, {
+    'content-type': 'text/plain',
+  });
 }
 
 /** How many lines have no effect because something is wrong with them. */
 export function leftOut(found: Imported): number {
-  return found.invalid + found.repeated + found.too_wide + found.never_block + found.allowlisted + found.skipped + found.doubtful;
+  return (
+    found.invalid +
+    found.repeated +
+    found.too_wide +
+    found.never_block +
+    found.allowlisted +
+    found.skipped +
+    found.doubtful
+  );
 }

@@ -15,7 +15,9 @@ export function readLines(text: string): Line[] {
   return text.split('\n').flatMap((line, index) => {
     const [network = '', ...note] = line.split('#');
     if (network.trim() === '') return [];
-    return [{ place: index + 1, network: network.trim(), note: note.length === 0 ? null : note.join('#').trim() }];
+    return [
+      { place: index + 1, network: network.trim(), note: note.length === 0 ? null : note.join('#').trim() },
+    ];
   });
 }
 

@@ -22,16 +22,27 @@ interface Allowed {
 
 /** The rows after an event; the same ones if it is about none of them. */
 export function reduceRows(rows: Row[], list: ListName, event: LiveEvent): Row[] {
-  if (event.kind === 'delisted' && event.data.list === list) return change(rows, event.data.network, { gone: true });
+  if (event.kind === 'delisted' && event.data.list === list)
+    return change(rows, event.data.network, { gone: true });
   const entry = entryOf(list, event);
   return entry === null ? rows : change(rows, entry.network, { ...entry, gone: false });
 }
 
 /** The network that an event adds to the list; null if it is about something else. */
-export function entryOf(list: ListName, event: LiveEvent): Partial<Listed> & { network: string; log_index: number } | null {
+export function entryOf(
+  list: ListName,
+  event: LiveEvent,
+): (Partial<Listed> & { network: string; log_index: number }) | null {
   if (list === 'deny' && event.kind === 'denied') {
     const { address, until, note, by, rule, log_index } = event.data as Block;
-    return { network: address, expires: until, note: note ?? '', by: by ?? '', source: rule === null ? 'manual' : 'threshold', log_index };
+    return {
+      network: address,
+      expires: until,
+      note: note ?? '',
+      by: by ?? '',
+      source: rule === null ? 'manual' : 'threshold',
+      log_index,
+    };
   }
   if (list === 'allow' && event.kind === 'allowed') {
     const { network, until, note, by, log_index } = event.data as Allowed;

@@ -42,7 +42,14 @@
   <fieldset disabled={route.at !== null || !may(needs)}>{@render children()}</fieldset>
   <div class="end">
     {#if may(needs)}
-      <button type="submit" class="button main" aria-disabled={edits.busy || refused !== null} title={refused}>{say.save}</button>
+      <button
+        type="submit"
+        class="button main"
+        aria-disabled={edits.busy || refused !== null}
+        title={refused}
+      >
+        {say.save}
+      </button>
       {@render actions?.()}
       <p class="dim" role="status">{edits.isChanged ? say.unsaved : edits.saved ? say.saved : ''}</p>
       {#if problem !== ''}<p class="bad" role="alert">{inFull(problem)}</p>{/if}

@@ -4,7 +4,12 @@
   import Setting from '../firewall/Setting.svelte';
   import { inFull } from './mail';
 
-  const { name, about, wrong = null, children }: { name: string; about: string; wrong?: string | null; children: Snippet } = $props();
+  const {
+    name,
+    about,
+    wrong = null,
+    children,
+  }: { name: string; about: string; wrong?: string | null; children: Snippet } = $props();
 </script>
 
 <Setting {name} {about} wrong={inFull(wrong ?? '')}><div class="controls">{@render children()}</div></Setting>

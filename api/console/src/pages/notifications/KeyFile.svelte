@@ -28,6 +28,15 @@
 
 <div>
   <label for={id}>{say.keyFile}</label>
-  <input {id} type="file" accept=".json,application/json" class="field" aria-invalid={sending.isWrong('password')} aria-describedby="{id}-hint" onchange={read} bind:this={input} />
+  <input
+    {id}
+    type="file"
+    accept=".json,application/json"
+    class="field"
+    aria-invalid={sending.isWrong('password')}
+    aria-describedby="{id}-hint"
+    onchange={read}
+    bind:this={input}
+  />
   <p id="{id}-hint" class="dim small">{isKept ? say.keyStored : say.keyFileHint}</p>
 </div>

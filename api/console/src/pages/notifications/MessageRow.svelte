@@ -15,7 +15,17 @@
 
   const say = words.notifications;
   const COLUMNS = 4;
-  const { id, channel, to, state, attempts, host, next_attempt_at: next, ended_at: ended, error } = $derived(message);
+  const {
+    id,
+    channel,
+    to,
+    state,
+    attempts,
+    host,
+    next_attempt_at: next,
+    ended_at: ended,
+    error,
+  } = $derived(message);
   const kind = $derived(say.kinds[message.kind] ?? visible(message.kind));
   const open = $derived(channel === 'mail' && route.params.get('open') === String(id));
 </script>
@@ -23,11 +33,20 @@
 <tr>
   <th scope="row" class="first kind">
     {#if channel === 'mail'}
-      <button type="button" class="link" aria-expanded={open} onclick={() => route.filter({ open: open ? null : id, page: route.params.get('page') })}>{kind}</button>
+      <button
+        type="button"
+        class="link"
+        aria-expanded={open}
+        onclick={() => route.filter({ open: open ? null : id, page: route.params.get('page') })}
+      >
+        {kind}
+      </button>
     {:else}{kind}{/if}
     <span class="dim small figures">#{id}</span>
   </th>
-  <td class="wide to">{#if to === null}{say.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}</td>
+  <td class="wide to">
+    {#if to === null}{say.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
+  </td>
   <td data-label={say.queued}><When at={message.queued_at} /></td>
   <td class="wide state">
     <span data-state={state}>{say.states[state]}</span>
@@ -35,9 +54,13 @@
     {#if host !== null}<span class="dim">{say.onHost(visible(host))}</span>{/if}
     {#if next !== null}
       {@const left = instant(next) - clock.now}
-      <time class="dim figures" datetime={next} title={fullTime(next)}>{left > 0 ? say.nextAttempt(duration(left), shortTime(next, clock.now)) : say.due}</time>
+      <time class="dim figures" datetime={next} title={fullTime(next)}>
+        {left > 0 ? say.nextAttempt(duration(left), shortTime(next, clock.now)) : say.due}
+      </time>
     {/if}
-    {#if error !== null && state !== 'sent'}<p class="small">{say.attempts(attempts)}: <span lang="en">{inFull(error)}</span></p>{/if}
+    {#if error !== null && state !== 'sent'}<p class="small">
+        {say.attempts(attempts)}: <span lang="en">{inFull(error)}</span>
+      </p>{/if}
   </td>
 </tr>
 {#if open}<tr><td colspan={COLUMNS} class="wide letter"><Letter path="/outbox/{id}" /></td></tr>{/if}

@@ -26,11 +26,19 @@
 
   const parts = $derived(PARTS.filter((name) => name !== 'outbox' || may('log.read')));
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'server');
-  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: route.with({ part: name === 'server' ? null : name, mail: null, open: null }), current: name === part })));
+  const tabs = $derived(
+    parts.map((name) => ({
+      text: say.parts[name],
+      href: route.with({ part: name === 'server' ? null : name, mail: null, open: null }),
+      current: name === part,
+    })),
+  );
   const about = $derived.by(() => {
     if (mail.value === null) return '';
     const { server } = mail.value;
-    return server === null ? say.noServer : `${say.through(visible(server.host))} ${settings.value?.enabled === false ? say.off : ''}`;
+    return server === null
+      ? say.noServer
+      : `${say.through(visible(server.host))} ${settings.value?.enabled === false ? say.off : ''}`;
   });
 </script>
 

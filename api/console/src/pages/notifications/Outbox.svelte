@@ -56,14 +56,27 @@
     {/if}
   </div>
   {#if items.length > 0}
-    <table class="rows" aria-label={say.parts.outbox} onpointerenter={() => (pointed = true)} onpointerleave={() => (pointed = false)}>
+    <table
+      class="rows"
+      aria-label={say.parts.outbox}
+      onpointerenter={() => (pointed = true)}
+      onpointerleave={() => (pointed = false)}
+    >
       <thead><tr><th>{say.message}</th><th>{say.to}</th><th>{say.queued}</th><th>{say.state}</th></tr></thead>
-      <tbody>{#each items as message (message.id)}<MessageRow {message} />{/each}</tbody>
+      <tbody>
+        {#each items as message (message.id)}<MessageRow {message} />{/each}
+      </tbody>
     </table>
   {:else}
-    <p class="none dim">{#if total === 0}{say.empty}{:else}<a href={route.with({ page: null })}>{say.firstPage}</a>{/if}</p>
+    <p class="none dim">
+      {#if total === 0}{say.empty}{:else}<a href={route.with({ page: null })}>{say.firstPage}</a>{/if}
+    </p>
   {/if}
-  <Pager {page} pages={Math.ceil(total / ROWS)} onturn={(to) => route.go(route.with({ page: to === 1 ? null : to }))} />
+  <Pager
+    {page}
+    pages={Math.ceil(total / ROWS)}
+    onturn={(to) => route.go(route.with({ page: to === 1 ? null : to }))}
+  />
 {/if}
 
 <style>

@@ -23,9 +23,16 @@
     {#if test.busy}<p class="dim">{say.testing}</p>
     {:else if test.problem !== null}<p class="bad">{inFull(test.message)}</p>
     {:else if trial?.accepted}<p class="good">{accepted(visible(trial.host), visible(trial.to))}</p>
-    {:else if trial !== null}<p class="bad"><strong>{say.testFailed(visible(trial.host))}</strong> <span lang="en">{inFull(trial.error ?? '')}</span></p>{/if}
+    {:else if trial !== null}<p class="bad">
+        <strong>{say.testFailed(visible(trial.host))}</strong>
+        <span lang="en">{inFull(trial.error ?? '')}</span>
+      </p>{/if}
   </div>
-  {#if trial?.dialogue.length}<Sheet title={say.dialogue} about={say.dialogueMore} text={trial.dialogue.join('\n')} />{/if}
+  {#if trial?.dialogue.length}<Sheet
+      title={say.dialogue}
+      about={say.dialogueMore}
+      text={trial.dialogue.join('\n')}
+    />{/if}
 </div>
 
 <style>

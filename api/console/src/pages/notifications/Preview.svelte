@@ -12,10 +12,15 @@
   const { hasServer }: { hasServer: boolean } = $props();
 
   const say = words.notifications;
-  const choices = Object.entries({ ...say.examples, ...say.summaries }).map(([value, text]) => ({ value, text }));
+  const choices = Object.entries({ ...say.examples, ...say.summaries }).map(([value, text]) => ({
+    value,
+    text,
+  }));
   const test = new Test('/mail/test');
 
-  const shown = $derived((choices.find(({ value }) => value === route.params.get('mail')) ?? choices[0])?.value ?? '');
+  const shown = $derived(
+    (choices.find(({ value }) => value === route.params.get('mail')) ?? choices[0])?.value ?? '',
+  );
   const isExample = $derived(shown in say.examples);
 
   // The result of a test belongs to the mail that was shown.
@@ -27,7 +32,12 @@
 
 <div class="filters">
   <Choice name="mail" label={say.mail} shown {choices} />
-  {#if isExample && may('settings.edit')}<Act refused={hasServer ? null : say.noServer} onclick={() => test.send({ example: shown })}>{say.sendExample}</Act>{/if}
+  {#if isExample && may('settings.edit')}<Act
+      refused={hasServer ? null : say.noServer}
+      onclick={() => test.send({ example: shown })}
+    >
+      {say.sendExample}
+    </Act>{/if}
 </div>
 <p class="dim">{isExample ? say.exampleMore : say.summaryMore} {say.textOnly}</p>
 <div class="sheets">

@@ -17,19 +17,35 @@
   const id = $props.id();
   const ZONES = [...new Set(['UTC', ...Intl.supportedValuesOf('timeZone')])];
   const ownZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const edits = new Edits(() => reportFields(settings), () => reload());
+  const edits = new Edits(
+    () => reportFields(settings),
+    () => reload(),
+  );
 
   const fields = $derived(edits.fields);
 
   /** Only changed fields are sent, so that the changes of others stay. */
   async function save(): Promise<void> {
     const { recipients, ...others } = edits.changed;
-    await edits.save(() => api.write('PUT', '/notifications', recipients === undefined ? others : { ...others, recipients: readRecipients(recipients) }));
+    await edits.save(() =>
+      api.write(
+        'PUT',
+        '/notifications',
+        recipients === undefined ? others : { ...others, recipients: readRecipients(recipients) },
+      ),
+    );
   }
 </script>
 
 {#snippet offer(name: 'time_zone' | 'console_url', value: string)}
-  <button type="button" class="button" aria-disabled={fields[name] === value} onclick={() => (fields[name] = value)}>{say.use(value)}</button>
+  <button
+    type="button"
+    class="button"
+    aria-disabled={fields[name] === value}
+    onclick={() => (fields[name] = value)}
+  >
+    {say.use(value)}
+  </button>
 {/snippet}
 
 <Form name={say.parts.reports} needs="settings.edit" {edits} onsubmit={save}>
@@ -37,7 +53,15 @@
     <Check label={say.enabled} bind:checked={fields.enabled} />
   </Group>
   <Group name={say.recipients} about={say.recipientsMore} wrong={edits.about('recipients')}>
-    <Field name="recipients" inputmode="email" autocapitalize="off" label={say.addresses} hint={say.addressesHint} sending={edits} bind:value={fields.recipients} />
+    <Field
+      name="recipients"
+      inputmode="email"
+      autocapitalize="off"
+      label={say.addresses}
+      hint={say.addressesHint}
+      sending={edits}
+      bind:value={fields.recipients}
+    />
   </Group>
   <Group name={say.attacks} about={say.attacksMore}>
     <Check label={say.eachAttack} bind:checked={fields.each_attack} />
@@ -45,15 +69,34 @@
   <Group name={say.summary} about={say.dailyMore} wrong={edits.about('daily_at', 'time_zone')}>
     <Check label={say.daily} bind:checked={fields.daily_summary} />
     <div class="beside">
-      <div class="short"><Field name="daily_at" type="time" label={say.dailyAt} sending={edits} bind:value={fields.daily_at} /></div>
-      <Field name="time_zone" list={id} autocapitalize="off" label={say.timeZone} sending={edits} bind:value={fields.time_zone} />
+      <div class="short">
+        <Field name="daily_at" type="time" label={say.dailyAt} sending={edits} bind:value={fields.daily_at} />
+      </div>
+      <Field
+        name="time_zone"
+        list={id}
+        autocapitalize="off"
+        label={say.timeZone}
+        sending={edits}
+        bind:value={fields.time_zone}
+      />
       {#if may('settings.edit')}{@render offer('time_zone', ownZone)}{/if}
     </div>
-    <datalist {id}>{#each ZONES as zone (zone)}<option value={zone}></option>{/each}</datalist>
+    <datalist {id}>
+      {#each ZONES as zone (zone)}<option value={zone}></option>{/each}
+    </datalist>
   </Group>
   <Group name={say.links} about={say.linksMore} wrong={edits.about('console_url')}>
     <div class="beside">
-      <Field name="console_url" inputmode="url" autocapitalize="off" label={say.consoleUrl} disabled={!may('mail.edit')} sending={edits} bind:value={fields.console_url} />
+      <Field
+        name="console_url"
+        inputmode="url"
+        autocapitalize="off"
+        label={say.consoleUrl}
+        disabled={!may('mail.edit')}
+        sending={edits}
+        bind:value={fields.console_url}
+      />
       {#if may('settings.edit') && may('mail.edit')}{@render offer('console_url', location.origin)}{/if}
     </div>
     {#if may('settings.edit') && !may('mail.edit')}<p class="dim small">{say.needs('mail.edit')}</p>{/if}

@@ -13,7 +13,17 @@
   import Outcome from './Outcome.svelte';
   import { Edits } from './edits.svelte';
   import KeyFile from './KeyFile.svelte';
-  import { isOauth, keepsPassword, mistake, portFor, PORTS, serverFields, serverRequest, withSignIn, type Encryption } from './mail';
+  import {
+    isOauth,
+    keepsPassword,
+    mistake,
+    portFor,
+    PORTS,
+    serverFields,
+    serverRequest,
+    withSignIn,
+    type Encryption,
+  } from './mail';
   import { Test } from './test.svelte';
 
   const { server, reload }: { server: MailServer | null; reload: () => Promise<void> } = $props();
@@ -21,7 +31,10 @@
   const say = words.notifications;
   const PATH = '/mail/server';
   const ENCRYPTIONS = Object.keys(PORTS) as Encryption[];
-  const edits = new Edits(() => serverFields(server), () => reload());
+  const edits = new Edits(
+    () => serverFields(server),
+    () => reload(),
+  );
   const test = new Test('/mail/test');
   let to = $state('');
 
@@ -35,7 +48,8 @@
 
   async function save(): Promise<void> {
     const wrong = mistake(fields, server);
-    if (wrong !== null) return edits.refuse(wrong, say.mistakesOf[fields.signIn]?.[wrong] ?? say.mistakes[wrong]);
+    if (wrong !== null)
+      return edits.refuse(wrong, say.mistakesOf[fields.signIn]?.[wrong] ?? say.mistakes[wrong]);
     test.trial = null;
     await edits.save(() => api.write('PUT', PATH, serverRequest(fields)));
   }
@@ -48,35 +62,115 @@
 </script>
 
 <Form name={say.parts.server} needs="mail.edit" {edits} onsubmit={save}>
-  <Group name={say.account} about={say.accountMore[fields.signIn]} wrong={edits.about('user', 'password', 'tenant', 'client_id', 'token_url')}>
-    <Select label={say.signIn} bind:value={() => fields.signIn, (signIn) => ((edits.fields = withSignIn(fields, signIn)), (edits.problem = null))}>
+  <Group
+    name={say.account}
+    about={say.accountMore[fields.signIn]}
+    wrong={edits.about('user', 'password', 'tenant', 'client_id', 'token_url')}
+  >
+    <Select
+      label={say.signIn}
+      bind:value={
+        () => fields.signIn, (signIn) => ((edits.fields = withSignIn(fields, signIn)), (edits.problem = null))
+      }
+    >
       {#each Object.entries(say.signIns) as [name, text] (name)}<option value={name}>{text}</option>{/each}
     </Select>
-    {#if fields.signIn !== 'none'}<Field name="user" label={isOauth(fields.signIn) ? say.mailbox : say.user} autocapitalize="off" sending={edits} bind:value={fields.user} />{/if}
+    {#if fields.signIn !== 'none'}<Field
+        name="user"
+        label={isOauth(fields.signIn) ? say.mailbox : say.user}
+        autocapitalize="off"
+        sending={edits}
+        bind:value={fields.user}
+      />{/if}
     {#if fields.signIn === 'password'}
-      <Field name="password" type="password" autocomplete="new-password" label={say.password} hint={isKept ? say.passwordStored : ''} sending={edits} bind:value={fields.password} />
+      <Field
+        name="password"
+        type="password"
+        autocomplete="new-password"
+        label={say.password}
+        hint={isKept ? say.passwordStored : ''}
+        sending={edits}
+        bind:value={fields.password}
+      />
     {:else if fields.signIn === 'microsoft'}
-      <Field name="tenant" label={say.tenant} placeholder="example.onmicrosoft.com" autocapitalize="off" sending={edits} bind:value={fields.tenant} />
-      <Field name="client_id" label={say.clientId} autocapitalize="off" sending={edits} bind:value={fields.client_id} />
-      <Field name="password" type="password" autocomplete="new-password" label={say.clientSecret} hint={isKept ? say.secretStored : say.clientSecretHint} sending={edits} bind:value={fields.password} />
+      <Field
+        name="tenant"
+        label={say.tenant}
+        placeholder="example.onmicrosoft.com"
+        autocapitalize="off"
+        sending={edits}
+        bind:value={fields.tenant}
+      />
+      <Field
+        name="client_id"
+        label={say.clientId}
+        autocapitalize="off"
+        sending={edits}
+        bind:value={fields.client_id}
+      />
+      <Field
+        name="password"
+        type="password"
+        autocomplete="new-password"
+        label={say.clientSecret}
+        hint={isKept ? say.secretStored : say.clientSecretHint}
+        sending={edits}
+        bind:value={fields.password}
+      />
     {:else if fields.signIn === 'google'}
       <KeyFile {isKept} sending={edits} bind:text={fields.password} />
     {/if}
-    {#if isOauth(fields.signIn)}<Field name="token_url" inputmode="url" label={say.tokenUrl} hint={say.tokenUrlHint} autocapitalize="off" sending={edits} bind:value={fields.token_url} />{/if}
+    {#if isOauth(fields.signIn)}<Field
+        name="token_url"
+        inputmode="url"
+        label={say.tokenUrl}
+        hint={say.tokenUrlHint}
+        autocapitalize="off"
+        sending={edits}
+        bind:value={fields.token_url}
+      />{/if}
   </Group>
-  <Group name={say.server} about={say.serverMore} wrong={edits.about('encryption', 'host', 'port', 'ehlo_name')}>
+  <Group
+    name={say.server}
+    about={say.serverMore}
+    wrong={edits.about('encryption', 'host', 'port', 'ehlo_name')}
+  >
     <Select label={say.encryption} bind:value={() => fields.encryption, encrypt}>
       {#each ENCRYPTIONS as name (name)}<option value={name}>{say.encryptions[name]}</option>{/each}
     </Select>
     {#if fields.encryption === 'none'}<p class="warn">{say.plain}</p>{/if}
     <div class="beside">
-      <Field name="host" label={say.host} placeholder="mail.example.net" autocapitalize="off" sending={edits} bind:value={fields.host} />
-      <div class="short"><Field name="port" label={say.port} inputmode="numeric" sending={edits} bind:value={fields.port} /></div>
+      <Field
+        name="host"
+        label={say.host}
+        placeholder="mail.example.net"
+        autocapitalize="off"
+        sending={edits}
+        bind:value={fields.host}
+      />
+      <div class="short">
+        <Field name="port" label={say.port} inputmode="numeric" sending={edits} bind:value={fields.port} />
+      </div>
     </div>
-    <Field name="ehlo_name" label={say.ehloName} hint={say.ehloNameHint} autocapitalize="off" sending={edits} bind:value={fields.ehlo_name} />
+    <Field
+      name="ehlo_name"
+      label={say.ehloName}
+      hint={say.ehloNameHint}
+      autocapitalize="off"
+      sending={edits}
+      bind:value={fields.ehlo_name}
+    />
   </Group>
   <Group name={say.sender} about={say.senderMore} wrong={edits.about('from')}>
-    <Field name="from" inputmode="email" label={say.from} placeholder="palisade@example.net" autocapitalize="off" sending={edits} bind:value={fields.from} />
+    <Field
+      name="from"
+      inputmode="email"
+      label={say.from}
+      placeholder="palisade@example.net"
+      autocapitalize="off"
+      sending={edits}
+      bind:value={fields.from}
+    />
   </Group>
   {#snippet actions()}{#if server !== null}<Act onclick={remove}>{say.remove}</Act>{/if}{/snippet}
 </Form>
@@ -86,7 +180,16 @@
   {@const send = () => test.send({ to: to.trim() || null })}
   <Group name={say.test} about={say.testMore}>
     <div class="beside">
-      <Field name="to" inputmode="email" label={say.sendTo} placeholder={sessions.me?.user?.email} autocapitalize="off" sending={test} bind:value={to} onkeydown={({ key }) => key === 'Enter' && refused === null && send()} />
+      <Field
+        name="to"
+        inputmode="email"
+        label={say.sendTo}
+        placeholder={sessions.me?.user?.email}
+        autocapitalize="off"
+        sending={test}
+        bind:value={to}
+        onkeydown={({ key }) => key === 'Enter' && refused === null && send()}
+      />
       <Act {refused} onclick={send}>{say.sendTest}</Act>
     </div>
     {#if refused !== null}<p class="dim small">{refused}</p>{/if}

@@ -11,7 +11,9 @@
 <figure>
   <figcaption><strong>{inFull(title)}</strong> <span class="dim">{about}</span></figcaption>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
-  <pre class="mono" class:columns={hasColumns} tabindex={hasColumns ? 0 : undefined} lang="en">{inFull(text.trimEnd())}</pre>
+  <pre class="mono" class:columns={hasColumns} tabindex={hasColumns ? 0 : undefined} lang="en">{inFull(
+      text.trimEnd(),
+    )}</pre>
 </figure>
 
 <style>

@@ -21,8 +21,13 @@
 
   const say = words.notifications;
   const options = (['json', 'slack', 'discord'] as const).map((value) => ({ value, ...say.forms[value] }));
-  const firewall = new Resource<components['schemas']['FirewallSettings']>(() => '/settings/firewall', { changedBy: ({ kind }) => kind === 'settings' });
-  const edits = new Edits(() => ({ webhook_form: settings.webhook_form }), () => reload());
+  const firewall = new Resource<components['schemas']['FirewallSettings']>(() => '/settings/firewall', {
+    changedBy: ({ kind }) => kind === 'settings',
+  });
+  const edits = new Edits(
+    () => ({ webhook_form: settings.webhook_form }),
+    () => reload(),
+  );
   const test = new Test('/webhook/test');
 
   $effect(() => firewall.follow());
@@ -38,9 +43,18 @@
     <a href="/settings/firewall">{say.changeUrl}</a>
   </p>
 </Group>
-<Form name={say.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(() => api.write('PUT', '/notifications', edits.changed))}>
+<Form
+  name={say.parts.webhook}
+  needs="settings.edit"
+  {edits}
+  onsubmit={() => edits.save(() => api.write('PUT', '/notifications', edits.changed))}
+>
   <Setting name={say.form} about={say.formMore} wrong={edits.about('webhook_form')}>
-    <Options {options} value={edits.fields.webhook_form} onchange={(form) => (edits.fields.webhook_form = form)} />
+    <Options
+      {options}
+      value={edits.fields.webhook_form}
+      onchange={(form) => (edits.fields.webhook_form = form)}
+    />
   </Setting>
 </Form>
 {#if may('settings.edit')}

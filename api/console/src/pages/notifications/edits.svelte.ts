@@ -19,7 +19,9 @@ export class Edits<Fields extends Record<string, string | boolean>> extends Send
   }
 
   get changed(): Partial<Fields> {
-    return Object.fromEntries(Object.entries(this.fields).filter(([name, value]) => value !== this.#before[name])) as Partial<Fields>;
+    return Object.fromEntries(
+      Object.entries(this.fields).filter(([name, value]) => value !== this.#before[name]),
+    ) as Partial<Fields>;
   }
 
   get isChanged(): boolean {

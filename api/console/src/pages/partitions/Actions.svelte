@@ -19,18 +19,36 @@
   let reason = $state<string | null>(null);
 
   async function suspend(): Promise<void> {
-    if ((await sending.run(() => api.write('POST', `/partitions/${name}/suspend`, { reason }))) === null) return;
+    if ((await sending.run(() => api.write('POST', `/partitions/${name}/suspend`, { reason }))) === null)
+      return;
     done(name, say.suspended(name));
     reason = null;
   }
 </script>
 
 {#if customer.state === 'active'}<Act onclick={() => (reason = '')}>{say.suspend}</Act>{/if}
-{#if customer.state === 'suspended'}<Act kind="main" onclick={() => act(name, say.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}>{say.resume}</Act>{/if}
-{#if customer.state !== 'removing'}<Act label={words.access.removeNamed(name)} onclick={async () => (await remove(name)) && route.go('/partitions')}>{words.access.remove}</Act>{/if}
+{#if customer.state === 'suspended'}<Act
+    kind="main"
+    onclick={() => act(name, say.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
+  >
+    {say.resume}
+  </Act>{/if}
+{#if customer.state !== 'removing'}<Act
+    label={words.access.removeNamed(name)}
+    onclick={async () => (await remove(name)) && route.go('/partitions')}
+  >
+    {words.access.remove}
+  </Act>{/if}
 
 {#if reason !== null}
-  <DialogForm title={words.compute.named(say.suspend, name)} submit={say.suspend} busy={sending.busy} problem={sending.message} onsubmit={suspend} onclose={() => (reason = null)}>
+  <DialogForm
+    title={words.compute.named(say.suspend, name)}
+    submit={say.suspend}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={suspend}
+    onclose={() => (reason = null)}
+  >
     <p>{say.suspendMore}</p>
     <Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={reason} />
   </DialogForm>

@@ -24,15 +24,33 @@
 
   const say = words.partitions;
   const typed = $derived(/^\/partitions\/([^/]+)$/.exec(route.path)?.[1]);
-  const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), { isBusy: ({ state }) => state === 'removing' });
+  const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), {
+    isBusy: ({ state }) => state === 'removing',
+  });
   $effect(() => customer.follow());
 
   const isCustomer = $derived(typed !== 'system');
-  const parts = $derived((['overview', 'protection', 'usage'] as const).filter((name) => (name === 'protection' ? isCustomer && mayInOwn('sip.read') : true) && (isProvider() || name === 'usage') && (name === 'overview' || !showsPast())));
+  const parts = $derived(
+    (['overview', 'protection', 'usage'] as const).filter(
+      (name) =>
+        (name === 'protection' ? isCustomer && mayInOwn('sip.read') : true) &&
+        (isProvider() || name === 'usage') &&
+        (name === 'overview' || !showsPast()),
+    ),
+  );
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? parts[0]);
-  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const tabs = $derived(
+    parts.map((name) => ({
+      text: say.parts[name],
+      href: `${route.path}?part=${name}`,
+      current: name === part,
+    })),
+  );
   const mayEdit = $derived(mayAct('partition.edit') && isCustomer);
-  const overview = laterWithTexts(() => import('../customers/Overview.svelte'), ['alerts', 'own-protection', 'service', 'vps']);
+  const overview = laterWithTexts(
+    () => import('../customers/Overview.svelte'),
+    ['alerts', 'own-protection', 'service', 'vps'],
+  );
   const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
   $effect(() => void (part === 'overview' ? overview.load() : part === 'protection' && protection.load()));
   let editing = $state(false);
@@ -47,16 +65,27 @@
   {@const { name, state, suspended_since: since, reason } = customer.value}
   {#if tabs.length > 1}<Tabs label={name} {tabs} />{/if}
   {#if state === 'removing'}<Remark>{say.beingRemoved(name)}</Remark>
-  {:else if since !== null}<Remark><strong>{say.suspendedSince(shortTime(since, clock.now))}</strong> {say.suspendedMore} <bdi>{reason ? `${say.reason}: ${visible(reason)}` : ''}</bdi></Remark>{/if}
+  {:else if since !== null}<Remark>
+      <strong>{say.suspendedSince(shortTime(since, clock.now))}</strong>
+      {say.suspendedMore} <bdi>{reason ? `${say.reason}: ${visible(reason)}` : ''}</bdi>
+    </Remark>{/if}
   {#snippet quotas(shown: Quotas)}
     <Section title={say.quotas}>
-      {#snippet actions()}{#if mayEdit}<Act kind="small" label={say.quotasOf(name)} onclick={() => (editing = true)}>{words.access.edit}</Act>{/if}{/snippet}
+      {#snippet actions()}{#if mayEdit}<Act
+            kind="small"
+            label={say.quotasOf(name)}
+            onclick={() => (editing = true)}
+          >
+            {words.access.edit}
+          </Act>{/if}{/snippet}
       <Usage quotas={shown} />
     </Section>
   {/snippet}
   {#key name}
     {#if part === 'overview'}
-      {#if overview.Component !== null}<overview.Component partition={name}>{@render quotas(customer.value)}</overview.Component>{/if}
+      {#if overview.Component !== null}<overview.Component partition={name}>
+          {@render quotas(customer.value)}
+        </overview.Component>{/if}
     {:else if part === 'protection'}
       {#if protection.Component !== null}<protection.Component partition={name} />{/if}
     {:else}

@@ -21,28 +21,55 @@
   const named = new Intl.DateTimeFormat(words.locale, { month: 'long', year: 'numeric', timeZone: 'UTC' });
   const number = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2 });
   const today = new Date(untrack(() => clock.now));
-  const choices = Array.from({ length: MONTHS }, (_, back) => new Date(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - back))).map((first) => ({ value: first.toISOString().slice(0, 7), text: named.format(first) }));
+  const choices = Array.from(
+    { length: MONTHS },
+    (_, back) => new Date(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - back)),
+  ).map((first) => ({ value: first.toISOString().slice(0, 7), text: named.format(first) }));
   const wanted = $derived({ partition, month: route.params.get('month') });
   const usage = new Polled<MonthUsage>(() => `/usage${api.query(wanted)}`, { idleMs: 30_000 });
   $effect(() => usage.follow());
 
   function cells(row: UsageRow): string[] {
-    const amounts = [row.running_hours, row.cpu_seconds / 3600, row.memory_gib_hours, row.disk_gib_hours, row.backup_gib_hours].map(number.format);
-    return [...amounts, size(row.received_bytes), size(row.sent_bytes), ...[row.most_phones, row.most_calls].map((most) => (most === null ? say.notCounted : number.format(most)))];
+    const amounts = [
+      row.running_hours,
+      row.cpu_seconds / 3600,
+      row.memory_gib_hours,
+      row.disk_gib_hours,
+      row.backup_gib_hours,
+    ].map(number.format);
+    return [
+      ...amounts,
+      size(row.received_bytes),
+      size(row.sent_bytes),
+      ...[row.most_phones, row.most_calls].map((most) =>
+        most === null ? say.notCounted : number.format(most),
+      ),
+    ];
   }
 </script>
 
 {#snippet line(name: string, row: UsageRow)}
   <tr>
     <th scope="row" class="first wide">{name}</th>
-    {#each cells(row) as cell, place (place)}<td class="number figures" data-label={say.columns[place]}>{cell}</td>{/each}
+    {#each cells(row) as cell, place (place)}<td class="number figures" data-label={say.columns[place]}>
+        {cell}
+      </td>{/each}
   </tr>
 {/snippet}
 
-<Section title={say.parts.usage} about={usage.value === null ? '' : usage.value.closed ? say.closed : say.open}>
+<Section
+  title={say.parts.usage}
+  about={usage.value === null ? '' : usage.value.closed ? say.closed : say.open}
+>
   {#snippet actions()}
     <Choice name="month" label={say.month} {choices} />
-    <a class="button small" download="usage-{partition}-{usage.value?.month}.csv" href={api.download('/usage', { ...wanted, format: 'csv', at: null })}>CSV</a>
+    <a
+      class="button small"
+      download="usage-{partition}-{usage.value?.month}.csv"
+      href={api.download('/usage', { ...wanted, format: 'csv', at: null })}
+    >
+      CSV
+    </a>
   {/snippet}
   <Loading of={usage} />
   {#if usage.value?.complete === false}<Remark>{say.incomplete}</Remark>{/if}
@@ -50,10 +77,19 @@
     <Nothing text={say.noUsage} />
   {:else if usage.value !== null}
     <table class="rows" aria-label={say.parts.usage}>
-      <thead><tr><th>{words.compute.server}</th>{#each say.columns as column (column)}<th class="number">{column}</th>{/each}</tr></thead>
+      <thead>
+        <tr>
+          <th>{words.compute.server}</th>{#each say.columns as column (column)}<th class="number">
+              {column}
+            </th>{/each}
+        </tr>
+      </thead>
       <tbody>
         {#each usage.value.servers as row (row.server_id)}{@render line(row.server ?? '', row)}{/each}
-        {#if usage.value.servers.length > 1}{#each usage.value.partitions as row (row.partition)}{@render line(say.sum, row)}{/each}{/if}
+        {#if usage.value.servers.length > 1}{#each usage.value.partitions as row (row.partition)}{@render line(
+              say.sum,
+              row,
+            )}{/each}{/if}
       </tbody>
     </table>
     <p class="dim small">{say.usageMore}</p>

@@ -19,7 +19,10 @@
   const PER = 20;
   const say = words.partitions;
   const shared = words.access;
-  const list = new Polled<Page<Partition>>(() => '/partitions', { idleMs: 30_000, isBusy: ({ items }) => items.some(({ state }) => state === 'removing') });
+  const list = new Polled<Page<Partition>>(() => '/partitions', {
+    idleMs: 30_000,
+    isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
+  });
   const form = laterWithTexts(() => import('../customers/NewCustomer.svelte'), ['readiness', 'vps']);
   let adding = $state(false);
 
@@ -31,8 +34,15 @@
   const rows = $derived(found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER));
 </script>
 
-<Head title={words.titles.customers} about={list.value === null ? '' : say.results(list.value.items.filter(({ name }) => name !== 'system').length)}>
-  {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+<Head
+  title={words.titles.customers}
+  about={list.value === null
+    ? ''
+    : say.results(list.value.items.filter(({ name }) => name !== 'system').length)}
+>
+  {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}>
+      <Plus size={16} strokeWidth={1.75} />{say.add}
+    </Act>{/if}
 </Head>
 
 <p class="intro">{say.note}</p>
@@ -43,7 +53,13 @@
     <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
   {:else}
     <table class="rows" aria-label={words.titles.customers}>
-      <thead><tr><th>{words.compute.partition}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{words.compute.partition}</th><th>{words.titles.users}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       {#each rows as partition (partition.name)}<Row {partition} />{/each}
     </table>
     <Turn name="page" total={found.length} per={PER} />

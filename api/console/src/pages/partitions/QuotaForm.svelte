@@ -19,20 +19,43 @@
   const typed = $state(typedQuotas(had));
 
   /** The API tells a default only while it applies. */
-  const placeholder = (amount: Amount) => (had.quota === null || isSet(had, amount) ? say.default : `${say.default}: ${shownAmount(amount, had.quota[amount])}`);
+  const placeholder = (amount: Amount) =>
+    had.quota === null || isSet(had, amount)
+      ? say.default
+      : `${say.default}: ${shownAmount(amount, had.quota[amount])}`;
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/partitions/${had.name}`, changedQuotas(typed, had, refuse)))) === null) return;
+    if (
+      (await sending.run(() =>
+        api.write('PATCH', `/partitions/${had.name}`, changedQuotas(typed, had, refuse)),
+      )) === null
+    )
+      return;
     done(had.name, words.compute.saved(had.name));
     onclose();
   }
 </script>
 
-<DialogForm title={say.quotasOf(had.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.quotasOf(had.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{say.quotasMore}</p>
   <div class="fields">
     {#each AMOUNTS as amount (amount)}
-      <Field name={amount} inputmode={isSize(amount) ? 'text' : 'decimal'} label={say.amounts[amount]} placeholder={placeholder(amount)} hint={say.uses(shownAmount(amount, had.used[amount]))} {sending} bind:value={typed[amount]} />
+      <Field
+        name={amount}
+        inputmode={isSize(amount) ? 'text' : 'decimal'}
+        label={say.amounts[amount]}
+        placeholder={placeholder(amount)}
+        hint={say.uses(shownAmount(amount, had.used[amount]))}
+        {sending}
+        bind:value={typed[amount]}
+      />
     {/each}
   </div>
   <p class="dim small">{say.nominal} {say.nominalMore}</p>

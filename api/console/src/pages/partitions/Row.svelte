@@ -18,7 +18,9 @@
   const shared = words.access;
   const { name, users, state: standing } = $derived(partition);
   // Each row makes a request of its own, so they ask seldom.
-  const quotas = new Polled<Quotas>(() => (may('vps.read') ? `/partitions/${name}` : null), { idleMs: 60_000 });
+  const quotas = new Polled<Quotas>(() => (may('vps.read') ? `/partitions/${name}` : null), {
+    idleMs: 60_000,
+  });
   $effect(() => quotas.follow());
   let editing = $state(false);
 </script>
@@ -26,17 +28,46 @@
 <tbody>
   <tr>
     <th scope="row" class="first">
-      {#if may('vps.read') && name !== 'system'}<a href="/partitions/{name}"><strong>{name}</strong></a>{:else}<strong>{name}</strong>{/if}
-      {#if name === 'system'}<div class="dim small">{say.system}</div>{:else if standing !== 'active'}<div class="small warn">{say.states[standing]}</div>{/if}
+      {#if may('vps.read') && name !== 'system'}<a href="/partitions/{name}">
+          <strong>{name}</strong>
+        </a>{:else}<strong>{name}</strong>{/if}
+      {#if name === 'system'}<div class="dim small">{say.system}</div>{:else if standing !== 'active'}<div
+          class="small warn"
+        >
+          {say.states[standing]}
+        </div>{/if}
     </th>
-    <td>{#if may('user.read')}<a href="/users?partition={name}">{shared.users(users)}</a>{:else}{shared.users(users)}{/if}</td>
+    <td>
+      {#if may('user.read')}<a href="/users?partition={name}">{shared.users(users)}</a>{:else}{shared.users(
+          users,
+        )}{/if}
+    </td>
     <td class="act wide">
       <div class="buttons">
         {#if mayAct('partition.edit') && name !== 'system'}
-          {#if quotas.value !== null}<Act kind="small" label={say.quotasOf(name)} onclick={() => (editing = true)}>{say.quotas}</Act>{/if}
-          <Act kind="small" label={shared.removeNamed(name)} refused={standing === 'removing' ? (say.states[standing] ?? null) : null} onclick={() => remove(name)}>{shared.remove}</Act>
+          {#if quotas.value !== null}<Act
+              kind="small"
+              label={say.quotasOf(name)}
+              onclick={() => (editing = true)}
+            >
+              {say.quotas}
+            </Act>{/if}
+          <Act
+            kind="small"
+            label={shared.removeNamed(name)}
+            refused={standing === 'removing' ? (say.states[standing] ?? null) : null}
+            onclick={() => remove(name)}
+          >
+            {shared.remove}
+          </Act>
         {/if}
-        {#if may('user.read') && mayAct('user.edit')}<a class="button small" href="/users?partition={name}&add=*" aria-label={say.inviteNamed(name)}>{say.invite}</a>{/if}
+        {#if may('user.read') && mayAct('user.edit')}<a
+            class="button small"
+            href="/users?partition={name}&add=*"
+            aria-label={say.inviteNamed(name)}
+          >
+            {say.invite}
+          </a>{/if}
       </div>
     </td>
   </tr>
@@ -45,7 +76,10 @@
       <td colspan="3" class="wide">
         <Loading of={quotas} />
         {#if quotas.value !== null}<Usage quotas={quotas.value} />{/if}
-        {#if editing && quotas.value !== null}<QuotaForm quotas={quotas.value} onclose={() => (editing = false)} />{/if}
+        {#if editing && quotas.value !== null}<QuotaForm
+            quotas={quotas.value}
+            onclose={() => (editing = false)}
+          />{/if}
       </td>
     </tr>
   {/if}

@@ -18,7 +18,9 @@
       <dd class="figures">
         {#if most === undefined}{shownAmount(amount, used)}
         {:else}
-          <div class:warn={used >= most}>{words.compute.of(shownAmount(amount, used), shownAmount(amount, most))}</div>
+          <div class:warn={used >= most}>
+            {words.compute.of(shownAmount(amount, used), shownAmount(amount, most))}
+          </div>
           <Meter {used} {most} isTight={used >= most} label={say.amounts[amount]} />
         {/if}
       </dd>

@@ -14,9 +14,14 @@ const NAMED = 5;
 
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
   const say = words.partitions.contents;
-  const some = (names: string[]) => names.slice(0, NAMED).map(visible).join(', ') + (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
+  const some = (names: string[]) =>
+    names.slice(0, NAMED).map(visible).join(', ') +
+    (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
   const kinds = (Object.keys(named) as (keyof typeof named)[]).filter((kind) => named[kind].length > 0);
-  return [...kinds.map((kind) => `${say[kind]}: ${some(named[kind])}.`), ...(copies > 0 ? [`${say.copies}: ${copies}.`] : [])];
+  return [
+    ...kinds.map((kind) => `${say[kind]}: ${some(named[kind])}.`),
+    ...(copies > 0 ? [`${say.copies}: ${copies}.`] : []),
+  ];
 }
 
 /** Returns whether the removal has begun. */
@@ -28,8 +33,16 @@ export async function remove(name: string): Promise<boolean> {
   const goes = shown.contents === null ? [] : whatGoes(shown.contents);
   const isEmpty = goes.length === 0;
   const question = { title: words.access.removeNamed(name), yes: words.access.remove };
-  if (!(await questions.ask(isEmpty ? { ...question, text: say.onlyListsGo } : { ...question, text: [say.allGoes, ...goes, say.usageStays].join(' '), typed: name }))) return false;
-  if ((await attempt(name, () => api.write('DELETE', isEmpty ? path : `${path}?contents=true`))) === null) return false;
+  if (
+    !(await questions.ask(
+      isEmpty
+        ? { ...question, text: say.onlyListsGo }
+        : { ...question, text: [say.allGoes, ...goes, say.usageStays].join(' '), typed: name },
+    ))
+  )
+    return false;
+  if ((await attempt(name, () => api.write('DELETE', isEmpty ? path : `${path}?contents=true`))) === null)
+    return false;
   // Forms take their partitions from the session.
   await sessions.refresh();
   done(name, isEmpty ? words.access.removed(name) : say.beingRemoved(name));

@@ -29,7 +29,14 @@
 {#if total !== 0 || list.filtered}
   <search class="filters">
     <Search hint={text.searchHint} />
-    <Choice name="kind" label={text.why} choices={[{ value: '', text: text.allKinds }, ...Object.entries(text.kinds).map(([value, name]) => ({ value, text: name }))]} />
+    <Choice
+      name="kind"
+      label={text.why}
+      choices={[
+        { value: '', text: text.allKinds },
+        ...Object.entries(text.kinds).map(([value, name]) => ({ value, text: name })),
+      ]}
+    />
   </search>
 {/if}
 

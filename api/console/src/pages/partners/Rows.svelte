@@ -20,8 +20,14 @@
 
   /** It cannot be undone, so it asks first. */
   async function remove(source: string): Promise<void> {
-    if (!(await questions.ask({ title: text.question(source), text: text.questionMore, yes: text.remove }))) return;
-    if ((await attempt(source, () => api.write<Written>('DELETE', `/partners/${encodeURIComponent(source)}`))) === null) return;
+    if (!(await questions.ask({ title: text.question(source), text: text.questionMore, yes: text.remove })))
+      return;
+    if (
+      (await attempt(source, () =>
+        api.write<Written>('DELETE', `/partners/${encodeURIComponent(source)}`),
+      )) === null
+    )
+      return;
     toasts.say(source, text.removed(source));
     await onchange();
   }
@@ -44,14 +50,22 @@
       <tr>
         <th scope="row" class="first"><a class="mono" href="/ip/{row.source}">{row.source}</a></th>
         <td data-label={text.system}>
-          {#if row.system === null}{text.allSystems}{:else}<Victim address={row.system} name={row.system_name} customer={row.customer} />{/if}
+          {#if row.system === null}{text.allSystems}{:else}<Victim
+              address={row.system}
+              name={row.system_name}
+              customer={row.customer}
+            />{/if}
         </td>
         <td>{reasonOf(row)}</td>
         <td data-label={text.since}><When at={row.since} /></td>
-        <td data-label={text.until}><time class="nowrap" datetime={row.until}>{shortTime(row.until, clock.now)}</time></td>
+        <td data-label={text.until}>
+          <time class="nowrap" datetime={row.until}>{shortTime(row.until, clock.now)}</time>
+        </td>
         <td class="act">
           {#if row.system !== null && may('sip.lists')}
-            <Act kind="small" label={text.removeNamed(row.source)} onclick={() => remove(row.source)}>{text.remove}</Act>
+            <Act kind="small" label={text.removeNamed(row.source)} onclick={() => remove(row.source)}>
+              {text.remove}
+            </Act>
           {/if}
         </td>
       </tr>

@@ -7,5 +7,7 @@ import { words } from '../../words';
 export function reasonOf({ accounts, shared_port, trunk, partner, removed_by }: Standing): string {
   const text = words.partners;
   if (removed_by !== null) return text.removedBy(visible(removed_by));
-  return [accounts > 0 && text.accounts(accounts, shared_port), trunk && text.trunk, partner && text.partner].filter(Boolean).join('; ');
+  return [accounts > 0 && text.accounts(accounts, shared_port), trunk && text.trunk, partner && text.partner]
+    .filter(Boolean)
+    .join('; ');
 }

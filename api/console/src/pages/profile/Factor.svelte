@@ -17,7 +17,8 @@
 
   type Offer = components['schemas']['TotpOffer'];
   type Codes = components['schemas']['RecoveryCodes'];
-  type Step = { is: 'scanning'; offer: Offer } | { is: 'saving'; codes: string[] } | { is: 'removing' } | null;
+  type Step =
+    { is: 'scanning'; offer: Offer } | { is: 'saving'; codes: string[] } | { is: 'removing' } | null;
 
   const { user, codesLeft }: { user: User; codesLeft: number } = $props();
 
@@ -42,7 +43,10 @@
   }
 
   async function turnOn(secret: string): Promise<void> {
-    const done = await sending.run(() => api.write<Codes>('PUT', '/me/totp', { password, secret, code: code.replace(/\s/g, '') }), WRONG);
+    const done = await sending.run(
+      () => api.write<Codes>('PUT', '/me/totp', { password, secret, code: code.replace(/\s/g, '') }),
+      WRONG,
+    );
     if (done === null) return;
     go({ is: 'saving', codes: done.recovery_codes });
     await sessions.refresh();
@@ -56,27 +60,63 @@
 </script>
 
 {#snippet current()}
-  <Field name="password" type="password" autocomplete="current-password" label={say.current} {sending} bind:value={password} />
+  <Field
+    name="password"
+    type="password"
+    autocomplete="current-password"
+    label={say.current}
+    {sending}
+    bind:value={password}
+  />
 {/snippet}
 
 <Section title={words.access.secondFactor}>
   <p class="dim state">{say.factor[user.second_factor]} {isOff ? '' : say.codesLeft(codesLeft)}</p>
-  {#if isOff}<Act kind="main" onclick={begin}>{say.setUp}</Act>{:else}<Act onclick={() => go({ is: 'removing' })}>{say.turnOffTitle}</Act>{/if}
+  {#if isOff}<Act kind="main" onclick={begin}>{say.setUp}</Act>{:else}<Act
+      onclick={() => go({ is: 'removing' })}
+    >
+      {say.turnOffTitle}
+    </Act>{/if}
 </Section>
 
 {#if step?.is === 'scanning'}
   {@const { secret, uri } = step.offer}
-  <DialogForm title={say.setUp} submit={say.turnOn} busy={sending.busy} problem={sending.message} onsubmit={() => turnOn(secret)} onclose={() => go(null)}>
+  <DialogForm
+    title={say.setUp}
+    submit={say.turnOn}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => turnOn(secret)}
+    onclose={() => go(null)}
+  >
     <p>{say.scan(visible(user.email))}</p>
     <QrCode text={uri} label={say.qr} />
-    <p class="key"><span class="dim small">{say.key}</span><code>{secret.replace(/.{4}(?=.)/g, '$& ')}</code></p>
+    <p class="key">
+      <span class="dim small">{say.key}</span><code>{secret.replace(/.{4}(?=.)/g, '$& ')}</code>
+    </p>
     {@render current()}
-    <Field name="code" inputmode="numeric" autocomplete="one-time-code" label={say.code} {sending} bind:value={code} />
+    <Field
+      name="code"
+      inputmode="numeric"
+      autocomplete="one-time-code"
+      label={say.code}
+      {sending}
+      bind:value={code}
+    />
   </DialogForm>
 {:else if step?.is === 'saving'}
-  <ShownOnce title={say.codes} secret={step.codes.join('\n')} onclose={() => go(null)}><p>{say.codesMore}</p></ShownOnce>
+  <ShownOnce title={say.codes} secret={step.codes.join('\n')} onclose={() => go(null)}>
+    <p>{say.codesMore}</p>
+  </ShownOnce>
 {:else if step?.is === 'removing'}
-  <DialogForm title={say.turnOffTitle} submit={say.turnOff} busy={sending.busy} problem={sending.message} onsubmit={turnOff} onclose={() => go(null)}>
+  <DialogForm
+    title={say.turnOffTitle}
+    submit={say.turnOff}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={turnOff}
+    onclose={() => go(null)}
+  >
     <p>{say.turnOffMore}</p>
     {@render current()}
   </DialogForm>

@@ -48,10 +48,16 @@
     {@const { may_choose, cluster_sends } = stored.value}
     {@const choice = wanted ?? stored.value}
     {#if may_choose}
-      <fieldset disabled={hosts.writesRefused !== null || !(isOwn || may('user.edit'))} title={hosts.writesRefused}>
+      <fieldset
+        disabled={hosts.writesRefused !== null || !(isOwn || may('user.edit'))}
+        title={hosts.writesRefused}
+      >
         {#each KINDS as kind (kind)}
           <div>
-            <Check label={say.kinds[kind]} bind:checked={() => choice[kind], (checked) => choose({ ...choice, [kind]: checked })} />
+            <Check
+              label={say.kinds[kind]}
+              bind:checked={() => choice[kind], (checked) => choose({ ...choice, [kind]: checked })}
+            />
             {#if !cluster_sends[kind]}<span class="dim small">{say.notSent}</span>{/if}
           </div>
         {/each}

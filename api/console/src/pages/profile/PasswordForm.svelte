@@ -20,16 +20,32 @@
   async function submit(): Promise<void> {
     const wrong = passwordProblem(password, repeated);
     if (wrong !== null) return sending.refuse(...wrong);
-    const done = await sending.run(() => api.write('PUT', '/me/password', { current, password }), { current: words.access.wrongPassword });
+    const done = await sending.run(() => api.write('PUT', '/me/password', { current, password }), {
+      current: words.access.wrongPassword,
+    });
     if (done === null) return;
     toasts.say(email, say.changed);
     onclose();
   }
 </script>
 
-<DialogForm title={say.change} submit={words.access.save} busy={sending.busy} problem={sending.message} onsubmit={submit} {onclose}>
+<DialogForm
+  title={say.change}
+  submit={words.access.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={submit}
+  {onclose}
+>
   <!-- Tells a password manager which entry to change. -->
   <input hidden autocomplete="username" value={email} />
-  <Field name="current" type="password" autocomplete="current-password" label={say.current} {sending} bind:value={current} />
+  <Field
+    name="current"
+    type="password"
+    autocomplete="current-password"
+    label={say.current}
+    {sending}
+    bind:value={current}
+  />
   <NewPassword {sending} bind:password bind:repeated />
 </DialogForm>

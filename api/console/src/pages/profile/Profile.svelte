@@ -27,7 +27,14 @@
   {#if user === null}
     <p>{shared.noAccount}</p>
   {:else}
-    <Facts facts={[[shared.name, user.name], [shared.email, user.email], [shared.role, user.role], [words.titles.partitions, me.all_partitions ? shared.allPartitions : me.partitions.join(', ')]]} />
+    <Facts
+      facts={[
+        [shared.name, user.name],
+        [shared.email, user.email],
+        [shared.role, user.role],
+        [words.titles.partitions, me.all_partitions ? shared.allPartitions : me.partitions.join(', ')],
+      ]}
+    />
     <Factor {user} codesLeft={me.recovery_codes_left} />
     <Section title={shared.password}>
       <div class="dim">{say.changeMore}</div>
@@ -39,10 +46,15 @@
   {#if !me.must_set_up_second_factor}
     <Section title={say.rights}>
       <ul>
-        {#each new Set([...me.privileges, ...me.partition_privileges]) as privilege (privilege)}<li>{shared.privileges[privilege]}</li>{:else}<li>{say.noRights}</li>{/each}
+        {#each new Set([...me.privileges, ...me.partition_privileges]) as privilege (privilege)}<li>
+            {shared.privileges[privilege]}
+          </li>{:else}<li>{say.noRights}</li>{/each}
       </ul>
       {#if !me.all_partitions && !me.partitions.includes('system')}<p class="dim">{say.outside}</p>{/if}
-      <p><a class="button" href="/account/tokens">{words.titles.tokens}</a> <a class="button" href="/settings/sessions">{words.titles.sessions}</a></p>
+      <p>
+        <a class="button" href="/account/tokens">{words.titles.tokens}</a>
+        <a class="button" href="/settings/sessions">{words.titles.sessions}</a>
+      </p>
     </Section>
   {/if}
 {/if}

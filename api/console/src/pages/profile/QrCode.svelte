@@ -11,7 +11,9 @@
   const side = $derived(code.size + 2 * MARGIN);
   const squares = $derived.by(() => {
     const places = [...Array(code.size).keys()];
-    return places.flatMap((y) => places.filter((x) => code.get(x, y)).map((x) => `M${x + MARGIN} ${y + MARGIN}h1v1h-1z`)).join('');
+    return places
+      .flatMap((y) => places.filter((x) => code.get(x, y)).map((x) => `M${x + MARGIN} ${y + MARGIN}h1v1h-1z`))
+      .join('');
   });
 </script>
 

@@ -16,13 +16,22 @@
   const { partition, per }: { partition: string; per: number } = $props();
 
   const say = words.ownProtection;
-  const attacks = new Polled<Page<Attack>>(() => `/attacks${api.query({ partition, per, page: pageIn('attacks') })}`, { idleMs: 10_000 });
+  const attacks = new Polled<Page<Attack>>(
+    () => `/attacks${api.query({ partition, per, page: pageIn('attacks') })}`,
+    { idleMs: 10_000 },
+  );
   $effect(() => attacks.follow());
 </script>
 
 <Section title={say.attacks} about={attacks.value?.total ? String(attacks.value.total) : ''}>
   {#snippet actions()}
-    {#if attacks.value?.total}<a class="button small" download href={api.download('/attacks/export', { partition, format: 'csv' })}>{say.csv}</a>{/if}
+    {#if attacks.value?.total}<a
+        class="button small"
+        download
+        href={api.download('/attacks/export', { partition, format: 'csv' })}
+      >
+        {say.csv}
+      </a>{/if}
   {/snippet}
   <Loading of={attacks} />
   {#if attacks.value?.total === 0}
@@ -33,9 +42,15 @@
       <tbody>
         {#each attacks.value.items as attack (attack.id)}
           <tr>
-            <th scope="row" class="first"><Address address={attack.source} /> {#if attack.country !== null}<Country code={attack.country} />{/if}</th>
+            <th scope="row" class="first">
+              <Address address={attack.source} />
+              {#if attack.country !== null}<Country code={attack.country} />{/if}
+            </th>
             <td>{words.rules[attack.rule]}</td>
-            <td data-label={say.system}><bdi>{visible(attack.victim_name ?? '')}</bdi> <span class="mono dim small">{attack.victim}</span></td>
+            <td data-label={say.system}>
+              <bdi>{visible(attack.victim_name ?? '')}</bdi>
+              <span class="mono dim small">{attack.victim}</span>
+            </td>
             <td><When at={attack.at} /></td>
           </tr>
         {/each}

@@ -21,7 +21,9 @@
 
   const PER = 10;
   const say = words.ownProtection;
-  const blocks = new Polled<Page<PartitionBlock>>(() => `/partitions/${partition}/blocks?per=${PER}&page=${pageIn('blocks')}`);
+  const blocks = new Polled<Page<PartitionBlock>>(
+    () => `/partitions/${partition}/blocks?per=${PER}&page=${pageIn('blocks')}`,
+  );
   $effect(() => blocks.follow());
 </script>
 
@@ -31,18 +33,33 @@
     <Nothing text={say.noBlocks} more={say.noBlocksMore} />
   {:else if blocks.value !== null}
     <table class="rows" aria-label={say.blocks}>
-      <thead><tr><th>{say.address}</th><th>{say.reason}</th><th>{words.compute.state}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.address}</th><th>{say.reason}</th><th>{words.compute.state}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each blocks.value.items as { address, port, country, cause, has_phones, outcome, until, can_unblock } (`${address} ${port}`)}
           <tr>
             <th scope="row" class="first">
-              <Address {address} strong /> {#if country !== null}<Country code={country} />{/if}
+              <Address {address} strong />
+              {#if country !== null}<Country code={country} />{/if}
               {#if has_phones}<div class="small warn">{say.hasPhones}</div>{/if}
             </th>
             <td class="wide">{causeOf(cause)}</td>
-            <td class="wide">{say.states[outcome] ?? say.blocked(port, until && shortTime(until, clock.now))}</td>
+            <td class="wide">
+              {say.states[outcome] ?? say.blocked(port, until && shortTime(until, clock.now))}
+            </td>
             <td class="act wide">
-              {#if can_unblock && mayInOwn('sip.block')}<Act kind="small" label={words.blocks.unblockNamed(address)} onclick={() => unblock(partition, address)}>{words.blocks.unblock}</Act>{/if}
+              {#if can_unblock && mayInOwn('sip.block')}<Act
+                  kind="small"
+                  label={words.blocks.unblockNamed(address)}
+                  onclick={() => unblock(partition, address)}
+                >
+                  {words.blocks.unblock}
+                </Act>{/if}
             </td>
           </tr>
         {/each}

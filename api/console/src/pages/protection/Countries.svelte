@@ -14,7 +14,9 @@
 
   const say = words.ownProtection;
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
-  const chosen = new Polled<PartitionCountries>(() => `/partitions/${partition}/countries`, { idleMs: 30_000 });
+  const chosen = new Polled<PartitionCountries>(() => `/partitions/${partition}/countries`, {
+    idleMs: 30_000,
+  });
   $effect(() => chosen.follow());
 
   const form = new Later(() => import('./CountriesForm.svelte'));
@@ -24,13 +26,23 @@
 
 <Section title={say.countries}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists') && chosen.value !== null}<Act kind="small" onclick={() => (editing = true)}>{say.chooseCountries}</Act>{/if}
+    {#if mayInOwn('sip.lists') && chosen.value !== null}<Act kind="small" onclick={() => (editing = true)}>
+        {say.chooseCountries}
+      </Act>{/if}
   {/snippet}
   <Loading of={chosen} />
   {#if chosen.value !== null}
     {@const { policy, countries, has_database } = chosen.value}
-    <p>{say.policies[policy]}{policy === 'off' ? '' : `: ${countries.map((code) => names.of(code)).join(', ')}`}.</p>
+    <p>
+      {say.policies[policy]}{policy === 'off'
+        ? ''
+        : `: ${countries.map((code) => names.of(code)).join(', ')}`}.
+    </p>
     {#if !has_database && policy !== 'off'}<Remark>{say.noDatabase}</Remark>{/if}
-    {#if editing && form.Component !== null}<form.Component {partition} had={chosen.value} onclose={() => (editing = false)} />{/if}
+    {#if editing && form.Component !== null}<form.Component
+        {partition}
+        had={chosen.value}
+        onclose={() => (editing = false)}
+      />{/if}
   {/if}
 </Section>

@@ -13,7 +13,8 @@
   import { done } from '../compute/writes';
   import { COUNTRIES, findCountries } from '../firewall/countries';
 
-  const { partition, had, onclose }: { partition: string; had: PartitionCountries; onclose: () => void } = $props();
+  const { partition, had, onclose }: { partition: string; had: PartitionCountries; onclose: () => void } =
+    $props();
 
   const FOUND = 6;
   const say = words.ownProtection;
@@ -26,13 +27,21 @@
   const names = $derived([...new Set([...found.map(({ code }) => code), ...wish.countries])]);
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PUT', `/partitions/${partition}/countries`, wish))) === null) return;
+    if ((await sending.run(() => api.write('PUT', `/partitions/${partition}/countries`, wish))) === null)
+      return;
     done(partition, say.countriesSaved);
     onclose();
   }
 </script>
 
-<DialogForm title={say.chooseCountries} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.chooseCountries}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <Select label={say.policy} hint={say.countriesMore} bind:value={wish.policy}>
     {#each Object.entries(say.policies) as [value, text] (value)}<option {value}>{text}</option>{/each}
   </Select>

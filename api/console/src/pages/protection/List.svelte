@@ -30,7 +30,10 @@
   const say = words.ownProtection;
   const own = $derived(say.lists[list]);
   const path = $derived(`/partitions/${partition}/lists/${list}`);
-  const entries = new Polled<PartitionListEntry[]>(() => path, { fetch: (path, signal) => getAllBy(({ network }) => network, path, signal), idleMs: 30_000 });
+  const entries = new Polled<PartitionListEntry[]>(() => path, {
+    fetch: (path, signal) => getAllBy(({ network }) => network, path, signal),
+    idleMs: 30_000,
+  });
   $effect(() => entries.follow());
 
   const sending = new Sending();
@@ -43,32 +46,53 @@
 
   async function add(): Promise<void> {
     if (wish === null) return;
-    const body = { networks: linesOf(wish.networks) ?? [], note: wish.note.trim(), seconds: wish.days * 86_400 || undefined };
+    const body = {
+      networks: linesOf(wish.networks) ?? [],
+      note: wish.note.trim(),
+      seconds: wish.days * 86_400 || undefined,
+    };
     if ((await sending.run(() => api.write('POST', path, body))) === null) return;
     done(path, shared.saved(words.titles[list]));
     close();
   }
 
-  const remove = (network: string) => act(network, shared.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
+  const remove = (network: string) =>
+    act(network, shared.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
 </script>
 
 <Section title={words.titles[list]}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (wish = { networks: '', note: '', days: 0 })}>{own.add}</Act>{/if}
+    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (wish = { networks: '', note: '', days: 0 })}>
+        {own.add}
+      </Act>{/if}
   {/snippet}
   <Loading of={entries} />
   {#if entries.value?.length === 0}
     <Nothing text={say.empty} more={own.about} />
   {:else if entries.value !== null}
     <table class="rows" aria-label={words.titles[list]}>
-      <thead><tr><th>{say.address}</th><th>{say.note}</th><th>{say.until}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{say.address}</th><th>{say.note}</th><th>{say.until}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each entries.value.slice((pageIn(list) - 1) * PER, pageIn(list) * PER) as { network, note, until } (network)}
           <tr>
             <th scope="row" class="first"><Address address={network} /></th>
             <td><bdi>{visible(note)}</bdi></td>
             <td data-label={say.until}>{until === null ? say.never : shortTime(until, clock.now)}</td>
-            <td class="act">{#if mayInOwn('sip.lists')}<Act kind="small" label={shared.named(shared.remove, network)} onclick={() => remove(network)}>{shared.remove}</Act>{/if}</td>
+            <td class="act">
+              {#if mayInOwn('sip.lists')}<Act
+                  kind="small"
+                  label={shared.named(shared.remove, network)}
+                  onclick={() => remove(network)}
+                >
+                  {shared.remove}
+                </Act>{/if}
+            </td>
           </tr>
         {/each}
       </tbody>
@@ -78,9 +102,22 @@
 </Section>
 
 {#if wish !== null}
-  <DialogForm title={own.add} submit={shared.add} busy={sending.busy} problem={sending.message} onsubmit={add} onclose={close}>
+  <DialogForm
+    title={own.add}
+    submit={shared.add}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={add}
+    onclose={close}
+  >
     <p>{own.about}</p>
-    <Lines name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={wish.networks} />
+    <Lines
+      name="networks"
+      label={say.networks}
+      hint={say.networksHint}
+      {sending}
+      bind:value={wish.networks}
+    />
     <Field name="note" label={say.note} {sending} bind:value={wish.note} />
     <Select label={say.howLong} bind:value={wish.days}>
       <option value={0}>{say.untilRemoved}</option>

@@ -15,7 +15,8 @@
   const say = words.ownProtection;
   const names = $derived(ownPartitions().slice(0, MAX_PARTITIONS));
   const rulings = new Polled<PartitionAddress[]>(() => names.join(), {
-    fetch: (_, signal) => Promise.all(names.map((name) => api.get<PartitionAddress>(`/partitions/${name}/ip/me`, {}, signal))),
+    fetch: (_, signal) =>
+      Promise.all(names.map((name) => api.get<PartitionAddress>(`/partitions/${name}/ip/me`, {}, signal))),
     idleMs: 15_000,
   });
   $effect(() => rulings.follow());
@@ -26,7 +27,13 @@
     <strong>{say.youAreBlocked(ruling.address)}{names.length > 1 ? ` (${ruling.partition})` : ''}</strong>
     <span>{reasonOf(ruling)} {say.phonesHere}</span>
     {#if ruling.can_unblock && mayInOwn('sip.block')}
-      <Act kind="main" label={words.blocks.unblockNamed(ruling.address)} onclick={() => unblock(ruling.partition, ruling.address)}>{words.blocks.unblock}</Act>
+      <Act
+        kind="main"
+        label={words.blocks.unblockNamed(ruling.address)}
+        onclick={() => unblock(ruling.partition, ruling.address)}
+      >
+        {words.blocks.unblock}
+      </Act>
     {:else if ruling.outcome.startsWith('provider')}<span>{say.askProvider}</span>
     {:else}<a href="/protection?partition={ruling.partition}">{words.titles.protection}</a>{/if}
   </Notice>

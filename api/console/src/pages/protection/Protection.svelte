@@ -13,7 +13,12 @@
 </script>
 
 <Head title={words.titles.protection}>
-  {#if names.length > 1}<Choice name="partition" label={words.compute.partition} shown choices={names.map((value) => ({ value, text: value }))} />{/if}
+  {#if names.length > 1}<Choice
+      name="partition"
+      label={words.compute.partition}
+      shown
+      choices={names.map((value) => ({ value, text: value }))}
+    />{/if}
 </Head>
 
 {#if partition === undefined}

@@ -7,7 +7,9 @@ export function causeOf({ kind, rule, count, victim, sentence }: BlockCause): st
   const say = words.ownProtection;
   if (rule === null || victim === null) return say.causes[kind] ?? sentence;
   const name = (words.rules as Record<string, string>)[rule] ?? rule;
-  return /^bad-registrations$|guessing$/.test(rule) ? say.wrongPasswords(count ?? 0, victim) : say.attack(name, victim);
+  return /^bad-registrations$|guessing$/.test(rule)
+    ? say.wrongPasswords(count ?? 0, victim)
+    : say.attack(name, victim);
 }
 
 /** What the outcome says, or else the cause of the block. */

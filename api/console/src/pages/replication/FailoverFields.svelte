@@ -10,7 +10,11 @@
   let { sending, wish = $bindable() }: { sending: Sending; wish: Wish } = $props();
 
   const say = words.jobs;
-  const options = (['automatic', 'manual', 'forced'] as const).map((value) => ({ value, name: say.failovers[value], about: say.failoversMore[value] }));
+  const options = (['automatic', 'manual', 'forced'] as const).map((value) => ({
+    value,
+    name: say.failovers[value],
+    about: say.failoversMore[value],
+  }));
 </script>
 
 <fieldset>
@@ -19,7 +23,15 @@
   <p>{say.canLose(wish.every)} <span class="dim">{say.canLoseMore}</span></p>
 </fieldset>
 {#if failoverOf(wish) === 'automatic'}
-  <Field name="max_age_seconds" autocapitalize="off" placeholder={writeSpan(usualMaxAge(wish))} label={say.maxAge} hint={say.maxAgeHint} {sending} bind:value={wish.maxAge} />
+  <Field
+    name="max_age_seconds"
+    autocapitalize="off"
+    placeholder={writeSpan(usualMaxAge(wish))}
+    label={say.maxAge}
+    hint={say.maxAgeHint}
+    {sending}
+    bind:value={wish.maxAge}
+  />
 {/if}
 
 <style>

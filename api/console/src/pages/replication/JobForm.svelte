@@ -21,10 +21,25 @@
   import { done } from '../compute/writes';
   import FailoverFields from './FailoverFields.svelte';
   import Forecast from './Forecast.svelte';
-  import { CYCLES, destination, failover, isToSite, selection, settings, SHORTEST_WITH_START, siteTarget, wishOf } from './wish';
+  import {
+    CYCLES,
+    destination,
+    failover,
+    isToSite,
+    selection,
+    settings,
+    SHORTEST_WITH_START,
+    siteTarget,
+    wishOf,
+  } from './wish';
 
   /** `site`: the only target that a new job may have. */
-  const { kind, job, site, onclose }: { kind: Job['kind']; job: Job | null; site: string | null; onclose: () => void } = $props();
+  const {
+    kind,
+    job,
+    site,
+    onclose,
+  }: { kind: Job['kind']; job: Job | null; site: string | null; onclose: () => void } = $props();
 
   const say = words.jobs;
   const shared = words.compute;
@@ -41,9 +56,14 @@
   $effect(() => servers.follow());
   $effect(() => datasets.follow());
 
-  const targets = $derived((isBackup ? datasets.value?.items : hosts.cluster?.hosts)?.map(({ name }) => name) ?? []);
-  const sites = $derived((pairings.value?.items ?? []).filter(({ role }) => role === 'target').map(({ name }) => name));
-  const hasNoPool = (name: string) => storage.value?.items.some(({ host, pools }) => host.name === name && pools.length === 0) ?? false;
+  const targets = $derived(
+    (isBackup ? datasets.value?.items : hosts.cluster?.hosts)?.map(({ name }) => name) ?? [],
+  );
+  const sites = $derived(
+    (pairings.value?.items ?? []).filter(({ role }) => role === 'target').map(({ name }) => name),
+  );
+  const hasNoPool = (name: string) =>
+    storage.value?.items.some(({ host, pools }) => host.name === name && pools.length === 0) ?? false;
   const hasStart = $derived(wish.every >= SHORTEST_WITH_START);
   /** A measurement holds for the host and the servers that it was made with. */
   const link = $derived(JSON.stringify([wish.target, wish.selection, wish.listed]));
@@ -60,7 +80,13 @@
       return { ...settings(wish, kind), ...failover(wish, before, kind), ...(isSame ? {} : selection(wish)) };
     }
     if (wish.name.trim() === '') refuse('name', say.nameMissing);
-    return { name: wish.name.trim(), ...destination(wish, kind), ...settings(wish, kind), ...failover(wish, before, kind), ...selection(wish) };
+    return {
+      name: wish.name.trim(),
+      ...destination(wish, kind),
+      ...settings(wish, kind),
+      ...failover(wish, before, kind),
+      ...selection(wish),
+    };
   }
 
   async function send(): Promise<void> {
@@ -68,11 +94,21 @@
     if (body === null) return;
     if (mustMeasure) {
       // A link that cannot be measured now does not forbid the job.
-      measured = { link, answer: await sending.run(() => api.write<Measured>('POST', '/links/measure', { ...destination(wish, kind), ...selection(wish) })) };
+      measured = {
+        link,
+        answer: await sending.run(() =>
+          api.write<Measured>('POST', '/links/measure', { ...destination(wish, kind), ...selection(wish) }),
+        ),
+      };
       return;
     }
     const name = wish.name.trim();
-    if ((await sending.run(() => (job === null ? api.write('POST', '/schedules', body) : api.write('PATCH', `/schedules/${name}`, body)))) === null) return;
+    if (
+      (await sending.run(() =>
+        job === null ? api.write('POST', '/schedules', body) : api.write('PATCH', `/schedules/${name}`, body),
+      )) === null
+    )
+      return;
     done(name, job === null ? shared.added(name) : shared.saved(name));
     route.filter({ job: name, runs: null });
     onclose();
@@ -80,7 +116,9 @@
 </script>
 
 <DialogForm
-  title={job === null ? say.add[kind] + (site === null ? '' : `: ${site}`) : shared.named(shared.edit, job.name)}
+  title={job === null
+    ? say.add[kind] + (site === null ? '' : `: ${site}`)
+    : shared.named(shared.edit, job.name)}
   submit={job !== null ? shared.save : !mustMeasure ? shared.add : sending.busy ? say.measuring : say.measure}
   busy={sending.busy}
   problem={sending.message}
@@ -88,35 +126,85 @@
   {onclose}
 >
   {#if job === null}
-    <Field name="name" autocapitalize="off" placeholder={isBackup ? 'nightly' : 'offsite'} label={shared.name} {sending} bind:value={wish.name} />
+    <Field
+      name="name"
+      autocapitalize="off"
+      placeholder={isBackup ? 'nightly' : 'offsite'}
+      label={shared.name}
+      {sending}
+      bind:value={wish.name}
+    />
     {#if site === null}
-      <Select label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost} bind:value={wish.target}>
+      <Select
+        label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost}
+        bind:value={wish.target}
+      >
         <option value="">{say.choose}</option>
-        {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>{hasNoPool(name) ? say.withoutPool(name) : name}</option>{/each}
-        {#if sites.length > 0}<optgroup label={words.titles.sites}>{#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}</optgroup>{/if}
+        {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>
+            {hasNoPool(name) ? say.withoutPool(name) : name}
+          </option>{/each}
+        {#if sites.length > 0}<optgroup label={words.titles.sites}>
+            {#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}
+          </optgroup>{/if}
       </Select>
     {/if}
   {/if}
   <Select label={words.titles.servers} bind:value={wish.selection}>
     <option value="all">{say.allServers}</option>
     <option value="listed">{say.listed}</option>
-    {#each sessions.me?.partitions ?? [] as name (name)}<option value="partition {name}">{say.allOf(name)}</option>{/each}
+    {#each sessions.me?.partitions ?? [] as name (name)}<option value="partition {name}">
+        {say.allOf(name)}
+      </option>{/each}
   </Select>
-  {#if wish.selection === 'listed'}<Checks legend={say.listed} names={(servers.value ?? []).map(({ name }) => name)} bind:chosen={wish.listed} />{/if}
-  <Select label={say.cycle} bind:value={wish.every}>{#each CYCLES as minutes (minutes)}<option value={minutes}>{say.every(minutes)}</option>{/each}</Select>
+  {#if wish.selection === 'listed'}<Checks
+      legend={say.listed}
+      names={(servers.value ?? []).map(({ name }) => name)}
+      bind:chosen={wish.listed}
+    />{/if}
+  <Select label={say.cycle} bind:value={wish.every}>
+    {#each CYCLES as minutes (minutes)}<option value={minutes}>{say.every(minutes)}</option>{/each}
+  </Select>
   <div class="pair">
-    <Field name="at" placeholder="HH:MM" maxlength={5} disabled={!hasStart} label={say.initial[kind]} hint={hasStart ? say.initialHint : say.initialRefused} {sending} bind:value={wish.at} />
+    <Field
+      name="at"
+      placeholder="HH:MM"
+      maxlength={5}
+      disabled={!hasStart}
+      label={say.initial[kind]}
+      hint={hasStart ? say.initialHint : say.initialRefused}
+      {sending}
+      bind:value={wish.at}
+    />
     <Field name="time_zone" disabled={!hasStart} label={say.zone} {sending} bind:value={wish.zone} />
   </div>
   <div class="pair">
-    {#if !isBackup}<Field name="keep" inputmode="numeric" label={say.keep} {sending} bind:value={wish.keep} />{/if}
-    <Field name="limit" inputmode="numeric" placeholder={say.noLimit} label={say.limit} {sending} bind:value={wish.limit} />
+    {#if !isBackup}<Field
+        name="keep"
+        inputmode="numeric"
+        label={say.keep}
+        {sending}
+        bind:value={wish.keep}
+      />{/if}
+    <Field
+      name="limit"
+      inputmode="numeric"
+      placeholder={say.noLimit}
+      label={say.limit}
+      {sending}
+      bind:value={wish.limit}
+    />
   </div>
-  {#if isToSite(wish)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields {sending} bind:wish />{/if}
+  {#if isToSite(wish)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields
+      {sending}
+      bind:wish
+    />{/if}
   <Check label={say.enabled} bind:checked={wish.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}
-      {#if measured.answer === null}<Remark>{say.notMeasured}</Remark>{:else}<Forecast measured={measured.answer} {wish} />{/if}
+      {#if measured.answer === null}<Remark>{say.notMeasured}</Remark>{:else}<Forecast
+          measured={measured.answer}
+          {wish}
+        />{/if}
     {/if}
   </div>
 </DialogForm>

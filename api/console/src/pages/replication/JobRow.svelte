@@ -23,7 +23,11 @@
   const shared = words.compute;
   const name = $derived(job.name);
   const path = $derived(`/schedules/${name}`);
-  const servers = $derived(job.vps.length > 0 && job.vps.length <= MAX_NAMES ? job.vps.map((vps) => vps.name).join(', ') : shared.servers(job.vps.length));
+  const servers = $derived(
+    job.vps.length > 0 && job.vps.length <= MAX_NAMES
+      ? job.vps.map((vps) => vps.name).join(', ')
+      : shared.servers(job.vps.length),
+  );
   const toggles = $derived(job.enabled ? say.pause : say.resume);
 
   async function runNow(): Promise<void> {
@@ -34,7 +38,15 @@
   }
 
   async function remove(): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: job.to_site === null ? say.removeMore[job.kind] : say.removeToSite, yes: shared.remove, typed: name }))) return;
+    if (
+      !(await questions.ask({
+        title: shared.named(shared.remove, name),
+        text: job.to_site === null ? say.removeMore[job.kind] : say.removeToSite,
+        yes: shared.remove,
+        typed: name,
+      }))
+    )
+      return;
     await act(name, shared.removed(name), () => api.write('DELETE', path));
   }
 </script>
@@ -42,20 +54,41 @@
 <tr>
   <th scope="row" class="wide">
     <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
-    <div class="dim small">{servers} → {job.to_site === null ? (job.dataset ?? job.to?.name) : say.site(job.to_site)}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}</div>
+    <div class="dim small">
+      {servers} → {job.to_site === null ? (job.dataset ?? job.to?.name) : say.site(job.to_site)}{job.keep ===
+      null
+        ? ''
+        : ` · ${say.keeps(job.keep)}`}
+    </div>
   </th>
-  <td class="wide">{say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">{say.from(job.at)} {job.time_zone === OWN_ZONE ? '' : job.time_zone}</div>{/if}</td>
+  <td class="wide">
+    {say.every(job.every_minutes)}{#if job.at !== null}<div class="dim small">
+        {say.from(job.at)}
+        {job.time_zone === OWN_ZONE ? '' : job.time_zone}
+      </div>{/if}
+  </td>
   {#if job.failover !== null}
     <td class="wide" data-label={say.failover} title={say.failoversMore[job.failover]}>
       {say.failovers[job.failover]}
-      {#if job.failover === 'automatic' && job.effective_max_age_seconds !== null}<div class="dim small">{say.upToAge(duration(job.effective_max_age_seconds * 1000))}</div>{/if}
+      {#if job.failover === 'automatic' && job.effective_max_age_seconds !== null}<div class="dim small">
+          {say.upToAge(duration(job.effective_max_age_seconds * 1000))}
+        </div>{/if}
     </td>
   {:else if job.to_site !== null}
     <td class="wide" data-label={say.failover} title={say.atSiteMore}>{say.atSite}</td>
   {/if}
-  <td class="figures" data-label={say.next}>{#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(job.next_run_at, clock.now)}{/if}</td>
+  <td class="figures" data-label={say.next}>
+    {#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(
+        job.next_run_at,
+        clock.now,
+      )}{/if}
+  </td>
   <td data-label={say.last}>
-    {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a href={route.with({ job: name, run: job.last_run.id })}><State state={job.last_run.state} isTask /></a>{/if}
+    {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a
+        href={route.with({ job: name, run: job.last_run.id })}
+      >
+        <State state={job.last_run.state} isTask />
+      </a>{/if}
     {#if job.without_servers}<div class="small warn">{say.empty}</div>{/if}
     {#if job.slow_link}<div class="small warn">{say.slowLink}</div>{/if}
     {#if job.cycle_too_short}<div class="small warn">{say.tooShort}</div>{/if}
@@ -64,7 +97,14 @@
     {#if mayAct('replication.edit')}
       <div class="buttons">
         <Act kind="small" label="{say.runNow}: {name}" onclick={runNow}>{say.runNow}</Act>
-        <Act kind="small" label={shared.named(toggles, name)} onclick={() => act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}>{toggles}</Act>
+        <Act
+          kind="small"
+          label={shared.named(toggles, name)}
+          onclick={() =>
+            act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
+        >
+          {toggles}
+        </Act>
         <Act kind="small" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
         <Act kind="small" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
       </div>

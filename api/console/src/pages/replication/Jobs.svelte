@@ -15,13 +15,21 @@
   import Strip from './Strip.svelte';
 
   /** With `site`, only the jobs that copy to it. */
-  let { kind, site = null, adding = $bindable() }: { kind: Job['kind']; site?: string | null; adding: boolean } = $props();
+  let {
+    kind,
+    site = null,
+    adding = $bindable(),
+  }: { kind: Job['kind']; site?: string | null; adding: boolean } = $props();
 
   const say = words.jobs;
-  const all = new Polled<Page<Job>>(() => '/schedules', { isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running') });
+  const all = new Polled<Page<Job>>(() => '/schedules', {
+    isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running'),
+  });
   $effect(() => all.follow());
 
-  const jobs = $derived((all.value?.items ?? []).filter((job) => job.kind === kind && (site === null || job.to_site === site)));
+  const jobs = $derived(
+    (all.value?.items ?? []).filter((job) => job.kind === kind && (site === null || job.to_site === site)),
+  );
   const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? jobs[0]);
   const run = $derived(route.params.get('run'));
   const form = new Later(() => import('./JobForm.svelte'));
@@ -43,8 +51,16 @@
   <Loading of={all} />
   {#if jobs.length > 0}
     <table class="rows" aria-label={say.jobs}>
-      <thead><tr><th>{say.job}</th><th>{say.cycle}</th>{#if kind === 'replication'}<th>{say.failover}</th>{/if}<th>{say.next}</th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
-      <tbody>{#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}</tbody>
+      <thead>
+        <tr>
+          <th>{say.job}</th><th>{say.cycle}</th>{#if kind === 'replication'}<th>{say.failover}</th>{/if}<th>
+            {say.next}
+          </th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each jobs as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}
+      </tbody>
     </table>
   {:else if all.value !== null}
     <Nothing text={say.none} more={site === null ? say.noneMore[kind] : say.noneToSite(site)} />
@@ -56,4 +72,9 @@
   <Runs job={chosen} />
   {#if run !== null && panel.Component !== null}<panel.Component job={chosen} id={run} />{/if}
 {/if}
-{#if (adding || editing !== null) && form.Component !== null}<form.Component {kind} {site} job={editing} onclose={close} />{/if}
+{#if (adding || editing !== null) && form.Component !== null}<form.Component
+    {kind}
+    {site}
+    job={editing}
+    onclose={close}
+  />{/if}

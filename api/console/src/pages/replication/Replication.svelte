@@ -11,7 +11,9 @@
 </script>
 
 <Head title={words.titles.replication}>
-  {#if mayAct('replication.edit')}<Act kind="main" onclick={() => (adding = true)}><Plus size={16} strokeWidth={1.75} />{words.jobs.add.replication}</Act>{/if}
+  {#if mayAct('replication.edit')}<Act kind="main" onclick={() => (adding = true)}>
+      <Plus size={16} strokeWidth={1.75} />{words.jobs.add.replication}
+    </Act>{/if}
 </Head>
 
 <Jobs kind="replication" bind:adding />

@@ -26,13 +26,18 @@
   const say = words.jobs;
   const shared = words.compute;
   const heading = $props.id();
-  const details = new Polled<RunWithTasks>(() => `/schedules/${job.name}/runs/${encodeURIComponent(id)}`, { isBusy: ({ run }) => run.state === 'running' });
+  const details = new Polled<RunWithTasks>(() => `/schedules/${job.name}/runs/${encodeURIComponent(id)}`, {
+    isBusy: ({ run }) => run.state === 'running',
+  });
   $effect(() => details.follow());
 
   let dialog: HTMLDialogElement | undefined;
   $effect(() => dialog?.showModal());
 
-  const cancel = (task: Task) => act(task.id, `${task.vps?.name}: ${shared.states.cancelled.toLowerCase()}.`, () => api.write('POST', `/vps-tasks/${task.id}/cancel`));
+  const cancel = (task: Task) =>
+    act(task.id, `${task.vps?.name}: ${shared.states.cancelled.toLowerCase()}.`, () =>
+      api.write('POST', `/vps-tasks/${task.id}/cancel`),
+    );
 </script>
 
 {#snippet one(task: Task)}
@@ -40,10 +45,18 @@
   <li>
     <div class="line">
       <strong>{task.vps?.name}</strong>
-      {#if task.sync !== null}<span class="mono" title={say.syncs[task.sync]}>{task.sync === 'full' ? 'FULL' : 'INCR'}</span>{/if}
+      {#if task.sync !== null}<span class="mono" title={say.syncs[task.sync]}>
+          {task.sync === 'full' ? 'FULL' : 'INCR'}
+        </span>{/if}
       <span class="dim figures">{shortTime(task.started_at, clock.now)}</span>
       <span class="end"><State state={task.state} isTask /></span>
-      {#if task.can_cancel && mayAct('vps.operate')}<Act kind="small" label={shared.named(shared.cancel, task.vps?.name ?? '')} onclick={() => cancel(task)}>{shared.cancel}</Act>{/if}
+      {#if task.can_cancel && mayAct('vps.operate')}<Act
+          kind="small"
+          label={shared.named(shared.cancel, task.vps?.name ?? '')}
+          onclick={() => cancel(task)}
+        >
+          {shared.cancel}
+        </Act>{/if}
     </div>
     {#if task.state === 'running'}<Progress {task} />{/if}
     <Facts
@@ -57,8 +70,13 @@
         [say.resumed, task.resumed_from > 0 ? size(task.resumed_from) : null],
       ]}
     />
-    {#if task.problem !== null}<Remark tone="bad"><strong>{say.error}:</strong> <Reason {...reasonOf(task.problem)} /></Remark>{/if}
-    {#if task.fallback_reason !== null}<Remark tone="plain"><Reason {...fallbackOf(task.fallback_reason)} /></Remark>{/if}
+    {#if task.problem !== null}<Remark tone="bad">
+        <strong>{say.error}:</strong>
+        <Reason {...reasonOf(task.problem)} />
+      </Remark>{/if}
+    {#if task.fallback_reason !== null}<Remark tone="plain">
+        <Reason {...fallbackOf(task.fallback_reason)} />
+      </Remark>{/if}
     <LowRate {rate} text={say.lowTask} />
   </li>
 {/snippet}
@@ -87,7 +105,9 @@
       ]}
     />
     <h3>{shared.tasks} <span class="dim">{say.tally(run.completed, run.failed, run.waiting)}</span></h3>
-    <ul>{#each tasks as task (task.id)}{@render one(task)}{/each}</ul>
+    <ul>
+      {#each tasks as task (task.id)}{@render one(task)}{/each}
+    </ul>
   {/if}
 </dialog>
 

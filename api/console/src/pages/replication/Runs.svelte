@@ -21,7 +21,10 @@
   const shared = words.compute;
   /** Under the runs of a backup job stand the backups. */
   const per = $derived(job.kind === 'backup' ? 5 : 10);
-  const runs = new Polled<Page<Run>>(() => `/schedules/${job.name}/runs${api.query({ per, page: pageIn('runs') })}`, { isBusy: ({ items }) => items.some(({ state }) => state === 'running') });
+  const runs = new Polled<Page<Run>>(
+    () => `/schedules/${job.name}/runs${api.query({ per, page: pageIn('runs') })}`,
+    { isBusy: ({ items }) => items.some(({ state }) => state === 'running') },
+  );
   $effect(() => runs.follow());
 </script>
 
@@ -31,12 +34,20 @@
     <Nothing text={say.noRuns} />
   {:else if runs.value !== null}
     <table class="rows" aria-label={say.runsOf(job.name)}>
-      <thead><tr><th>{shared.started}</th><th>{shared.state}</th><th>{words.titles.servers}</th><th>{shared.duration}</th><th>{say.data}</th><th>{say.rate}</th></tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.started}</th><th>{shared.state}</th><th>{words.titles.servers}</th><th>
+            {shared.duration}
+          </th><th>{say.data}</th><th>{say.rate}</th>
+        </tr>
+      </thead>
       <tbody>
         {#each runs.value.items as run (run.id)}
           {@const rate = rateOf(job, run)}
           <tr>
-            <th scope="row" class="wide"><a href={route.with({ job: job.name, run: run.id })}><When at={run.started_at} /></a></th>
+            <th scope="row" class="wide">
+              <a href={route.with({ job: job.name, run: run.id })}><When at={run.started_at} /></a>
+            </th>
             <td><State state={run.state} isTask /></td>
             {#if run.skipped_because !== null}
               <td colspan="4" class="dim">{say.skips[run.skipped_because]}</td>
@@ -46,7 +57,9 @@
               <td class="figures">{size(run.bytes)}</td>
               <td class="figures">
                 {rate === null ? '' : speed(rate.mbps)}
-                {#if rate?.warning}<span class="small" class:warn={rate.limiter === 'link'}>{say.limiters[rate.limiter]}</span>{/if}
+                {#if rate?.warning}<span class="small" class:warn={rate.limiter === 'link'}>
+                    {say.limiters[rate.limiter]}
+                  </span>{/if}
               </td>
             {/if}
           </tr>

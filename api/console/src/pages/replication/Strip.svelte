@@ -14,7 +14,14 @@
   const say = words.jobs;
   const begin = $derived(instant(now));
   const time = (at: string) => minuteOfDay(instant(at));
-  const overlapping = $derived(jobs.map(({ name, next_24_hours: slots }) => ({ name, slots: slots.filter(({ overlaps }) => overlaps.length > 0) })).filter(({ slots }) => slots.length > 0));
+  const overlapping = $derived(
+    jobs
+      .map(({ name, next_24_hours: slots }) => ({
+        name,
+        slots: slots.filter(({ overlaps }) => overlaps.length > 0),
+      }))
+      .filter(({ slots }) => slots.length > 0),
+  );
 </script>
 
 <Section title={say.nextDay} about={zone(begin)}>
@@ -22,26 +29,44 @@
     {#each jobs as job (job.name)}
       <a href={jobPage(job)}>{job.name}</a>
       {#if job.next_24_hours.length === 0}
-        <div class="lane dim small" class:always={job.enabled}>{job.enabled ? say.every(job.every_minutes) : words.compute.states.paused}</div>
+        <div class="lane dim small" class:always={job.enabled}>
+          {job.enabled ? say.every(job.every_minutes) : words.compute.states.paused}
+        </div>
       {:else}
         <div class="lane" role="img" aria-label={job.next_24_hours.map(({ at }) => time(at)).join(', ')}>
-          {#each hours(begin) as at (at)}<span class="hour" style:left="{place(at, 0, begin).left}%"></span>{/each}
+          {#each hours(begin) as at (at)}<span class="hour" style:left="{place(at, 0, begin).left}%"
+            ></span>{/each}
           {#each job.next_24_hours as { at, overlaps } (at)}
             {@const { left, width } = place(instant(at), job.usual_duration_ms ?? 0, begin)}
-            <span class="slot" class:overlaps={overlaps.length > 0} style:left="{left}%" style:width="{width}%" title={[time(at), ...overlaps].join(', ')}></span>
+            <span
+              class="slot"
+              class:overlaps={overlaps.length > 0}
+              style:left="{left}%"
+              style:width="{width}%"
+              title={[time(at), ...overlaps].join(', ')}
+            ></span>
           {/each}
         </div>
       {/if}
     {/each}
     <span></span>
     <div class="axis dim small figures" aria-hidden="true">
-      {#each hours(begin) as at (at)}<span style:left="{place(at, 0, begin).left}%">{String(new Date(at).getHours()).padStart(2, '0')}:00</span>{/each}
+      {#each hours(begin) as at (at)}<span style:left="{place(at, 0, begin).left}%">
+          {String(new Date(at).getHours()).padStart(2, '0')}:00
+        </span>{/each}
     </div>
   </div>
   {#if overlapping.length > 0}
     <Remark>
       {#each overlapping as { name, slots } (name)}
-        <p>{say.overlaps(name, [...new Set(slots.flatMap(({ overlaps }) => overlaps))].join(', '), slots.length, time(slots[0]?.at ?? now))}</p>
+        <p>
+          {say.overlaps(
+            name,
+            [...new Set(slots.flatMap(({ overlaps }) => overlaps))].join(', '),
+            slots.length,
+            time(slots[0]?.at ?? now),
+          )}
+        </p>
       {/each}
       <p class="dim">{say.overlapsMore}</p>
     </Remark>

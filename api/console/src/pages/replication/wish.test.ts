@@ -8,8 +8,15 @@ function sent(job: Partial<Job> | null, change: Partial<Wish>, kind: Job['kind']
 }
 
 test('a new job fails over by itself with a cycle of five minutes or less, until the user has chosen', () => {
-  expect([1, 5, 15].map((every) => sent(null, { every }).failover)).toEqual(['automatic', 'automatic', undefined]);
-  expect([sent(null, { every: 5, failover: 'manual' }), sent(null, { every: 60, failover: 'automatic' })]).toEqual([{}, { failover: 'automatic' }]);
+  expect([1, 5, 15].map((every) => sent(null, { every }).failover)).toEqual([
+    'automatic',
+    'automatic',
+    undefined,
+  ]);
+  expect([
+    sent(null, { every: 5, failover: 'manual' }),
+    sent(null, { every: 60, failover: 'automatic' }),
+  ]).toEqual([{}, { failover: 'automatic' }]);
   expect(sent(null, { every: 5 }, 'backup')).toEqual({});
 });
 
@@ -19,12 +26,22 @@ test('a shorter cycle leaves the failover of an existing job as it is', () => {
 
 test('the maximal age is sent only if it has changed, and an empty one is the usual one again', () => {
   const job = { failover: 'automatic', max_age_seconds: 3600 } as const;
-  expect(['60m', '2h', ''].map((maxAge) => sent(job, { maxAge }))).toEqual([{}, { max_age_seconds: 7200 }, { max_age_seconds: null }]);
+  expect(['60m', '2h', ''].map((maxAge) => sent(job, { maxAge }))).toEqual([
+    {},
+    { max_age_seconds: 7200 },
+    { max_age_seconds: null },
+  ]);
   expect(() => sent(job, { maxAge: '30s' })).toThrow('“30s” is not a time from 1m to 31d');
 });
 
 test('a job to a site names the site, and has no failover even with a short cycle', () => {
   const wish = wishOf(null, 'replication', 'offsite');
-  expect([destination(wish, 'replication'), destination({ ...wish, target: 'offsite' }, 'replication')]).toEqual([{ to_site: 'offsite' }, { to: 'offsite' }]);
-  expect([sent(null, { target: wish.target, every: 1 }), sent({ to_site: 'offsite', failover: null, every_minutes: 60 }, { every: 1 })]).toEqual([{}, {}]);
+  expect([
+    destination(wish, 'replication'),
+    destination({ ...wish, target: 'offsite' }, 'replication'),
+  ]).toEqual([{ to_site: 'offsite' }, { to: 'offsite' }]);
+  expect([
+    sent(null, { target: wish.target, every: 1 }),
+    sent({ to_site: 'offsite', failover: null, every_minutes: 60 }, { every: 1 }),
+  ]).toEqual([{}, {}]);
 });

@@ -41,7 +41,10 @@ export function wishOf(job: Job | null, kind: Job['kind'], site: string | null =
   };
 }
 
-export function destination(wish: Wish, kind: Job['kind']): { dataset: string } | { to: string } | { to_site: string } {
+export function destination(
+  wish: Wish,
+  kind: Job['kind'],
+): { dataset: string } | { to: string } | { to_site: string } {
   if (wish.target === '') refuse('to', words.jobs.targetMissing[kind]);
   if (kind === 'backup') return { dataset: wish.target };
   return isToSite(wish) ? { to_site: wish.target.slice(SITE.length) } : { to: wish.target };
@@ -67,7 +70,8 @@ export function settings(wish: Wish, kind: Job['kind']) {
   };
 }
 
-export const failoverOf = ({ failover, every }: Wish) => failover ?? (every <= LONGEST_AUTOMATIC ? 'automatic' : 'manual');
+export const failoverOf = ({ failover, every }: Wish) =>
+  failover ?? (every <= LONGEST_AUTOMATIC ? 'automatic' : 'manual');
 
 /** In seconds: what the hosts use if the job sets no age. */
 export const usualMaxAge = ({ every }: Wish): number => 2 * every * 60 + 3600;
@@ -77,7 +81,11 @@ export function failover(wish: Wish, before: Wish, kind: Job['kind']) {
   if (kind === 'backup' || isToSite(wish)) return {};
   const mode = failoverOf(wish);
   const had = readSpan(before.maxAge);
-  const typed = () => (wish.maxAge.trim() === '' ? null : span('max_age_seconds', wish.maxAge, ...MAX_AGE_SECONDS));
+  const typed = () =>
+    wish.maxAge.trim() === '' ? null : span('max_age_seconds', wish.maxAge, ...MAX_AGE_SECONDS);
   const age = mode === 'automatic' ? typed() : had;
-  return { ...(mode !== failoverOf(before) && { failover: mode }), ...(age !== had && { max_age_seconds: age }) };
+  return {
+    ...(mode !== failoverOf(before) && { failover: mode }),
+    ...(age !== had && { max_age_seconds: age }),
+  };
 }

@@ -13,21 +13,36 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
 
-  const { before, onchange, onclose }: { before: UserRole | null; onchange: () => void; onclose: () => void } = $props();
+  const {
+    before,
+    onchange,
+    onclose,
+  }: { before: UserRole | null; onchange: () => void; onclose: () => void } = $props();
 
   const say = words.roles;
   const shared = words.access;
   const sending = new Sending();
   const partitions = sessions.me?.partitions ?? [];
-  const rights = $state(untrack(() => ({ privileges: before?.privileges ?? [], needs_second_factor: before?.needs_second_factor ?? false })));
+  const rights = $state(
+    untrack(() => ({
+      privileges: before?.privileges ?? [],
+      needs_second_factor: before?.needs_second_factor ?? false,
+    })),
+  );
   /** A user grants only privileges of their own. */
-  const offered = (Object.keys(shared.privileges) as Privilege[]).filter((privilege) => may(privilege) || rights.privileges.includes(privilege));
+  const offered = (Object.keys(shared.privileges) as Privilege[]).filter(
+    (privilege) => may(privilege) || rights.privileges.includes(privilege),
+  );
   let wanted = $state('');
   let partition = $state(partitions.includes('system') ? 'system' : partitions[0]);
 
   async function submit(): Promise<void> {
     const name = before?.name ?? wanted.trim();
-    const done = await sending.run(() => (before === null ? api.write('POST', '/roles', { name, partition, ...rights }) : api.write('PUT', `/roles/${name}`, rights)));
+    const done = await sending.run(() =>
+      before === null
+        ? api.write('POST', '/roles', { name, partition, ...rights })
+        : api.write('PUT', `/roles/${name}`, rights),
+    );
     if (done === null) return;
     toasts.say(name, shared.saved(name));
     onchange();
@@ -35,15 +50,34 @@
   }
 </script>
 
-<DialogForm title={before === null ? say.add : shared.editNamed(before.name)} submit={before === null ? shared.add : shared.save} busy={sending.busy} problem={sending.message} onsubmit={submit} {onclose}>
+<DialogForm
+  title={before === null ? say.add : shared.editNamed(before.name)}
+  submit={before === null ? shared.add : shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={submit}
+  {onclose}
+>
   {#if before === null}
-    <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint('helpdesk')} {sending} bind:value={wanted} />
+    <Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={shared.nameHint('helpdesk')}
+      {sending}
+      bind:value={wanted}
+    />
     {#if partitions.length > 1}
       <Select label={shared.partition} hint={say.ownerHint} bind:value={partition}>
         {#each partitions as value (value)}<option {value}>{value}</option>{/each}
       </Select>
     {/if}
   {/if}
-  <Checks legend={shared.privilegesTitle} names={offered} texts={shared.privileges} bind:chosen={rights.privileges} />
+  <Checks
+    legend={shared.privilegesTitle}
+    names={offered}
+    texts={shared.privileges}
+    bind:chosen={rights.privileges}
+  />
   <Check label={say.needsFactor} bind:checked={rights.needs_second_factor} />
 </DialogForm>

@@ -26,20 +26,31 @@
   async function remove({ name, partition, privileges, needs_second_factor }: UserRole): Promise<void> {
     if ((await attempt(name, () => api.write('DELETE', `/roles/${name}`))) === null) return;
     const restore = () => api.write('POST', '/roles', { name, partition, privileges, needs_second_factor });
-    toasts.say(name, shared.removed(name), { label: words.addressMenu.undo, run: () => void attempt(name, restore).then(reload) });
+    toasts.say(name, shared.removed(name), {
+      label: words.addressMenu.undo,
+      run: () => void attempt(name, restore).then(reload),
+    });
     await reload();
   }
 </script>
 
 <Head title={words.titles.roles} about={list.value === null ? '' : say.results(list.value.total)}>
-  {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+  {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}>
+      <Plus size={16} strokeWidth={1.75} />{say.add}
+    </Act>{/if}
 </Head>
 
 <p class="intro">{say.note}</p>
 <Loading of={list} />
 {#if list.value !== null}
   <table class="rows" aria-label={words.titles.roles}>
-    <thead><tr><th>{shared.role}</th><th>{shared.privilegesTitle}</th><th>{words.titles.users}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>{shared.role}</th><th>{shared.privilegesTitle}</th><th>{words.titles.users}</th><th>
+          <span class="unseen">{words.blocks.actions}</span>
+        </th>
+      </tr>
+    </thead>
     <tbody>
       {#each list.value.items as role (role.name)}
         {@const { name, privileges, users } = role}
@@ -51,13 +62,28 @@
           </th>
           <td class="wide">
             {#if privileges.length === PRIVILEGES}{say.every}
-            {:else}<ul>{#each privileges as privilege (privilege)}<li class="small" title={privilege}>{shared.privileges[privilege]}</li>{/each}</ul>{/if}
+            {:else}<ul>
+                {#each privileges as privilege (privilege)}<li class="small" title={privilege}>
+                    {shared.privileges[privilege]}
+                  </li>{/each}
+              </ul>{/if}
           </td>
-          <td class="nowrap">{#if may('user.read')}<a href="/users?role={name}">{shared.users(users)}</a>{:else}–{/if}</td>
+          <td class="nowrap">
+            {#if may('user.read')}<a href="/users?role={name}">{shared.users(users)}</a>{:else}–{/if}
+          </td>
           <td class="act">
             {#if !role.built_in && may('role.edit') && sessions.me?.partitions.includes(role.partition)}
-              <Act kind="small" label={shared.editNamed(name)} onclick={() => (open = role)}>{shared.edit}</Act>
-              <Act kind="small" label={shared.removeNamed(name)} refused={users > 0 ? say.inUse : null} onclick={() => remove(role)}>{shared.remove}</Act>
+              <Act kind="small" label={shared.editNamed(name)} onclick={() => (open = role)}>
+                {shared.edit}
+              </Act>
+              <Act
+                kind="small"
+                label={shared.removeNamed(name)}
+                refused={users > 0 ? say.inUse : null}
+                onclick={() => remove(role)}
+              >
+                {shared.remove}
+              </Act>
             {/if}
           </td>
         </tr>
@@ -66,7 +92,11 @@
   </table>
 {/if}
 
-{#if open !== null}<RoleForm before={open === 'new' ? null : open} onchange={reload} onclose={() => (open = null)} />{/if}
+{#if open !== null}<RoleForm
+    before={open === 'new' ? null : open}
+    onchange={reload}
+    onclose={() => (open = null)}
+  />{/if}
 
 <style>
   ul {

@@ -8,7 +8,11 @@
   import Phones from './Phones.svelte';
   import Served from './Served.svelte';
 
-  let { address, isSystem, hasPhones = $bindable() }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
+  let {
+    address,
+    isSystem,
+    hasPhones = $bindable(),
+  }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
 
   const say = words.service;
   // The page is made again for each address.

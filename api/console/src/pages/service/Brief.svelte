@@ -9,13 +9,29 @@
   const { service, network }: { service: Service; network: string } = $props();
 
   const say = words.service;
-  const trunks = $derived(service.trunks.flatMap(({ registrar, state, status }) => (state === 'registered' ? [] : state === 'refused' ? say.trunkRefused(visible(registrar), status) : say.trunkUnanswered(visible(registrar)))));
-  const isImpaired = $derived(service.state === 'answering' && (trunks.length > 0 || Boolean(service.blocked_addresses)));
+  const trunks = $derived(
+    service.trunks.flatMap(({ registrar, state, status }) =>
+      state === 'registered'
+        ? []
+        : state === 'refused'
+          ? say.trunkRefused(visible(registrar), status)
+          : say.trunkUnanswered(visible(registrar)),
+    ),
+  );
+  const isImpaired = $derived(
+    service.state === 'answering' && (trunks.length > 0 || Boolean(service.blocked_addresses)),
+  );
   const wrong = $derived([flaws(service), ...trunks].join(' ').trim());
 </script>
 
-{#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>{say.states[service.state]}.</strong>{/if}
-{#if service.phones !== null && isAddress(network)}<a href="/ip/{network}">{counts(service)}</a>{:else}<span class="dim">{counts(service)}</span>{/if}
+{#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>
+    {say.states[service.state]}.
+  </strong>{/if}
+{#if service.phones !== null && isAddress(network)}<a href="/ip/{network}">{counts(service)}</a>{:else}<span
+    class="dim"
+  >
+    {counts(service)}
+  </span>{/if}
 {#if wrong !== ''}<p class="small">{wrong}</p>{/if}
 
 <style>

@@ -20,19 +20,29 @@
   const sending = new Sending();
   const before = untrack(() => vps);
   const { kind, value } = readCheck(before.check);
-  const wish = $state({ kind, port: kind === 'sip' ? value : '5060', command: kind === 'command' ? value : '', restarts: before.restart_when_silent });
+  const wish = $state({
+    kind,
+    port: kind === 'sip' ? value : '5060',
+    command: kind === 'command' ? value : '',
+    restarts: before.restart_when_silent,
+  });
   const hasCommand = kind === 'command' || (before.engine === 'lxc' && may('vps.enter'));
   const kinds = Object.entries(say.checks).filter(([name]) => name !== 'command' || hasCommand);
 
   function wishedCheck(): string {
     if (wish.kind === 'sip') return `sip:${whole('check', wish.port, 1, 65_535)}`;
-    return wish.kind === 'command' ? `command:${wish.command.trim() || refuse('check', say.noCommand)}` : wish.kind;
+    return wish.kind === 'command'
+      ? `command:${wish.command.trim() || refuse('check', say.noCommand)}`
+      : wish.kind;
   }
 
   /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
     const check = wishedCheck();
-    return { ...(check !== before.check && { check }), ...(wish.restarts !== before.restart_when_silent && { restart_when_silent: wish.restarts }) };
+    return {
+      ...(check !== before.check && { check }),
+      ...(wish.restarts !== before.restart_when_silent && { restart_when_silent: wish.restarts }),
+    };
   }
 
   async function send(): Promise<void> {
@@ -42,11 +52,31 @@
   }
 </script>
 
-<DialogForm title={say.checkOf(vps.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.checkOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <Select label={say.check} hint={say.checkHint} bind:value={wish.kind}>
     {#each kinds as [name, text] (name)}<option value={name}>{text}</option>{/each}
   </Select>
-  {#if wish.kind === 'sip'}<Field name="check" inputmode="numeric" label={say.port} {sending} bind:value={wish.port} />{/if}
-  {#if wish.kind === 'command'}<Field name="check" autocapitalize="off" label={say.command} hint={say.commandHint} {sending} bind:value={wish.command} />{/if}
+  {#if wish.kind === 'sip'}<Field
+      name="check"
+      inputmode="numeric"
+      label={say.port}
+      {sending}
+      bind:value={wish.port}
+    />{/if}
+  {#if wish.kind === 'command'}<Field
+      name="check"
+      autocapitalize="off"
+      label={say.command}
+      hint={say.commandHint}
+      {sending}
+      bind:value={wish.command}
+    />{/if}
   {#if wish.kind !== 'off'}<Check label={say.restartWhenSilent} bind:checked={wish.restarts} />{/if}
 </DialogForm>

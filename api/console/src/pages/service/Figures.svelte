@@ -11,7 +11,11 @@
   import Served from './Served.svelte';
   import Trunks from './Trunks.svelte';
 
-  const { vps, phones, load }: { vps: Vps; phones: Polled<PhoneList>; load: VpsWithUsage['load'] | undefined } = $props();
+  const {
+    vps,
+    phones,
+    load,
+  }: { vps: Vps; phones: Polled<PhoneList>; load: VpsWithUsage['load'] | undefined } = $props();
 
   const say = words.service;
 </script>
@@ -24,6 +28,10 @@
 {#if vps.service.trunks.length > 0}<Trunks trunks={vps.service.trunks} />{/if}
 {#if load !== undefined && vps.state !== 'unknown'}
   <Section title={say.processes}>
-    <Processes processes={load?.processes ?? []} staleSince={load?.stale_since ?? null} none={vps.state === 'stopped' ? words.vps.notRunning : say.noProcesses} />
+    <Processes
+      processes={load?.processes ?? []}
+      staleSince={load?.stale_since ?? null}
+      none={vps.state === 'stopped' ? words.vps.notRunning : say.noProcesses}
+    />
   </Section>
 {/if}

@@ -41,7 +41,11 @@
   /** The value under the pointer, or else the present one. */
   function reading(points: readonly Point[]): string {
     const time = pointed;
-    const value = (time === null ? points.findLast(({ at }) => to - at < RECENT_STEPS * stepMs) : points.find(({ at }) => Math.abs(at - time) <= stepMs / 2))?.value ?? null;
+    const value =
+      (time === null
+        ? points.findLast(({ at }) => to - at < RECENT_STEPS * stepMs)
+        : points.find(({ at }) => Math.abs(at - time) <= stepMs / 2)
+      )?.value ?? null;
     return value === null ? say.unknown : shown(value);
   }
 
@@ -53,18 +57,33 @@
 <figure bind:clientWidth={width}>
   <figcaption>
     <strong>{title}</strong>
-    {#each lines as { name, points }, place (place)}<span class="figures nowrap" class:second={place > 0}>{name} {reading(points)}</span>{/each}
+    {#each lines as { name, points }, place (place)}<span class="figures nowrap" class:second={place > 0}>
+        {name}
+        {reading(points)}
+      </span>{/each}
   </figcaption>
-  <svg role="img" aria-label={values.length === 0 ? `${title}: ${say.unknown}` : say.graphAbout(title, shown(most))} width="100%" height="108" onpointermove={point} onpointerleave={() => (pointed = null)}>
+  <svg
+    role="img"
+    aria-label={values.length === 0 ? `${title}: ${say.unknown}` : say.graphAbout(title, shown(most))}
+    width="100%"
+    height="108"
+    onpointermove={point}
+    onpointerleave={() => (pointed = null)}
+  >
     {#each values.length === 0 ? [0] : [0, highest / 2, highest] as value (value)}
       <line x1={LEFT} x2={width - RIGHT} y1={y(value)} y2={y(value)} />
       {#if values.length > 0}<text x={LEFT - 6} y={y(value) + 4} text-anchor="end">{shown(value)}</text>{/if}
     {/each}
     {#each axis.times.filter((at) => x(at) < width - HALF_LABEL) as at (at)}
       <line x1={x(at)} x2={x(at)} y1={BOTTOM} y2={BOTTOM + 4} />
-      <text x={x(at)} y={BOTTOM + 16} text-anchor="middle">{axis.areDays ? day.format(at) : minuteOfDay(at)}</text>
+      <text x={x(at)} y={BOTTOM + 16} text-anchor="middle">
+        {axis.areDays ? day.format(at) : minuteOfDay(at)}
+      </text>
     {/each}
-    {#each lines as { points }, place (place)}<path class:second={place > 0} d={line(points, stepMs, x, y)} />{/each}
+    {#each lines as { points }, place (place)}<path
+        class:second={place > 0}
+        d={line(points, stepMs, x, y)}
+      />{/each}
     {#if pointed !== null}<line class="pointer" x1={x(pointed)} x2={x(pointed)} y1={TOP} y2={BOTTOM} />{/if}
   </svg>
 </figure>

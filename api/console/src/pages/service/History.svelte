@@ -28,22 +28,46 @@
   const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
   const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
   const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
-  const of = (figure: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({ points: items.map(({ at, [figure]: value }) => ({ at, value: value === null ? null : value / unit })) });
+  const of = (figure: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
+    points: items.map(({ at, [figure]: value }) => ({ at, value: value === null ? null : value / unit })),
+  });
   const graphs = $derived([
     { title: say.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
     { title: say.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
-    { title: say.graphs.traffic, lines: [{ name: say.received, ...of('received_bits_per_second', 1000) }, { name: say.sent, ...of('sent_bits_per_second', 1000) }], shown: (kbps: number) => speed(kbps / 1000), base: 10 },
-    { title: say.graphs.processor, lines: [of('cpu_percent')], shown: (percent: number) => `${decimal(percent)}\u00a0%`, base: 10 },
+    {
+      title: say.graphs.traffic,
+      lines: [
+        { name: say.received, ...of('received_bits_per_second', 1000) },
+        { name: say.sent, ...of('sent_bits_per_second', 1000) },
+      ],
+      shown: (kbps: number) => speed(kbps / 1000),
+      base: 10,
+    },
+    {
+      title: say.graphs.processor,
+      lines: [of('cpu_percent')],
+      shown: (percent: number) => `${decimal(percent)}\u00a0%`,
+      base: 10,
+    },
     { title: say.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
     { title: say.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },
   ] as const);
 </script>
 
-<Section title={say.history} about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}>
-  {#snippet actions()}<Choice name="step" label={say.history} choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))} />{/snippet}
+<Section
+  title={say.history}
+  about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}
+>
+  {#snippet actions()}<Choice
+      name="step"
+      label={say.history}
+      choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))}
+    />{/snippet}
   <Loading of={history} />
   {#if items.length > 0}
-    <div>{#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}</div>
+    <div>
+      {#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}
+    </div>
   {:else if history.value?.complete === false}
     <p class="dim">{say.historyUnknown}</p>
   {:else if history.value !== null}

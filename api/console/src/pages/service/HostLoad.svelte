@@ -17,10 +17,23 @@
 
 <Loading of={load} />
 {#if load.value !== null}
-  {@const { processors, cpu_percent: cpu, load_average: averages, memory_bytes: all, memory_used_bytes: used, processes, stale_since: staleSince } = load.value}
+  {@const {
+    processors,
+    cpu_percent: cpu,
+    load_average: averages,
+    memory_bytes: all,
+    memory_used_bytes: used,
+    processes,
+    stale_since: staleSince,
+  } = load.value}
   <Facts
     facts={[
-      [say.graphs.processor, cpu === null || processors === null ? say.unknown : say.ofProcessors(`${decimal(cpu)}\u00a0%`, processors)],
+      [
+        say.graphs.processor,
+        cpu === null || processors === null
+          ? say.unknown
+          : say.ofProcessors(`${decimal(cpu)}\u00a0%`, processors),
+      ],
       [say.loadAverage, averages?.map(decimal).join(' · ') ?? say.unknown],
       [say.graphs.memory, used === null || all === null ? say.unknown : say.of(size(used), size(all))],
     ]}

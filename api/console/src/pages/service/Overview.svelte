@@ -40,7 +40,14 @@
   $effect(() => (isAsked ? void form.load() : undefined));
 
   /** The list of phones shows an unblocking at once; the host's report takes some seconds. */
-  const vps = $derived(phones.value?.complete ? { ...reported, service: { ...reported.service, blocked_addresses: blockedAddresses(phones.value.items).length } } : reported);
+  const vps = $derived(
+    phones.value?.complete
+      ? {
+          ...reported,
+          service: { ...reported.service, blocked_addresses: blockedAddresses(phones.value.items).length },
+        }
+      : reported,
+  );
   const alerts = $derived((open.value ?? []).filter((alert) => concerns(alert, vps)));
   const addresses = $derived(addressesOf(vps));
   const copied = $derived(copies(vps, clock.now));
@@ -50,9 +57,12 @@
 <section class="verdict" aria-label={say.title}>
   <div class="first">
     <strong><Power {vps} {alerts} />{vps.state === 'stopping' ? '' : '.'}</strong>
-    {#if vps.wanted === 'running' && !showsPast()}{counts(vps.service)} <span class="warn">{flaws(vps.service)}</span>{/if}
+    {#if vps.wanted === 'running' && !showsPast()}{counts(vps.service)}
+      <span class="warn">{flaws(vps.service)}</span>{/if}
   </div>
-  {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(vps) !== ''}<p class="dim">{whyUnknown(vps)}</p>{/if}
+  {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(vps) !== ''}<p class="dim">
+      {whyUnknown(vps)}
+    </p>{/if}
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
 </section>
 <Troubles {vps} {alerts} phones={phones.value?.items ?? []} />
@@ -62,7 +72,13 @@
 
 <Section title={say.details}>
   {#snippet actions()}
-    {#if mayAct('vps.edit')}<Act kind="small" refused={isHeld(vps) ? own.busy : null} onclick={() => (isAsked = true)}>{say.changeCheck}</Act>{/if}
+    {#if mayAct('vps.edit')}<Act
+        kind="small"
+        refused={isHeld(vps) ? own.busy : null}
+        onclick={() => (isAsked = true)}
+      >
+        {say.changeCheck}
+      </Act>{/if}
   {/snippet}
   <Facts
     facts={[
@@ -70,15 +86,29 @@
       [shared.host, vps.host.name],
       [shared.addresses(addresses.length), addresses.join(', ')],
       [say.check, shownCheck(vps.check)],
-      [say.whenSilent, vps.check === 'off' ? null : vps.restart_when_silent ? say.alertAndRestart : say.alertOnly],
-      [own.since, ['running', 'stopped', 'failed'].includes(vps.state) ? shortTime(vps.since, clock.now) : null],
-      [shared.memory, load?.memory_bytes ? shared.of(size(load.memory_bytes), size(vps.memory_bytes)) : size(vps.memory_bytes)],
+      [
+        say.whenSilent,
+        vps.check === 'off' ? null : vps.restart_when_silent ? say.alertAndRestart : say.alertOnly,
+      ],
+      [
+        own.since,
+        ['running', 'stopped', 'failed'].includes(vps.state) ? shortTime(vps.since, clock.now) : null,
+      ],
+      [
+        shared.memory,
+        load?.memory_bytes
+          ? shared.of(size(load.memory_bytes), size(vps.memory_bytes))
+          : size(vps.memory_bytes),
+      ],
       [own.cpus, shownCpus(vps)],
       [shared.template, `${vps.template} (${shared.engines[vps.engine]})`],
       [own.timeZone, vps.time_zone],
       [own.grace, String(vps.grace_seconds)],
       [own.priority, String(vps.priority)],
-      [own.lastStop, stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds))],
+      [
+        own.lastStop,
+        stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds)),
+      ],
       [own.created, shortTime(vps.created_at, clock.now)],
     ]}
   />

@@ -25,10 +25,16 @@
   const say = words.service;
   const turns = $derived(isOfAddress ? 'here' : 'phones');
   const wanted = $derived(route.params.get('phone')?.trim().toLowerCase() ?? '');
-  const found = $derived(phones.filter((phone) => `${phone.account} ${phone.address} ${phone.user_agent}`.toLowerCase().includes(wanted)));
+  const found = $derived(
+    phones.filter((phone) =>
+      `${phone.account} ${phone.address} ${phone.user_agent}`.toLowerCase().includes(wanted),
+    ),
+  );
 </script>
 
-{#if phones.length > PER || wanted !== ''}<div class="filters"><Search name="phone" hint={say.findPhone} /></div>{/if}
+{#if phones.length > PER || wanted !== ''}<div class="filters">
+    <Search name="phone" hint={say.findPhone} />
+  </div>{/if}
 {#if found.length === 0}
   <p>{words.blocks.nothing}</p>
 {:else}
@@ -45,16 +51,23 @@
         <tr>
           <th scope="row" class="mono account"><bdi>{visible(phone.account)}</bdi></th>
           {#if !isOfAddress}
-            <td><Address address={phone.address} /> {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}</td>
+            <td>
+              <Address address={phone.address} />
+              {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}
+            </td>
           {:else if phone.server === null}
             <td><Address address={phone.system} /></td><td></td>
           {:else}
             <td><a href="/vps/{phone.server.id}">{phone.server.name}</a></td>
-            <td data-label={say.customer}><a href="/vps?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a></td>
+            <td data-label={say.customer}>
+              <a href="/vps?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a>
+            </td>
           {/if}
           <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>
           <td class="figures nowrap">
-            <span class:lapsed={!phone.registered}>{(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}</span>
+            <span class:lapsed={!phone.registered}>
+              {(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}
+            </span>
           </td>
         </tr>
       {/each}

@@ -17,7 +17,11 @@
     server?: { id: string; name: string } | null;
   }
 
-  const { processes, staleSince, none }: { processes: readonly Process[]; staleSince: string | null; none: string } = $props();
+  const {
+    processes,
+    staleSince,
+    none,
+  }: { processes: readonly Process[]; staleSince: string | null; none: string } = $props();
 
   const say = words.service;
 </script>
@@ -25,11 +29,20 @@
 {#if staleSince !== null}<Remark>{say.stale(shortTime(staleSince, clock.now))}</Remark>{/if}
 {#if processes.length > 0}
   <table class="rows" aria-label={say.processes}>
-    <thead><tr><th>{say.process}</th><th class="number">PID</th><th class="number">CPU</th><th class="number">{say.graphs.memory}</th></tr></thead>
+    <thead>
+      <tr>
+        <th>{say.process}</th><th class="number">PID</th><th class="number">CPU</th><th class="number">
+          {say.graphs.memory}
+        </th>
+      </tr>
+    </thead>
     <tbody>
       {#each processes as { id, name, cpu_percent: cpu, memory_bytes: memory, server } (id)}
         <tr>
-          <th scope="row" class="wide"><bdi class="mono">{visible(name)}</bdi> {#if server}<a href="/vps/{server.id}">{server.name}</a>{/if}</th>
+          <th scope="row" class="wide">
+            <bdi class="mono">{visible(name)}</bdi>
+            {#if server}<a href="/vps/{server.id}">{server.name}</a>{/if}
+          </th>
           <td class="number" data-label="PID">{id}</td>
           <td class="number" data-label="CPU">{decimal(cpu)} %</td>
           <td class="number" data-label={say.graphs.memory}>{size(memory)}</td>

@@ -33,7 +33,9 @@
   const refused = $derived(isHeld(vps) ? words.vps.busy : null);
   const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
   const trunks = $derived(vps.service.trunks.filter(({ state }) => state !== 'registered'));
-  const isHostDown = $derived(!showsPast() && hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)));
+  const isHostDown = $derived(
+    !showsPast() && hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)),
+  );
   /** The kinds of alerts that an item below tells, with more to it. */
   const told = $derived<Record<string, boolean>>({
     'host-inactive': vps.state === 'unknown',
@@ -45,7 +47,12 @@
     'trunk-unregistered': trunks.length > 0,
   });
 
-  const others = $derived(alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && vps.service.blocked_addresses === 0)));
+  const others = $derived(
+    alerts.filter(
+      ({ kind }) =>
+        told[kind] !== true && !(kind === 'phones-blocked' && vps.service.blocked_addresses === 0),
+    ),
+  );
   const rows = new Later(() => import('../alerts/Rows.svelte'));
   $effect(() => (others.length > 0 ? void rows.load() : undefined));
 
@@ -55,27 +62,56 @@
   }
 </script>
 
-{#snippet silence(kind: string, what: string)}<Silence alerts={alerts.filter((alert) => alert.kind === kind)} {what} />{/snippet}
+{#snippet silence(kind: string, what: string)}<Silence
+    alerts={alerts.filter((alert) => alert.kind === kind)}
+    {what}
+  />{/snippet}
 
 {#if Object.values(told).includes(true)}
   <ul>
     {#if told['host-inactive']}
       {@const what = (isHostDown ? say.hostDown : say.hostSilent)(vps.host.name)}
       {@const { host, site, taken_at: at } = vps.recovery ?? { host: null, site: null, taken_at: null }}
-      <Item severity="critical" {what} advice={host && at ? say.canGoOn(host.name, shortTime(at, clock.now)) : site ? say.siteCanGoOn(site) : say.cannotGoOn}>
+      <Item
+        severity="critical"
+        {what}
+        advice={host && at
+          ? say.canGoOn(host.name, shortTime(at, clock.now))
+          : site
+            ? say.siteCanGoOn(site)
+            : say.cannotGoOn}
+      >
         {#if vps.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[vps.failover.reason]}</p>
-        {:else if vps.failover}<p>{say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}</p>{/if}
+        {:else if vps.failover}<p>
+            {say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}
+          </p>{/if}
         {#snippet actions()}
           {#if host === null}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
-          {:else if mayAct('vps.takeover')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}>{words.vps.takeOver}</Act>{/if}
+          {:else if mayAct('vps.takeover')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}
+            >
+              {words.vps.takeOver}
+            </Act>{/if}
           {@render silence('host-inactive', what)}
         {/snippet}
       </Item>
     {/if}
     {#if told['server-silent']}
-      <Item severity="critical" what={say.silent} advice="{say.silentMore} {vps.restart_when_silent ? say.restartsItself : ''}">
+      <Item
+        severity="critical"
+        what={say.silent}
+        advice="{say.silentMore} {vps.restart_when_silent ? say.restartsItself : ''}"
+      >
         {#snippet actions()}
-          {#if mayAct('vps.operate')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'restart', vps })}>{words.vps.restart}</Act>{/if}
+          {#if mayAct('vps.operate')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'restart', vps })}
+            >
+              {words.vps.restart}
+            </Act>{/if}
           {@render silence('server-silent', say.silent)}
         {/snippet}
       </Item>
@@ -84,7 +120,9 @@
       <Item severity="critical" what={say.paused} advice={say.pausedMore(vps.pool)}>
         {#if vps.problem !== null}<p class="dim small"><Reason {...reasonOf(vps.problem)} /></p>{/if}
         {#snippet actions()}
-          {#if may('host.read')}<a class="button main" href="/storage?host={vps.host.id}">{say.toPool}</a>{/if}
+          {#if may('host.read')}<a class="button main" href="/storage?host={vps.host.id}">
+              {say.toPool}
+            </a>{/if}
           {@render silence('server-paused', say.paused)}
         {/snippet}
       </Item>
@@ -93,9 +131,18 @@
       {@const { count, cause, at, last_output: lines } = vps.endings}
       {@const what = say.keepsEnding(count, shortTime(at, clock.now))}
       <Item severity="critical" {what} advice={say.cause(causeOf(cause))}>
-        {#if lines.length > 0}<figure><figcaption class="dim small">{say.lastOutput}</figcaption><pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre></figure>{/if}
+        {#if lines.length > 0}<figure>
+            <figcaption class="dim small">{say.lastOutput}</figcaption>
+            <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
+          </figure>{/if}
         {#snippet actions()}
-          {#if cause.includes('memory') && mayAct('vps.edit')}<Act kind="main" {refused} onclick={() => (forms.open = { form: 'edit', vps })}>{say.moreMemory}</Act>{/if}
+          {#if cause.includes('memory') && mayAct('vps.edit')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'edit', vps })}
+            >
+              {say.moreMemory}
+            </Act>{/if}
           {#if mayAct('vps.enter')}<a class="button" href="/vps/{vps.id}?part=output">{say.allOutput}</a>{/if}
           {@render silence('server-keeps-ending', what)}
         {/snippet}
@@ -109,23 +156,47 @@
       </Item>
     {/if}
     {#each blocked as [address, n] (address)}
-      <Item severity="critical" what={say.blockedAt(address, n)} advice="{say.blockedMore} {may('sip.read') || mayInOwn('sip.block') ? '' : say.askProvider}">
+      <Item
+        severity="critical"
+        what={say.blockedAt(address, n)}
+        advice="{say.blockedMore} {may('sip.read') || mayInOwn('sip.block') ? '' : say.askProvider}"
+      >
         {#snippet actions()}
-          {#if mayInOwn('sip.read')}<a class="button" href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${vps.partition}`}>{say.why}</a>{/if}
-          {#if mayInOwn('sip.block')}<Act kind="main" label={words.blocks.unblockNamed(address)} onclick={() => unblock(address)}>{words.blocks.unblock}</Act>{/if}
+          {#if mayInOwn('sip.read')}<a
+              class="button"
+              href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${vps.partition}`}
+            >
+              {say.why}
+            </a>{/if}
+          {#if mayInOwn('sip.block')}<Act
+              kind="main"
+              label={words.blocks.unblockNamed(address)}
+              onclick={() => unblock(address)}
+            >
+              {words.blocks.unblock}
+            </Act>{/if}
           {@render silence('phones-blocked', say.blockedAt(address, n))}
         {/snippet}
       </Item>
     {/each}
     {#each trunks as { registrar, state, status }, place (place)}
-      {@const what = state === 'refused' ? say.trunkRefused(visible(registrar), status) : say.trunkUnanswered(visible(registrar))}
-      <Item severity="critical" {what} advice={state === 'refused' ? say.trunkRefusedMore : say.trunkUnansweredMore}>
+      {@const what =
+        state === 'refused'
+          ? say.trunkRefused(visible(registrar), status)
+          : say.trunkUnanswered(visible(registrar))}
+      <Item
+        severity="critical"
+        {what}
+        advice={state === 'refused' ? say.trunkRefusedMore : say.trunkUnansweredMore}
+      >
         {#snippet actions()}{@render silence('trunk-unregistered', what)}{/snippet}
       </Item>
     {/each}
   </ul>
 {/if}
-{#if vps.problem !== null && vps.state !== 'failed' && vps.state !== 'paused'}<p class="problem"><Reason {...reasonOf(vps.problem)} /></p>{/if}
+{#if vps.problem !== null && vps.state !== 'failed' && vps.state !== 'paused'}<p class="problem">
+    <Reason {...reasonOf(vps.problem)} />
+  </p>{/if}
 {#if rows.Component !== null}<rows.Component alerts={others} />{/if}
 
 <style>

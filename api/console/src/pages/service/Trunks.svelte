@@ -18,7 +18,11 @@
       {#each trunks as { registrar, state, status, since }, place (place)}
         <tr>
           <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
-          <td>{#if state === 'registered'}{say.trunkStates[state]}{:else}<strong>{say.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}</strong>{/if}</td>
+          <td>
+            {#if state === 'registered'}{say.trunkStates[state]}{:else}<strong>
+                {say.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}
+              </strong>{/if}
+          </td>
           <td><When at={since} /></td>
         </tr>
       {/each}

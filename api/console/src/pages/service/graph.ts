@@ -27,12 +27,19 @@ export function ticks(from: number, to: number, offset: number): { times: number
 }
 
 /** An SVG path. It breaks where a value is unknown or a step is missing; a point alone is a dot. */
-export function line(points: readonly Point[], stepMs: number, x: (at: number) => number, y: (value: number) => number): string {
+export function line(
+  points: readonly Point[],
+  stepMs: number,
+  x: (at: number) => number,
+  y: (value: number) => number,
+): string {
   const parts = points.map(({ at, value }, place) => {
     if (value === null) return '';
     const before = points[place - 1];
     const to = `${x(at).toFixed(1)} ${y(value).toFixed(1)}`;
-    return before !== undefined && before.value !== null && at - before.at < 1.5 * stepMs ? `L${to}` : `M${to}h0`;
+    return before !== undefined && before.value !== null && at - before.at < 1.5 * stepMs
+      ? `L${to}`
+      : `M${to}h0`;
   });
   return parts.join('');
 }

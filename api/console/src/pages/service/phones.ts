@@ -8,7 +8,8 @@ const PER = 200;
 /** The API gives at most 2,000 phones of a host. */
 const MAX_PAGES = 10;
 
-export const keyOf = ({ system, account, address, port }: Phone): string => `${system} ${address} ${port} ${account}`;
+export const keyOf = ({ system, account, address, port }: Phone): string =>
+  `${system} ${address} ${port} ${account}`;
 
 export function polledPhones(path: () => string | null, params: api.Params = {}): Polled<PhoneList> {
   return new Polled<PhoneList>(path, { fetch: (path, signal) => getPhones(path, params, signal) });
@@ -21,6 +22,7 @@ async function getPhones(path: string, params: api.Params, signal: AbortSignal):
     const { items, total, complete } = await api.get<PhoneList>(path, { ...params, page, per: PER }, signal);
     for (const phone of items) phones.set(keyOf(phone), phone);
     const isLast = page * PER >= total;
-    if (isLast || page === MAX_PAGES) return { items: [...phones.values()], total, complete: complete && isLast };
+    if (isLast || page === MAX_PAGES)
+      return { items: [...phones.values()], total, complete: complete && isLast };
   }
 }

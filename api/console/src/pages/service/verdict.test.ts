@@ -1,22 +1,47 @@
 import { expect, test } from 'vitest';
-import { NOW, samplePhone as phone, sampleServer as server, sampleService as service } from '../../lib/samples';
+import {
+  NOW,
+  samplePhone as phone,
+  sampleServer as server,
+  sampleService as service,
+} from '../../lib/samples';
 import { shownCheck } from './check';
 import { blockedAddresses, copies, counts, whyUnknown } from './verdict';
 
 test('an unknown count is never shown as 0', () => {
-  const services = [service(), service({ phones: 0, addresses: 0, calls: 0 }), service({ calls: null }), service({ phones: null, calls: null })];
-  expect(services.map(counts)).toEqual(['42 phones at 3 addresses, 5 calls.', '0 phones, 0 calls.', '42 phones at 3 addresses, calls unknown.', 'Phones and calls are unknown.']);
+  const services = [
+    service(),
+    service({ phones: 0, addresses: 0, calls: 0 }),
+    service({ calls: null }),
+    service({ phones: null, calls: null }),
+  ];
+  expect(services.map(counts)).toEqual([
+    '42 phones at 3 addresses, 5 calls.',
+    '0 phones, 0 calls.',
+    '42 phones at 3 addresses, calls unknown.',
+    'Phones and calls are unknown.',
+  ]);
 });
 
 test('what is unknown has its likely reason', () => {
   const unasked = service({ state: 'unknown' });
-  const servers = [server(), server({ service: service({ phones: null }) }), server({ service: unasked }), server({ service: unasked, check: 'off' }), server({ service: unasked, nics: [] })];
-  expect(servers.map(whyUnknown)).toEqual(['', ...[/TLS/, /not spoken SIP/, /check is off/, /no network/].map((reason) => expect.stringMatching(reason))]);
+  const servers = [
+    server(),
+    server({ service: service({ phones: null }) }),
+    server({ service: unasked }),
+    server({ service: unasked, check: 'off' }),
+    server({ service: unasked, nics: [] }),
+  ];
+  expect(servers.map(whyUnknown)).toEqual([
+    '',
+    ...[/TLS/, /not spoken SIP/, /check is off/, /no network/].map((reason) => expect.stringMatching(reason)),
+  ]);
 });
 
 test('a backup is called checked only after it has passed', () => {
   const at = '2026-01-02T02:41:00Z';
-  const said = (passed: boolean | null) => copies(server({ backup: { taken_at: at, checked_at: passed === null ? null : at, passed } }), NOW);
+  const said = (passed: boolean | null) =>
+    copies(server({ backup: { taken_at: at, checked_at: passed === null ? null : at, passed } }), NOW);
   expect([true, false, null].map(said)).toEqual([
     { text: expect.stringMatching(/^No recovery point on another host, backup checked at /), isBad: false },
     { text: expect.stringContaining('failed its check'), isBad: true },
@@ -25,9 +50,15 @@ test('a backup is called checked only after it has passed', () => {
 });
 
 test('a blocked address is named once, with its phones', () => {
-  expect(blockedAddresses([phone({ blocked: true }), phone({ blocked: true }), phone({ address: '192.0.2.1' })])).toEqual([['203.0.113.7', 2]]);
+  expect(
+    blockedAddresses([phone({ blocked: true }), phone({ blocked: true }), phone({ address: '192.0.2.1' })]),
+  ).toEqual([['203.0.113.7', 2]]);
 });
 
 test('the command of a check keeps its colons', () => {
-  expect(['sip:5080', 'command:nc ::1 80', 'off'].map(shownCheck)).toEqual(['SIP on port 5080', 'Command: nc ::1 80', 'Off']);
+  expect(['sip:5080', 'command:nc ::1 80', 'off'].map(shownCheck)).toEqual([
+    'SIP on port 5080',
+    'Command: nc ::1 80',
+    'Off',
+  ]);
 });

@@ -36,13 +36,17 @@ export function copies({ recovery, backup }: Vps, now: number): { text: string; 
   const say = words.service;
   const age = recovery?.age_seconds ?? null;
   const copy = age === null ? say.noCopy : (recovery?.late ? say.lateCopy : say.copy)(duration(age * 1000));
-  return { text: `${copy}, ${backedUp(backup, now)}.`, isBad: recovery?.late === true || backup?.passed === false };
+  return {
+    text: `${copy}, ${backedUp(backup, now)}.`,
+    isBad: recovery?.late === true || backup?.passed === false,
+  };
 }
 
 function backedUp(backup: Vps['backup'], now: number): string {
   const say = words.service;
   if (backup === null) return say.noBackup;
-  if (backup.checked_at === null || backup.passed === null) return say.backupUnchecked(shortTime(backup.taken_at, now));
+  if (backup.checked_at === null || backup.passed === null)
+    return say.backupUnchecked(shortTime(backup.taken_at, now));
   return (backup.passed ? say.backupPassed : say.backupFailed)(shortTime(backup.checked_at, now));
 }
 
@@ -53,4 +57,5 @@ export function blockedAddresses(phones: readonly Phone[]): [address: string, ph
   return [...found];
 }
 
-export const causeOf = (cause: string): string => words.service.causes.reduce((text, [english, own]) => text.replace(english, own), visible(cause));
+export const causeOf = (cause: string): string =>
+  words.service.causes.reduce((text, [english, own]) => text.replace(english, own), visible(cause));

@@ -28,7 +28,9 @@
   <p>{text.how}</p>
   <div class="line">
     <code>{line}</code>
-    <button type="button" class="button small" onclick={async () => (copied = await copyText(line))}>{copied ? words.copied : words.copy}</button>
+    <button type="button" class="button small" onclick={async () => (copied = await copyText(line))}>
+      {copied ? words.copied : words.copy}
+    </button>
   </div>
   <p class="dim">{text.leaveOut}</p>
 {/if}

@@ -5,11 +5,15 @@
   import { route } from '../../state/route.svelte';
   import { needsSetup, skipSetup } from './needs';
 
-  const settings = new Resource<{ version: number }>(() => '/settings/firewall', { changedBy: (event) => event.kind === 'settings' });
+  const settings = new Resource<{ version: number }>(() => '/settings/firewall', {
+    changedBy: (event) => event.kind === 'settings',
+  });
   $effect(() => settings.follow());
 
   let skipped = $state(false);
-  const shown = $derived(!skipped && route.at === null && settings.value !== null && needsSetup(settings.value));
+  const shown = $derived(
+    !skipped && route.at === null && settings.value !== null && needsSetup(settings.value),
+  );
 
   function skip(): void {
     skipSetup();

@@ -50,8 +50,7 @@
   aria-describedby="{id}-about {id}-wrong"
   aria-invalid={strange !== null}
   value={answers.networks}
-  oninput={({ currentTarget }) => onchange({ networks: currentTarget.value })}
-></textarea>
+  oninput={({ currentTarget }) => onchange({ networks: currentTarget.value })}></textarea>
 <p id="{id}-wrong" class="wrong" role="alert">{strange === null ? '' : text.wrong(strange)}</p>
 
 <style>

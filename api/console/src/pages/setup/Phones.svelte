@@ -22,7 +22,10 @@
 {#if listeners.length > 0}
   <ul>
     {#each listeners as { port, protocol, program } (`${protocol}${port}${program}`)}
-      <li><strong>{program === null ? text.unknown : visible(program)}</strong> <span class="dim">{text.port(port, protocol.toUpperCase())}</span></li>
+      <li>
+        <strong>{program === null ? text.unknown : visible(program)}</strong>
+        <span class="dim">{text.port(port, protocol.toUpperCase())}</span>
+      </li>
     {/each}
   </ul>
 {/if}

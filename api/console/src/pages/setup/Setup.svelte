@@ -21,7 +21,9 @@
   const KEY = 'palisade-setup';
 
   const found = new Resource<SetupFacts>(() => '/setup');
-  const current = new Resource<Settings>(() => '/settings/firewall', { changedBy: (event) => event.kind === 'settings' });
+  const current = new Resource<Settings>(() => '/settings/firewall', {
+    changedBy: (event) => event.kind === 'settings',
+  });
   $effect(() => found.follow());
   $effect(() => current.follow());
 
@@ -35,16 +37,31 @@
   const steps = $derived(stepsWith(facts, may));
   const step = $derived(steps.find((name) => name === route.params.get('step')) ?? 'phones');
   const place = $derived(steps.indexOf(step));
-  const wanted = $derived(settings === null ? null : { ...settings, sip_ports: answers.ports ?? suggestedPorts(settings.sip_ports, facts?.listeners ?? []), mode: answers.mode ?? settings.mode });
+  const wanted = $derived(
+    settings === null
+      ? null
+      : {
+          ...settings,
+          sip_ports: answers.ports ?? suggestedPorts(settings.sip_ports, facts?.listeners ?? []),
+          mode: answers.mode ?? settings.mode,
+        },
+  );
 
   const further = {
-    storage: laterWithTexts(() => import('../hosting-setup/Storage.svelte'), ['compute', 'readiness', 'storage']),
+    storage: laterWithTexts(
+      () => import('../hosting-setup/Storage.svelte'),
+      ['compute', 'readiness', 'storage'],
+    ),
     mail: laterWithTexts(() => import('../hosting-setup/Mail.svelte'), 'notifications'),
-    backups: laterWithTexts(() => import('../hosting-setup/Backups.svelte'), ['compute', 'jobs', 'backups', 'repositories']),
+    backups: laterWithTexts(
+      () => import('../hosting-setup/Backups.svelte'),
+      ['compute', 'jobs', 'backups', 'repositories'],
+    ),
   };
   $effect(() => (isFurther(step) ? void further[step].load() : undefined));
 
-  const pathOf = (to: Step | undefined) => route.with({ job: null, step: to === undefined || to === 'phones' ? null : to });
+  const pathOf = (to: Step | undefined) =>
+    route.with({ job: null, step: to === undefined || to === 'phones' ? null : to });
 
   function answer(part: Partial<Answers>): void {
     answers = { ...answers, ...part };
@@ -74,11 +91,16 @@
 </script>
 
 <Head title={words.setup.title} about={step === 'done' ? '' : words.setup.step(place + 1, steps.length - 1)}>
-  {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>{isFurther(step) ? words.setup.done.dashboard : words.setup.skip}</a>{/if}
+  {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>
+      {isFurther(step) ? words.setup.done.dashboard : words.setup.skip}
+    </a>{/if}
 </Head>
 
 {#if current.problem !== null && settings === null}
-  <p class="failed" role="alert">{current.problem.message} <button type="button" class="button small" onclick={() => current.load()}>{words.blocks.retry}</button></p>
+  <p class="failed" role="alert">
+    {current.problem.message}
+    <button type="button" class="button small" onclick={() => current.load()}>{words.blocks.retry}</button>
+  </p>
 {:else if !ready || settings === null || wanted === null}
   <div class="skeleton" aria-busy="true"></div>
 {:else}
@@ -87,8 +109,12 @@
       <ol aria-label={words.setup.steps}>
         {#each steps.slice(0, -1) as name, at (name)}
           <li class:reached={at <= place}>
-            {#if at < place || (at > place && isFurther(name) && isFurther(step))}<a href={pathOf(name)}>{words.setup.names[name]}</a>
-            {:else}<span class:dim={at > place} aria-current={at === place ? 'step' : undefined}>{words.setup.names[name]}</span>{/if}
+            {#if at < place || (at > place && isFurther(name) && isFurther(step))}<a href={pathOf(name)}>
+                {words.setup.names[name]}
+              </a>
+            {:else}<span class:dim={at > place} aria-current={at === place ? 'step' : undefined}>
+                {words.setup.names[name]}
+              </span>{/if}
           </li>
         {/each}
       </ol>
@@ -103,18 +129,32 @@
           {#snippet buttons(isDone: boolean)}
             <div class="buttons">
               <a class="button" href={pathOf(steps[place - 1])}>{words.setup.back}</a>
-              <button type="button" class="button" class:main={isDone} onclick={() => open(steps[place + 1])}>{isDone ? words.setup.next : words.setup.skipStep}</button>
+              <button type="button" class="button" class:main={isDone} onclick={() => open(steps[place + 1])}>
+                {isDone ? words.setup.next : words.setup.skipStep}
+              </button>
             </div>
           {/snippet}
         </Component>
       {/if}
     {:else}
       <form onsubmit={go} novalidate>
-        {#if step === 'phones'}<Phones listeners={facts?.listeners ?? []} ports={wanted.sip_ports} onchange={(ports) => answer({ ports })} />
+        {#if step === 'phones'}<Phones
+            listeners={facts?.listeners ?? []}
+            ports={wanted.sip_ports}
+            onchange={(ports) => answer({ ports })}
+          />
         {:else if step === 'devices'}<Devices devices={facts?.devices ?? []} />
         {:else if step === 'own'}<Own {facts} {answers} onchange={answer} />
         {:else if step === 'mode'}<Mode mode={wanted.mode} onchange={(mode) => answer({ mode })} />
-        {:else if step === 'summary'}<Summary {settings} {wanted} {facts} {answers} hrefOf={pathOf} ondone={finish} onstale={() => current.load()} />
+        {:else if step === 'summary'}<Summary
+            {settings}
+            {wanted}
+            {facts}
+            {answers}
+            hrefOf={pathOf}
+            ondone={finish}
+            onstale={() => current.load()}
+          />
         {:else}<Done mode={settings.mode} />{/if}
 
         {#if step !== 'done' && step !== 'summary'}

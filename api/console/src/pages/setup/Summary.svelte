@@ -49,7 +49,9 @@
         await api.write('POST', '/lists/allow', { items });
       }
       if (!same(valuesOf(settings), valuesOf(wanted))) {
-        await api.write('PUT', '/settings/firewall', valuesOf(wanted), { 'if-match': `"${settings.version}"` });
+        await api.write('PUT', '/settings/firewall', valuesOf(wanted), {
+          'if-match': `"${settings.version}"`,
+        });
       } else if (settings.version === 0) {
         // Every browser invites while the version is 0.
         await api.write('POST', '/settings/firewall/confirm', {});
@@ -78,7 +80,15 @@
 <p class="problem" role="alert">{problem ?? ''}</p>
 <div class="buttons">
   <a class="button" href={hrefOf('mode')}>{words.setup.back}</a>
-  <button type="button" class="button main" aria-disabled={busy || refused !== null} title={refused} onclick={apply}>{busy ? text.applying : text.apply}</button>
+  <button
+    type="button"
+    class="button main"
+    aria-disabled={busy || refused !== null}
+    title={refused}
+    onclick={apply}
+  >
+    {busy ? text.applying : text.apply}
+  </button>
 </div>
 
 <style>

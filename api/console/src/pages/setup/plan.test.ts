@@ -25,7 +25,10 @@ test('ports on which a telephone system listens are added to those that are watc
 });
 
 test('the own address is allowed unless the user says no or it is spared already', () => {
-  expect(allowed({ ...UNANSWERED, networks: '10.0.0.0/8\n203.0.113.9' }, FACTS)).toEqual(['203.0.113.9', '10.0.0.0/8']);
+  expect(allowed({ ...UNANSWERED, networks: '10.0.0.0/8\n203.0.113.9' }, FACTS)).toEqual([
+    '203.0.113.9',
+    '10.0.0.0/8',
+  ]);
   expect(allowed({ ...UNANSWERED, self: false }, FACTS)).toEqual([]);
   expect(allowed(UNANSWERED, { ...FACTS, caller_spared: true })).toEqual([]);
   expect(allowed(UNANSWERED, null)).toEqual([]);
@@ -39,5 +42,9 @@ test('devices are asked about only if the host names some', () => {
 
 test('storage, mail and backups follow the protection, for a user who may set them up', () => {
   expect(stepsWith(null, () => true).slice(-5)).toEqual(['summary', 'storage', 'mail', 'backups', 'done']);
-  expect(stepsWith(null, (privilege) => privilege === 'mail.edit').slice(-3)).toEqual(['summary', 'mail', 'done']);
+  expect(stepsWith(null, (privilege) => privilege === 'mail.edit').slice(-3)).toEqual([
+    'summary',
+    'mail',
+    'done',
+  ]);
 });

@@ -4,13 +4,24 @@ import type { Privilege, SetupFacts } from '../../lib/dto';
 import { networksIn } from '../firewall/network';
 import type { Ports, Settings } from '../firewall/settings';
 
-export const STEPS = ['phones', 'devices', 'own', 'mode', 'summary', 'storage', 'mail', 'backups', 'done'] as const;
+export const STEPS = [
+  'phones',
+  'devices',
+  'own',
+  'mode',
+  'summary',
+  'storage',
+  'mail',
+  'backups',
+  'done',
+] as const;
 export type Step = (typeof STEPS)[number];
 
 /** The steps after the protection is applied. Each takes effect at once, and may be skipped. */
 export type FurtherStep = Extract<Step, 'storage' | 'mail' | 'backups'>;
 
-export const isFurther = (step: Step): step is FurtherStep => step === 'storage' || step === 'mail' || step === 'backups';
+export const isFurther = (step: Step): step is FurtherStep =>
+  step === 'storage' || step === 'mail' || step === 'backups';
 
 export interface Answers {
   /** Null: as suggested. */
@@ -28,8 +39,13 @@ export const UNANSWERED: Answers = { ports: null, self: true, networks: '', mode
 /** The ports that are watched now, and those on which a program listens. SIP over TLS and WebSocket has ports of its own. */
 export function suggestedPorts(watched: readonly Ports[], listeners: SetupFacts['listeners']): Ports[] {
   const covers = (port: number) => watched.some(({ first, last }) => first <= port && port <= last);
-  const heard = new Set(listeners.filter(({ protocol, port }) => protocol === 'udp' && !covers(port)).map(({ port }) => port));
-  return [...watched, ...[...heard].sort((one, other) => one - other).map((port) => ({ first: port, last: port }))];
+  const heard = new Set(
+    listeners.filter(({ protocol, port }) => protocol === 'udp' && !covers(port)).map(({ port }) => port),
+  );
+  return [
+    ...watched,
+    ...[...heard].sort((one, other) => one - other).map((port) => ({ first: port, last: port })),
+  ];
 }
 
 /** What goes on the allowlist. */
@@ -40,11 +56,20 @@ export function allowed({ self, networks }: Answers, facts: SetupFacts | null): 
 
 /** The line of `palisade.toml` that watches every device. A bridge shows the packets of its ports, so these are left out. */
 export function deviceLine(devices: SetupFacts['devices']): string {
-  return `devices = [${devices.filter(({ seen_on }) => seen_on.length === 0).map(({ name }) => JSON.stringify(name)).join(', ')}]`;
+  return `devices = [${devices
+    .filter(({ seen_on }) => seen_on.length === 0)
+    .map(({ name }) => JSON.stringify(name))
+    .join(', ')}]`;
 }
 
 /** A host that does not say what it found has no devices to ask about. A further step is left out if the user may not do it. */
 export function stepsWith(facts: SetupFacts | null, may: (privilege: Privilege) => boolean): Step[] {
-  const needs: Partial<Record<Step, Privilege[]>> = { storage: ['host.read', 'vps.read', 'storage.edit'], mail: ['mail.edit'], backups: ['host.read', 'vps.read', 'replication.edit'] };
-  return STEPS.filter((step) => (step === 'devices' ? facts !== null && facts.devices.length > 0 : (needs[step] ?? []).every(may)));
+  const needs: Partial<Record<Step, Privilege[]>> = {
+    storage: ['host.read', 'vps.read', 'storage.edit'],
+    mail: ['mail.edit'],
+    backups: ['host.read', 'vps.read', 'replication.edit'],
+  };
+  return STEPS.filter((step) =>
+    step === 'devices' ? facts !== null && facts.devices.length > 0 : (needs[step] ?? []).every(may),
+  );
 }

@@ -6,7 +6,12 @@
   import { visible } from '../../lib/text';
   import type { Attempts } from './attempts.svelte';
 
-  const { sending, submit, onsubmit, children }: { sending: Attempts; submit: string; onsubmit: () => void; children: Snippet } = $props();
+  const {
+    sending,
+    submit,
+    onsubmit,
+    children,
+  }: { sending: Attempts; submit: string; onsubmit: () => void; children: Snippet } = $props();
 
   const TICK_MS = 250;
   let wait = $state(0);
@@ -28,7 +33,8 @@
   {@render children()}
   <p role="alert">{visible(sending.message)}</p>
   <button type="submit" class="button main figures" aria-disabled={sending.busy || wait > 0}>
-    {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn.busy}{:else}{submit}{/if}
+    {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn
+        .busy}{:else}{submit}{/if}
   </button>
 </form>
 

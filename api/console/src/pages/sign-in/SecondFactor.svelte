@@ -37,13 +37,33 @@
 <Form {sending} submit={say.submit} onsubmit={submit}>
   <p>{say.codeFor} <strong>{visible(email)}</strong></p>
   {#if recovers}
-    <Field name="code" autocapitalize="off" label={say.recovery} hint={say.recoveryHint} first {sending} bind:value={code} />
+    <Field
+      name="code"
+      autocapitalize="off"
+      label={say.recovery}
+      hint={say.recoveryHint}
+      first
+      {sending}
+      bind:value={code}
+    />
   {:else}
-    <Field name="code" inputmode="numeric" autocomplete="one-time-code" label={say.code} hint={say.codeHint} first {sending} oninput={sendWhenComplete} bind:value={code} />
+    <Field
+      name="code"
+      inputmode="numeric"
+      autocomplete="one-time-code"
+      label={say.code}
+      hint={say.codeHint}
+      first
+      {sending}
+      oninput={sendWhenComplete}
+      bind:value={code}
+    />
   {/if}
 </Form>
 <div>
-  <button type="button" class="button small" onclick={toggle}>{recovers ? say.useApp : say.useRecovery}</button>
+  <button type="button" class="button small" onclick={toggle}>
+    {recovers ? say.useApp : say.useRecovery}
+  </button>
   <button type="button" class="button small" onclick={onback}>{say.back}</button>
 </div>
 

@@ -27,7 +27,9 @@
     if (wrong !== null) return sending.refuse(...wrong);
     if (needsCode && code.trim() === '') return sending.refuse('code', words.signIn.codeEmpty);
     const body = { link, password, ...(needsCode ? { code: code.replace(/\s/g, '') } : {}) };
-    const done = await sending.run(() => api.write<components['schemas']['PasswordChosen']>('POST', '/password', body));
+    const done = await sending.run(() =>
+      api.write<components['schemas']['PasswordChosen']>('POST', '/password', body),
+    );
     if (done !== null) return enter(done.email);
     const refusal = sending.problem?.code;
     if (refusal === 'wrong_code') sending.refuse('code', words.access.wrongCode);
@@ -52,7 +54,15 @@
   {:else}
     <Form {sending} submit={say.submit} onsubmit={submit}>
       <NewPassword first {sending} bind:password bind:repeated />
-      {#if needsCode}<Field name="code" autocomplete="one-time-code" label={words.signIn.code} hint={say.codeHint} first {sending} bind:value={code} />{/if}
+      {#if needsCode}<Field
+          name="code"
+          autocomplete="one-time-code"
+          label={words.signIn.code}
+          hint={say.codeHint}
+          first
+          {sending}
+          bind:value={code}
+        />{/if}
     </Form>
   {/if}
 </Sheet>

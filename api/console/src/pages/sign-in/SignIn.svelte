@@ -50,14 +50,46 @@
     <SecondFactor email={email.trim()} {password} onback={back} />
   {:else}
     <Form {sending} submit={say.submit} onsubmit={submit}>
-      {#if sessions.state.is === 'out' && sessions.state.ended}<p class="ended" role="status">{say.ended}</p>{/if}
-      <Field name="email" inputmode="email" autocapitalize="off" autocomplete="username" label={words.access.email} first {sending} bind:value={email} />
-      <Field name="password" type="password" autocomplete="current-password" label={words.access.password} {sending} bind:value={password} />
+      {#if sessions.state.is === 'out' && sessions.state.ended}<p class="ended" role="status">
+          {say.ended}
+        </p>{/if}
+      <Field
+        name="email"
+        inputmode="email"
+        autocapitalize="off"
+        autocomplete="username"
+        label={words.access.email}
+        first
+        {sending}
+        bind:value={email}
+      />
+      <Field
+        name="password"
+        type="password"
+        autocomplete="current-password"
+        label={words.access.password}
+        {sending}
+        bind:value={password}
+      />
       <p class="or dim small">{say.or}</p>
-      <Field name="one-time" type="password" autocomplete="one-time-code" label={say.oneTime} hint={say.hint} {sending} bind:value={oneTime} />
+      <Field
+        name="one-time"
+        type="password"
+        autocomplete="one-time-code"
+        label={say.oneTime}
+        hint={say.hint}
+        {sending}
+        bind:value={oneTime}
+      />
       <p class="command">
         <code>{say.command}</code>
-        <button type="button" class="button small" onclick={async () => (copied = await copyText(say.command))}>{copied ? words.copied : words.copy}</button>
+        <button
+          type="button"
+          class="button small"
+          onclick={async () => (copied = await copyText(say.command))}
+        >
+          {copied ? words.copied : words.copy}
+        </button>
       </p>
     </Form>
   {/if}

@@ -12,7 +12,11 @@
   import { done } from '../compute/writes';
 
   /** `names`: those that are taken. The host would replace the pairing of such a site. */
-  const { site, names = [], onclose }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
+  const {
+    site,
+    names = [],
+    onclose,
+  }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
 
   const say = words.sites;
   const shared = words.compute;
@@ -23,7 +27,10 @@
   function request() {
     if (names.includes(name)) refuse('name', say.known(name));
     // A mail program may have broken the text into lines.
-    return { name, invitation: given(wish.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing) };
+    return {
+      name,
+      invitation: given(wish.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing),
+    };
   }
 
   async function send(): Promise<void> {
@@ -34,8 +41,30 @@
   }
 </script>
 
-<DialogForm title={site === undefined ? say.add : `${say.pairAgain}: ${name}`} submit={sending.busy ? say.pairing : site === undefined ? shared.add : say.pairAgain} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={site === undefined ? say.add : `${say.pairAgain}: ${name}`}
+  submit={sending.busy ? say.pairing : site === undefined ? shared.add : say.pairAgain}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{say.addMore}</p>
-  {#if site === undefined}<Field name="name" autocapitalize="off" placeholder="offsite" label={shared.name} hint={say.targetName} {sending} bind:value={wish.name} />{/if}
-  <Lines name="invitation" rows={5} label={say.invitation} hint={say.invitationHint} {sending} bind:value={wish.invitation} />
+  {#if site === undefined}<Field
+      name="name"
+      autocapitalize="off"
+      placeholder="offsite"
+      label={shared.name}
+      hint={say.targetName}
+      {sending}
+      bind:value={wish.name}
+    />{/if}
+  <Lines
+    name="invitation"
+    rows={5}
+    label={say.invitation}
+    hint={say.invitationHint}
+    {sending}
+    bind:value={wish.invitation}
+  />
 </DialogForm>

@@ -19,7 +19,14 @@
   }
 </script>
 
-<DialogForm {title} submit={say.failBack} busy={sending.busy} problem={sending.message} onsubmit={send} onclose={() => ask(null)}>
+<DialogForm
+  {title}
+  submit={say.failBack}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  onclose={() => ask(null)}
+>
   <p><strong>{servers.map(({ name }) => name).join(', ')}</strong></p>
   <p>{say.failBackMore(site.name)}</p>
   <p class="dim">{say.leftBehind}</p>

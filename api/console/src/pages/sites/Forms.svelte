@@ -16,7 +16,10 @@
   const onclose = () => ask(null);
 </script>
 
-{#if asked.form === 'pair'}{#if site.role === 'target'}<AddForm {site} {onclose} />{:else}<InviteForm {site} {onclose} />{/if}
+{#if asked.form === 'pair'}{#if site.role === 'target'}<AddForm {site} {onclose} />{:else}<InviteForm
+      {site}
+      {onclose}
+    />{/if}
 {:else if asked.form === 'terms'}<TermsForm {site} {onclose} />
 {:else if asked.form === 'remove'}<RemoveForm {site} {onclose} />
 {:else if asked.form === 'map'}<MapForm {site} mapping={asked.mapping} {onclose} />

@@ -18,7 +18,11 @@
   import TermsFields from './TermsFields.svelte';
 
   /** `names`: those that are taken. The host would end the pairing of such a source. */
-  const { site, names = [], onclose }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
+  const {
+    site,
+    names = [],
+    onclose,
+  }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
 
   const say = words.sites;
   const shared = words.compute;
@@ -32,7 +36,11 @@
 
   function request() {
     if (names.includes(name)) refuse('name', say.known(name));
-    const settings = site === undefined && { ...changedTerms(terms, termsOf(null)), host: given(wish.host), partition: wish.partition };
+    const settings = site === undefined && {
+      ...changedTerms(terms, termsOf(null)),
+      host: given(wish.host),
+      partition: wish.partition,
+    };
     return { name, address: given(wish.address), ...settings };
   }
 
@@ -47,10 +55,25 @@
     {#if made.valid_until !== null}<p>{say.invitationMore(fullTime(made.valid_until))}</p>{/if}
   </ShownOnce>
 {:else}
-  <DialogForm title={site === undefined ? say.invite : `${say.inviteAgain}: ${name}`} submit={say.makeInvitation} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+  <DialogForm
+    title={site === undefined ? say.invite : `${say.inviteAgain}: ${name}`}
+    submit={say.makeInvitation}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={send}
+    {onclose}
+  >
     {#if site === undefined}
       <p>{say.inviteMore}</p>
-      <Field name="name" autocapitalize="off" placeholder="main" label={shared.name} hint={say.sourceName} {sending} bind:value={wish.name} />
+      <Field
+        name="name"
+        autocapitalize="off"
+        placeholder="main"
+        label={shared.name}
+        hint={say.sourceName}
+        {sending}
+        bind:value={wish.name}
+      />
       <TermsFields {sending} bind:terms />
       {#if members.length > 1}
         <Select label={say.receiver} bind:value={wish.host}>
@@ -59,11 +82,20 @@
         </Select>
       {/if}
       {#if partitions.length > 1}
-        <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as partition (partition)}<option>{partition}</option>{/each}</Select>
+        <Select label={shared.partition} bind:value={wish.partition}>
+          {#each partitions as partition (partition)}<option>{partition}</option>{/each}
+        </Select>
       {/if}
     {:else if site.state === 'paired'}
       <Remark>{say.inviteAgainMore(name)}</Remark>
     {/if}
-    <Field name="address" autocapitalize="off" label={say.reachedAt} hint={say.reachedAtHint} {sending} bind:value={wish.address} />
+    <Field
+      name="address"
+      autocapitalize="off"
+      label={say.reachedAt}
+      hint={say.reachedAtHint}
+      {sending}
+      bind:value={wish.address}
+    />
   </DialogForm>
 {/if}

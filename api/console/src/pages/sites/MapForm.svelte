@@ -17,7 +17,11 @@
   import { done } from '../compute/writes';
 
   /** Without `mapping`, the user types the name that the network has at the source. */
-  const { site, mapping, onclose }: { site: Site; mapping?: Site['networks'][number] | undefined; onclose: () => void } = $props();
+  const {
+    site,
+    mapping,
+    onclose,
+  }: { site: Site; mapping?: Site['networks'][number] | undefined; onclose: () => void } = $props();
 
   const say = words.sites;
   const sending = new Sending();
@@ -25,21 +29,42 @@
   $effect(() => all.follow());
 
   const wish = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
-  const offered = $derived((all.value ?? []).filter(({ partition }) => partition === site.partition || partition === 'system'));
+  const offered = $derived(
+    (all.value ?? []).filter(({ partition }) => partition === site.partition || partition === 'system'),
+  );
   $effect(() => {
-    if (wish.to === '') wish.to = (offered.find(({ name }) => name.toLowerCase() === mapping?.network) ?? offered[0])?.name ?? '';
+    if (wish.to === '')
+      wish.to =
+        (offered.find(({ name }) => name.toLowerCase() === mapping?.network) ?? offered[0])?.name ?? '';
   });
 
   async function send(): Promise<void> {
-    const path = () => `/sites/${site.name}/networks/${encodeURIComponent(given(wish.network) ?? refuse('network', say.networkMissing))}`;
+    const path = () =>
+      `/sites/${site.name}/networks/${encodeURIComponent(given(wish.network) ?? refuse('network', say.networkMissing))}`;
     if ((await sending.run(() => api.write('PUT', path(), { to: wish.to }))) === null) return;
     done(site.name, say.mapped(visible(wish.network.trim()), wish.to));
     onclose();
   }
 </script>
 
-<DialogForm title={say.mapNetwork} submit={say.map} refused={offered.length === 0 ? say.noOwnNetwork : null} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="network" autocapitalize="off" placeholder="LAN" disabled={mapping !== undefined} label={say.theirNetwork} {sending} bind:value={wish.network} />
+<DialogForm
+  title={say.mapNetwork}
+  submit={say.map}
+  refused={offered.length === 0 ? say.noOwnNetwork : null}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="network"
+    autocapitalize="off"
+    placeholder="LAN"
+    disabled={mapping !== undefined}
+    label={say.theirNetwork}
+    {sending}
+    bind:value={wish.network}
+  />
   <Loading of={all} />
   {#if offered.length > 0}
     <Select label={say.ownNetwork} hint={say.networksMore} bind:value={wish.to}>

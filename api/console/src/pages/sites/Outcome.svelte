@@ -12,8 +12,18 @@
 
   const say = words.sites;
 
-  function differences({ former_name: name, former_mac: mac, former_addresses: addresses }: SiteTasks['changes'][number]): string {
-    return [name && say.formerName(visible(name)), addresses.length > 0 && say.formerAddresses(addresses.join(', ')), mac && say.formerMac(mac)].filter(Boolean).join(' ');
+  function differences({
+    former_name: name,
+    former_mac: mac,
+    former_addresses: addresses,
+  }: SiteTasks['changes'][number]): string {
+    return [
+      name && say.formerName(visible(name)),
+      addresses.length > 0 && say.formerAddresses(addresses.join(', ')),
+      mac && say.formerMac(mac),
+    ]
+      .filter(Boolean)
+      .join(' ');
   }
 </script>
 
@@ -22,13 +32,25 @@
     <p>{say.begun(answer.tasks.length)} {answer.allowed > 0 ? say.allowed(answer.allowed) : ''}</p>
     {#if answer.skipped.length > 0}
       <p>{say.skipped}</p>
-      <ul>{#each answer.skipped as { vps, name, code, detail } (vps)}<li><strong><bdi>{visible(name)}</bdi></strong> <Reason {...reasonOf({ code, detail })} /></li>{/each}</ul>
+      <ul>
+        {#each answer.skipped as { vps, name, code, detail } (vps)}<li>
+            <strong><bdi>{visible(name)}</bdi></strong>
+            <Reason {...reasonOf({ code, detail })} />
+          </li>{/each}
+      </ul>
     {/if}
     {#if answer.changes.length > 0}
       <p>{say.changed}</p>
-      <ul>{#each answer.changes as change (change.vps.id)}<li><a href="/vps/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a> {differences(change)}</li>{/each}</ul>
+      <ul>
+        {#each answer.changes as change (change.vps.id)}<li>
+            <a href="/vps/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a>
+            {differences(change)}
+          </li>{/each}
+      </ul>
     {/if}
-    {#if answer.allowlist_problem !== null}<Remark>{say.notAllowed} <span lang="en">{visible(answer.allowlist_problem)}</span></Remark>{/if}
+    {#if answer.allowlist_problem !== null}<Remark>
+        {say.notAllowed} <span lang="en">{visible(answer.allowlist_problem)}</span>
+      </Remark>{/if}
     <button type="button" class="button main" onclick={onclose}>{words.nav.close}</button>
   </div>
 </Dialog>

@@ -24,32 +24,60 @@
   const PER = 25;
   const say = words.sites;
   const shared = words.compute;
-  const points = new Polled<SitePoints>(() => `/sites/${site.name}/points${api.query({ per: PER, page: pageIn('page') })}`);
+  const points = new Polled<SitePoints>(
+    () => `/sites/${site.name}/points${api.query({ per: PER, page: pageIn('page') })}`,
+  );
   $effect(() => points.follow());
 
   const offersTakeover = $derived(site.role === 'source' && mayTakeOver());
 </script>
 
-<Section title={say.parts.points} about={points.value === null ? '' : `${say.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}>
+<Section
+  title={say.parts.points}
+  about={points.value === null
+    ? ''
+    : `${say.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}
+>
   <Loading of={points} />
   {#if points.value?.total === 0}
     <Nothing text={say.noPoints} />
   {:else if points.value !== null}
     <table class="rows" aria-label={say.parts.points}>
-      <thead><tr><th>{shared.server}</th><th>{shared.taken}</th><th>{say.heldUntil}</th><th>{say.lastDrill}</th>{#if offersTakeover}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.server}</th><th>{shared.taken}</th><th>{say.heldUntil}</th><th>
+            {say.lastDrill}
+          </th>{#if offersTakeover}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}
+        </tr>
+      </thead>
       <tbody>
         {#each points.value.items as point, place (place)}
           {@const name = visible(point.vps.name)}
-          {@const servers = site.servers.filter(({ id, taken_over: isTaken }) => id === point.vps.id && !isTaken)}
+          {@const servers = site.servers.filter(
+            ({ id, taken_over: isTaken }) => id === point.vps.id && !isTaken,
+          )}
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
             <td><When at={point.taken_at} /></td>
-            <td class="wide figures" data-label={say.heldUntil} title={fullTime(point.held_until)}>{instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}</td>
-            <td class="wide" data-label={say.lastDrill}>{#if point.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State state={point.check} isTask />{/if}</td>
+            <td class="wide figures" data-label={say.heldUntil} title={fullTime(point.held_until)}>
+              {instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}
+            </td>
+            <td class="wide" data-label={say.lastDrill}>
+              {#if point.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State
+                  state={point.check}
+                  isTask
+                />{/if}
+            </td>
             {#if offersTakeover}
               <td class="act wide">
                 {#if servers.length > 0}
-                  <Act kind="small" label={shared.named(say.takeOver, `${name}, ${fullTime(point.taken_at)}`)} onclick={() => ask({ form: 'takeover', servers, point })}>{say.takeOver}</Act>
+                  <Act
+                    kind="small"
+                    label={shared.named(say.takeOver, `${name}, ${fullTime(point.taken_at)}`)}
+                    onclick={() => ask({ form: 'takeover', servers, point })}
+                  >
+                    {say.takeOver}
+                  </Act>
                 {/if}
               </td>
             {/if}

@@ -27,12 +27,22 @@
       return api.write<SiteRemoval>('DELETE', `/sites/${name}?with_points=${withPoints}`);
     });
     if (removal === null) return;
-    toasts.say(name, removal.points_kept > 0 ? say.pointsKept(name, removal.points_kept) : shared.removed(name));
+    toasts.say(
+      name,
+      removal.points_kept > 0 ? say.pointsKept(name, removal.points_kept) : shared.removed(name),
+    );
     route.go('/sites');
   }
 </script>
 
-<DialogForm title={shared.named(shared.remove, site.name)} submit={shared.remove} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(shared.remove, site.name)}
+  submit={shared.remove}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{site.role === 'target' ? say.removeTarget : say.removeSource}</p>
   {#if points > 0}<Check label={say.withPoints(points)} bind:checked={withPoints} />{/if}
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />

@@ -36,50 +36,94 @@
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
       {#if mayAct('vps.edit')}<Act kind="small" onclick={() => drill(standingBy)}>{say.drillAll}</Act>{/if}
-      {#if mayTakeOver()}<Act kind="small" onclick={() => ask({ form: 'takeover', servers: standingBy })}>{say.takeOverAll}</Act>{/if}
+      {#if mayTakeOver()}<Act kind="small" onclick={() => ask({ form: 'takeover', servers: standingBy })}>
+          {say.takeOverAll}
+        </Act>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
       <Act kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{say.failBackAll}</Act>
     {/if}
   {/snippet}
-  {#if !isSource && away.length > 0}<Remark><strong>{say.runsServers(site.name, away.length)}</strong> {say.runsServersMore}</Remark>{/if}
+  {#if !isSource && away.length > 0}<Remark>
+      <strong>{say.runsServers(site.name, away.length)}</strong>
+      {say.runsServersMore}
+    </Remark>{/if}
   {#if site.servers.length === 0}
     <Nothing text={say.noServers[site.role]} more={say.noServersMore[site.role]} />
   {:else}
     <table class="rows" aria-label={words.titles.servers}>
-      <thead><tr><th>{shared.server}</th><th>{say.runs}</th><th>{say.newest}</th>{#if isSource}<th>{say.lastDrill}</th>{/if}<th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.server}</th><th>{say.runs}</th><th>{say.newest}</th>{#if isSource}<th>
+              {say.lastDrill}
+            </th>{/if}<th><span class="unseen">{words.blocks.actions}</span></th>
+        </tr>
+      </thead>
       <tbody>
         {#each site.servers as server (server.id)}
           {@const name = visible(server.name)}
           <tr>
             <th scope="row" class="wide">
-              {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/vps/{server.id}"><strong>{name}</strong></a>{/if}
+              {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/vps/{server.id}">
+                  <strong>{name}</strong>
+                </a>{/if}
               {#if server.points !== null}<div class="dim small">{say.points(server.points)}</div>{/if}
             </th>
             <td class="wide" data-label={say.runs}>
-              {#if server.running_as !== null}<a href="/vps/{server.id}">{say.runsHereAs(server.running_as)}</a>
+              {#if server.running_as !== null}<a href="/vps/{server.id}">
+                  {say.runsHereAs(server.running_as)}
+                </a>
               {:else if server.taken_over}<span class="warn">{say.runsAt(site.name)}</span>
               {:else}{isSource ? say.standsBy : say.runsHere}{/if}
             </td>
-            <td class="wide" data-label={say.newest}>{#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When at={server.newest_point_at} />{/if}</td>
+            <td class="wide" data-label={say.newest}>
+              {#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When
+                  at={server.newest_point_at}
+                />{/if}
+            </td>
             {#if isSource}
               <td class="wide" data-label={say.lastDrill}>
-                {#if server.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State state={server.check.state} isTask />{/if}
-                {#if server.check?.problem}<div class="dim small"><Reason {...reasonOf(server.check.problem)} /></div>{/if}
+                {#if server.check === null}<span class="dim">{shared.notDrilled}</span>{:else}<State
+                    state={server.check.state}
+                    isTask
+                  />{/if}
+                {#if server.check?.problem}<div class="dim small">
+                    <Reason {...reasonOf(server.check.problem)} />
+                  </div>{/if}
               </td>
             {/if}
             <td class="act wide">
               {#if isSource && !server.taken_over}
-                {#if mayAct('vps.edit')}<Act kind="small" label={shared.named(say.drill, name)} onclick={() => drill([server])}>{say.drill}</Act>{/if}
-                {#if mayTakeOver()}<Act kind="small" label={shared.named(say.takeOver, name)} onclick={() => ask({ form: 'takeover', servers: [server] })}>{say.takeOver}</Act>{/if}
+                {#if mayAct('vps.edit')}<Act
+                    kind="small"
+                    label={shared.named(say.drill, name)}
+                    onclick={() => drill([server])}
+                  >
+                    {say.drill}
+                  </Act>{/if}
+                {#if mayTakeOver()}<Act
+                    kind="small"
+                    label={shared.named(say.takeOver, name)}
+                    onclick={() => ask({ form: 'takeover', servers: [server] })}
+                  >
+                    {say.takeOver}
+                  </Act>{/if}
               {:else if !isSource && server.taken_over && mayAct('vps.takeover')}
-                <Act kind="small" label={shared.named(say.failBack, name)} onclick={() => ask({ form: 'failback', servers: [server] })}>{say.failBack}</Act>
+                <Act
+                  kind="small"
+                  label={shared.named(say.failBack, name)}
+                  onclick={() => ask({ form: 'failback', servers: [server] })}
+                >
+                  {say.failBack}
+                </Act>
               {/if}
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
-    <p class="dim small">{!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.drillMore}</p>
+    <p class="dim small">
+      {!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.drillMore}
+    </p>
   {/if}
 </Section>
 

@@ -29,13 +29,25 @@
   const say = words.sites;
   const shared = words.compute;
   const typed = $derived(/^\/sites\/([^/]+)$/.exec(route.path)?.[1]);
-  const polled = new Polled<Site>(() => (typed === undefined ? null : `/sites/${typed}`), { isBusy: ({ servers }) => servers.some(({ check }) => check?.state === 'running') });
+  const polled = new Polled<Site>(() => (typed === undefined ? null : `/sites/${typed}`), {
+    isBusy: ({ servers }) => servers.some(({ check }) => check?.state === 'running'),
+  });
   $effect(() => polled.follow());
 
   const site = $derived(polled.value);
-  const parts = $derived((['overview', 'replication', 'points'] as const).filter((name) => (name === 'points' ? !showsPast() : name !== 'replication' || site?.role === 'target')));
+  const parts = $derived(
+    (['overview', 'replication', 'points'] as const).filter((name) =>
+      name === 'points' ? !showsPast() : name !== 'replication' || site?.role === 'target',
+    ),
+  );
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
-  const tabs = $derived(parts.map((name) => ({ text: say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
+  const tabs = $derived(
+    parts.map((name) => ({
+      text: say.parts[name],
+      href: `${route.path}?part=${name}`,
+      current: name === part,
+    })),
+  );
   const forms = new Later(() => import('./Forms.svelte'));
   const jobs = new Later(() => import('../replication/Jobs.svelte'));
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
@@ -48,23 +60,36 @@
   $effect(() => (part === 'overview' && may('vps.read') ? void tasks.load() : undefined));
 </script>
 
-<nav class="dim small" aria-label={say.trail}>{words.nav.geo} / <a href="/sites">{words.titles.sites}</a></nav>
+<nav class="dim small" aria-label={say.trail}>
+  {words.nav.geo} / <a href="/sites">{words.titles.sites}</a>
+</nav>
 <Head title={site?.name ?? say.site} about={site === null ? '' : say.roles[site.role]}>
   {#if site !== null && mayPair()}
     {#if site.role === 'source'}<Act onclick={() => ask({ form: 'terms' })}>{shared.edit}</Act>{/if}
-    <Act onclick={() => ask({ form: 'pair' })}>{site.role === 'source' ? say.inviteAgain : say.pairAgain}</Act>
-    <Act label={shared.named(shared.remove, site.name)} onclick={() => ask({ form: 'remove' })}>{shared.remove}</Act>
+    <Act onclick={() => ask({ form: 'pair' })}>
+      {site.role === 'source' ? say.inviteAgain : say.pairAgain}
+    </Act>
+    <Act label={shared.named(shared.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
+      {shared.remove}
+    </Act>
   {/if}
-  {#if part === 'replication' && mayAct('replication.edit')}<Act kind="main" onclick={() => (addsJob = true)}>{words.jobs.add.replication}</Act>{/if}
+  {#if part === 'replication' && mayAct('replication.edit')}<Act kind="main" onclick={() => (addsJob = true)}>
+      {words.jobs.add.replication}
+    </Act>{/if}
 </Head>
 
 <Loading of={polled} />
 {#if site !== null}
   <Tabs label={site.name} {tabs} />
   {#if site.problem !== null && site.problem_since !== null}
-    <Remark tone="bad"><strong>{say.silentSince(site.name, shortTime(site.problem_since, clock.now))}</strong> <Reason {...reasonOf(site.problem)} /></Remark>
+    <Remark tone="bad">
+      <strong>{say.silentSince(site.name, shortTime(site.problem_since, clock.now))}</strong>
+      <Reason {...reasonOf(site.problem)} />
+    </Remark>
   {/if}
-  {#if site.invited_until !== null}<Remark tone="plain">{say.waitsUntil(fullTime(site.invited_until))}</Remark>{/if}
+  {#if site.invited_until !== null}<Remark tone="plain">
+      {say.waitsUntil(fullTime(site.invited_until))}
+    </Remark>{/if}
   {#if site.state === 'unpaired'}<Remark>{say.unpaired}</Remark>{/if}
 
   {#if part === 'overview'}
@@ -83,6 +108,10 @@
     {#if site.role === 'source'}<Networks {site} {ask} />{/if}
     {#if tasks.Component !== null && site.servers.length > 0}<tasks.Component per={5} />{/if}
   {:else if part === 'points'}<Points {site} {ask} />
-  {:else if jobs.Component !== null}<jobs.Component kind="replication" site={site.name} bind:adding={addsJob} />{/if}
+  {:else if jobs.Component !== null}<jobs.Component
+      kind="replication"
+      site={site.name}
+      bind:adding={addsJob}
+    />{/if}
   {#if asked !== null && forms.Component !== null}<forms.Component {site} {asked} {ask} />{/if}
 {/if}

@@ -7,7 +7,13 @@
   const { state }: Pick<Site, 'state'> = $props();
 
   /** The states of servers whose colours fit. */
-  const LIKE = { connected: 'answering', paired: 'answering', unreachable: 'failed', invited: 'starting', unpaired: 'stopped' } as const;
+  const LIKE = {
+    connected: 'answering',
+    paired: 'answering',
+    unreachable: 'failed',
+    invited: 'starting',
+    unpaired: 'stopped',
+  } as const;
 </script>
 
 <State state={LIKE[state]} text={words.sites.states[state]} />

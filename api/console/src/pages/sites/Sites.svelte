@@ -22,7 +22,9 @@
 
   const sites = $derived(all.value?.items ?? []);
   const names = $derived(sites.map(({ name }) => name));
-  const [targets = [], sources = []] = $derived(['target', 'source'].map((wanted) => sites.filter(({ role }) => role === wanted)));
+  const [targets = [], sources = []] = $derived(
+    ['target', 'source'].map((wanted) => sites.filter(({ role }) => role === wanted)),
+  );
   let form = $state<'add' | 'invite' | null>(null);
   const onclose = () => (form = null);
 </script>
@@ -37,11 +39,20 @@
 {#if reachesAll()}<Loading of={all} />{:else}<Nothing text={say.onlyAllPartitions} />{/if}
 {#if all.value !== null}
   <Section title={say.targets}>
-    {#if targets.length === 0}<Nothing text={say.noTarget} more={say.noTargetMore} />{:else}<Table role="target" sites={targets} />{/if}
+    {#if targets.length === 0}<Nothing text={say.noTarget} more={say.noTargetMore} />{:else}<Table
+        role="target"
+        sites={targets}
+      />{/if}
   </Section>
   <Section title={say.sources}>
-    {#if sources.length === 0}<Nothing text={say.noSource} more={say.noSourceMore} />{:else}<Table role="source" sites={sources} />{/if}
+    {#if sources.length === 0}<Nothing text={say.noSource} more={say.noSourceMore} />{:else}<Table
+        role="source"
+        sites={sources}
+      />{/if}
   </Section>
 {/if}
 
-{#if form === 'add'}<AddForm {names} {onclose} />{:else if form === 'invite'}<InviteForm {names} {onclose} />{/if}
+{#if form === 'add'}<AddForm {names} {onclose} />{:else if form === 'invite'}<InviteForm
+    {names}
+    {onclose}
+  />{/if}

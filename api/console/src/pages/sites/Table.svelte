@@ -14,7 +14,13 @@
 </script>
 
 <table class="rows" aria-label={isTarget ? say.targets : say.sources}>
-  <thead><tr><th>{isTarget ? say.site : say.source}</th><th>{words.compute.state}</th><th>{words.titles.servers}</th><th>{say.newest}</th><th>{last}</th></tr></thead>
+  <thead>
+    <tr>
+      <th>{isTarget ? say.site : say.source}</th><th>{words.compute.state}</th><th>
+        {words.titles.servers}
+      </th><th>{say.newest}</th><th>{last}</th>
+    </tr>
+  </thead>
   <tbody>
     {#each sites as site (site.name)}
       {@const away = takenOver(site).length}
@@ -24,11 +30,21 @@
           <div class="dim small">{site.address ?? site.host?.name}</div>
         </th>
         <td><SiteState state={site.state} /></td>
-        <td>{words.compute.servers(site.servers.length)}{#if away > 0}<div class="small warn">{say.takenOver(away)}</div>{/if}</td>
-        <td class="wide" data-label={say.newest}>{#if site.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When at={site.newest_point_at} />{/if}</td>
+        <td>
+          {words.compute.servers(site.servers.length)}{#if away > 0}<div class="small warn">
+              {say.takenOver(away)}
+            </div>{/if}
+        </td>
+        <td class="wide" data-label={say.newest}>
+          {#if site.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When
+              at={site.newest_point_at}
+            />{/if}
+        </td>
         <td class="wide figures" data-label={last}>
           {#if !isTarget}{space(site.used_bytes ?? 0, site.quota_bytes)}
-          {:else}<a href="/sites/{site.name}?part=replication">{site.jobs.join(', ') || words.jobs.add.replication}</a>{/if}
+          {:else}<a href="/sites/{site.name}?part=replication">
+              {site.jobs.join(', ') || words.jobs.add.replication}
+            </a>{/if}
         </td>
       </tr>
     {/each}

@@ -16,7 +16,12 @@
   import { report, startTasks } from './tasks';
 
   /** `point`: for one server, in place of its newest. */
-  const { site, servers, point, ask }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; ask: Ask } = $props();
+  const {
+    site,
+    servers,
+    point,
+    ask,
+  }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; ask: Ask } = $props();
 
   const say = words.sites;
   const sending = new Sending();
@@ -34,12 +39,22 @@
   }
 </script>
 
-<DialogForm {title} submit={say.takeOver} busy={sending.busy} problem={sending.message} onsubmit={send} onclose={() => ask(null)}>
+<DialogForm
+  {title}
+  submit={say.takeOver}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  onclose={() => ask(null)}
+>
   <Remark tone="bad"><strong>{say.mustBeOff(site.name)}</strong> {say.mustBeOffMore}</Remark>
   <ul>
     {#each servers as { id, name, newest_point_at: newest } (id)}
       {@const at = point?.taken_at ?? newest}
-      <li><strong><bdi>{visible(name)}</bdi></strong> {at === null ? '' : say.startsFrom(shortTime(at, clock.now))}</li>
+      <li>
+        <strong><bdi>{visible(name)}</bdi></strong>
+        {at === null ? '' : say.startsFrom(shortTime(at, clock.now))}
+      </li>
     {/each}
   </ul>
   <p class="dim">{say.loses}</p>

@@ -11,4 +11,11 @@
 </script>
 
 <Field name="quota_bytes" label={say.quota} hint={say.quotaHint} {sending} bind:value={terms.quota} />
-<Field name="keep_days" inputmode="numeric" label={say.keepDays} hint={say.keepDaysHint} {sending} bind:value={terms.days} />
+<Field
+  name="keep_days"
+  inputmode="numeric"
+  label={say.keepDays}
+  hint={say.keepDaysHint}
+  {sending}
+  bind:value={terms.days}
+/>

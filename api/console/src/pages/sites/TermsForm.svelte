@@ -18,12 +18,23 @@
   let terms = $state({ ...before });
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/sites/${site.name}`, changedTerms(terms, before)))) === null) return;
+    if (
+      (await sending.run(() => api.write('PATCH', `/sites/${site.name}`, changedTerms(terms, before)))) ===
+      null
+    )
+      return;
     done(site.name, shared.saved(site.name));
     onclose();
   }
 </script>
 
-<DialogForm title={shared.named(shared.edit, site.name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(shared.edit, site.name)}
+  submit={shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <TermsFields {sending} bind:terms />
 </DialogForm>

@@ -12,7 +12,10 @@ export type Terms = ReturnType<typeof termsOf>;
 
 /** The fields for what a source may keep here. */
 export function termsOf(site: Pick<Site, 'quota_bytes' | 'keep_days'> | null) {
-  return { quota: site?.quota_bytes ? writeSize(site.quota_bytes) : '', days: String(site?.keep_days ?? USUAL_KEEP_DAYS) };
+  return {
+    quota: site?.quota_bytes ? writeSize(site.quota_bytes) : '',
+    days: String(site?.keep_days ?? USUAL_KEEP_DAYS),
+  };
 }
 
 /** Only what differs from `before`: a quota from the command line may not be a size that the field can read. */
@@ -23,12 +26,20 @@ export function changedTerms({ quota, days }: Terms, before: Terms) {
   };
 }
 
-export const space = (used: number, quota: number | null): string => (quota === null ? words.sites.noQuota(size(used)) : words.compute.of(size(used), size(quota)));
+export const space = (used: number, quota: number | null): string =>
+  quota === null ? words.sites.noQuota(size(used)) : words.compute.of(size(used), size(quota));
 
-export const takenOver = ({ servers }: Pick<Site, 'servers'>): Site['servers'] => servers.filter((server) => server.taken_over);
-export const unmapped = ({ networks }: Pick<Site, 'networks'>): string[] => networks.filter(({ to }) => to === null).map(({ network }) => network);
+export const takenOver = ({ servers }: Pick<Site, 'servers'>): Site['servers'] =>
+  servers.filter((server) => server.taken_over);
+export const unmapped = ({ networks }: Pick<Site, 'networks'>): string[] =>
+  networks.filter(({ to }) => to === null).map(({ network }) => network);
 
 /** Whether an answer has more to say than that its tasks have started. */
-export function hasRemarks({ skipped, changes, allowed, allowlist_problem: problem }: Omit<SiteTasks, 'tasks'>): boolean {
+export function hasRemarks({
+  skipped,
+  changes,
+  allowed,
+  allowlist_problem: problem,
+}: Omit<SiteTasks, 'tasks'>): boolean {
   return skipped.length > 0 || changes.length > 0 || allowed > 0 || problem !== null;
 }

@@ -13,14 +13,23 @@ const KINDS = { drill: 'drill', takeover: 'takeover', failback: 'site_failback' 
 type Verb = keyof typeof KINDS;
 
 /** The request names the servers that the user has seen, and no server that has arrived since. */
-export function startTasks(verb: Verb, site: Site, servers: Site['servers'], more: object = {}): Promise<SiteTasks> {
-  return api.write<SiteTasks>('POST', `/sites/${site.name}/${verb}`, { vps: servers.map(({ id }) => id), ...more });
+export function startTasks(
+  verb: Verb,
+  site: Site,
+  servers: Site['servers'],
+  more: object = {},
+): Promise<SiteTasks> {
+  return api.write<SiteTasks>('POST', `/sites/${site.name}/${verb}`, {
+    vps: servers.map(({ id }) => id),
+    ...more,
+  });
 }
 
 /** Says what has started, and replaces the open form by the remarks of the answer if it has any. */
 export function report(verb: Verb, title: string, answer: SiteTasks, ask: Ask): void {
   const [first, second] = answer.tasks;
-  if (first !== undefined && second === undefined) began(visible(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
+  if (first !== undefined && second === undefined)
+    began(visible(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
   else done(title, `${title}: ${words.sites.begun(answer.tasks.length)}`);
   ask(hasRemarks(answer) ? { form: 'outcome', title, answer } : null);
 }

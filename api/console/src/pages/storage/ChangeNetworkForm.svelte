@@ -23,13 +23,21 @@
 
   async function send(): Promise<void> {
     const body = { dns: addressesIn(wish.dns), nat: wish.nat, ...changedPolicy(policyOf(had), policy) };
-    if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null) return;
+    if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
+      return;
     done(name, shared.saved(name));
     onclose();
   }
 </script>
 
-<DialogForm title={shared.named(shared.edit, name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(shared.edit, name)}
+  submit={shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <Services canHaveNat={own !== false} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   <PolicyFields {strangers} isShared={partition === 'system'} {sending} bind:policy />
 </DialogForm>

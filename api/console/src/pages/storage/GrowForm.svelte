@@ -26,14 +26,26 @@
   }
 
   async function send(): Promise<void> {
-    const grow = async () => task.finish(pool.name, 'grow_pool', await api.write<Started>('PATCH', `/storage/pools/${pool.name}`, request()));
+    const grow = async () =>
+      task.finish(
+        pool.name,
+        'grow_pool',
+        await api.write<Started>('PATCH', `/storage/pools/${pool.name}`, request()),
+      );
     if ((await sending.run(grow)) === null) return;
     done(pool.name, say.grown(pool.name));
     onclose();
   }
 </script>
 
-<DialogForm title={say.poolOn(words.compute.named(say.grow, pool.name), host.name)} submit={say.grow} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.poolOn(words.compute.named(say.grow, pool.name), host.name)}
+  submit={say.grow}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{pool.total_bytes === null ? '' : say.holds(size(pool.total_bytes))} {say.growMore}</p>
   <Field name="to" label={say.newSize} hint={say.newSizeHint} {sending} bind:value={typed} />
 </DialogForm>

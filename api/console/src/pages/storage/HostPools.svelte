@@ -41,8 +41,17 @@
 
   async function remove(pool: Pool): Promise<void> {
     const { name } = pool;
-    if (!(await questions.ask({ title: named(shared.remove, pool), text: say.removePoolMore, yes: shared.remove }))) return;
-    const started = await attempt(name, () => api.write<Started>('DELETE', `/storage/pools/${name}${api.query({ host: row.host.id })}`));
+    if (
+      !(await questions.ask({
+        title: named(shared.remove, pool),
+        text: say.removePoolMore,
+        yes: shared.remove,
+      }))
+    )
+      return;
+    const started = await attempt(name, () =>
+      api.write<Started>('DELETE', `/storage/pools/${name}${api.query({ host: row.host.id })}`),
+    );
     if (started !== null) began(name, 'remove_pool', started);
   }
 
@@ -50,18 +59,38 @@
   $effect(() => (growing !== null ? void growForm.load() : undefined));
 </script>
 
-<Section title={say.poolsOf(row.host.name)} about={[shared.servers(row.servers), ...(ready.length > 0 ? [say.has(ready.join(', '))] : [])].join(' · ')}>
+<Section
+  title={say.poolsOf(row.host.name)}
+  about={[shared.servers(row.servers), ...(ready.length > 0 ? [say.has(ready.join(', '))] : [])].join(' · ')}
+>
   {#snippet actions()}
     {#if mayAct('storage.edit')}
-      {#if reachesAll()}<Act kind="small" label="{say.adoptPool}: {row.host.name}" {refused} onclick={() => (adopting = true)}>{say.adoptPool}</Act>{/if}
-      <Act kind="small" label="{say.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>{say.addPool}</Act>
+      {#if reachesAll()}<Act
+          kind="small"
+          label="{say.adoptPool}: {row.host.name}"
+          {refused}
+          onclick={() => (adopting = true)}
+        >
+          {say.adoptPool}
+        </Act>{/if}
+      <Act kind="small" label="{say.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
+        {say.addPool}
+      </Act>
     {/if}
   {/snippet}
   {#if !row.active}<Remark tone="bad">{words.cluster.silent(row.host.name, 1)}</Remark>{/if}
   {#if row.missing !== null}<Missing lack={row.missing} about={say.cannotRun} />{/if}
   {#if row.pools.length > 0}
     <table class="rows" aria-label={say.poolsOf(row.host.name)}>
-      <thead><tr><th>{shared.pool}</th><th>{say.kind}</th><th>{say.location}</th>{#if !showsPast()}<th>{say.space}</th>{/if}{#if mayAct('storage.edit')}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.pool}</th><th>{say.kind}</th><th>{say.location}</th>{#if !showsPast()}<th>
+              {say.space}
+            </th>{/if}{#if mayAct('storage.edit')}<th>
+              <span class="unseen">{words.blocks.actions}</span>
+            </th>{/if}
+        </tr>
+      </thead>
       <tbody>
         {#each row.pools as pool (pool.name)}
           {@const { name, kind, location, total_bytes: total, free_bytes: free } = pool}
@@ -80,9 +109,23 @@
             {/if}
             {#if mayAct('storage.edit')}
               <td class="act wide">
-                {#if reachesAll()}<a class="button small" href="/storage{api.query({ host: row.host.id, pool: name })}" aria-label={named(say.contents, pool)}>{say.contents}</a>{/if}
-                {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act kind="small" label={named(say.grow, pool)} onclick={() => (growing = pool)}>{say.grow}</Act>{/if}
-                <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>{shared.remove}</Act>
+                {#if reachesAll()}<a
+                    class="button small"
+                    href="/storage{api.query({ host: row.host.id, pool: name })}"
+                    aria-label={named(say.contents, pool)}
+                  >
+                    {say.contents}
+                  </a>{/if}
+                {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act
+                    kind="small"
+                    label={named(say.grow, pool)}
+                    onclick={() => (growing = pool)}
+                  >
+                    {say.grow}
+                  </Act>{/if}
+                <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>
+                  {shared.remove}
+                </Act>
               </td>
             {/if}
           </tr>
@@ -90,19 +133,34 @@
       </tbody>
     </table>
   {/if}
-  {#each row.pools as { name, missing } (name)}{#if missing !== null}<Missing lack={missing} about={name} />{/if}{/each}
+  {#each row.pools as { name, missing } (name)}{#if missing !== null}<Missing
+        lack={missing}
+        about={name}
+      />{/if}{/each}
   {#if virtualizationWarning(row) !== ''}<Remark>{virtualizationWarning(row)}</Remark>{/if}
   {#if lacking.length > 0}
     <details>
       <summary>{say.lacks(lacking.map(({ name }) => name).join(', '))}</summary>
-      {#each lacking as { name, missing } (name)}{#if missing !== null}<Missing lack={missing} about={name} tone="plain" />{/if}{/each}
+      {#each lacking as { name, missing } (name)}{#if missing !== null}<Missing
+            lack={missing}
+            about={name}
+            tone="plain"
+          />{/if}{/each}
     </details>
   {/if}
 </Section>
 
 {#if adding && poolForm.Component !== null}<poolForm.Component {row} onclose={() => (adding = false)} />{/if}
-{#if adopting && adoptForm.Component !== null}<adoptForm.Component title="{say.adoptPool}: {row.host.name}" host={row.host} onclose={() => (adopting = false)} />{/if}
-{#if growing !== null && growForm.Component !== null}<growForm.Component pool={growing} host={row.host} onclose={() => (growing = null)} />{/if}
+{#if adopting && adoptForm.Component !== null}<adoptForm.Component
+    title="{say.adoptPool}: {row.host.name}"
+    host={row.host}
+    onclose={() => (adopting = false)}
+  />{/if}
+{#if growing !== null && growForm.Component !== null}<growForm.Component
+    pool={growing}
+    host={row.host}
+    onclose={() => (growing = null)}
+  />{/if}
 
 <style>
   .location {

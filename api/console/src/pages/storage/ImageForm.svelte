@@ -14,15 +14,31 @@
   import { given } from '../compute/fields';
   import { began, done } from '../compute/writes';
 
-  const { image, hosts, onclose }: { image: Image | null; hosts: readonly HostStorage[]; onclose: () => void } = $props();
+  const {
+    image,
+    hosts,
+    onclose,
+  }: { image: Image | null; hosts: readonly HostStorage[]; onclose: () => void } = $props();
 
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
-  const wish = $state(untrack(() => ({ name: '', source: '', host: '', pool: '', toAll: image?.offered_to_all ?? false, to: image?.offered_to ?? [] })));
-  const customers = untrack(() => [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'));
+  const wish = $state(
+    untrack(() => ({
+      name: '',
+      source: '',
+      host: '',
+      pool: '',
+      toAll: image?.offered_to_all ?? false,
+      to: image?.offered_to ?? [],
+    })),
+  );
+  const customers = untrack(() =>
+    [...new Set([...(sessions.me?.partitions ?? []), ...wish.to])].filter((name) => name !== 'system'),
+  );
   // An ISO goes into a pool of virtual machines, and any other image into one of containers.
-  const poolsOf = ({ pools }: HostStorage) => pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(wish.source.trim()));
+  const poolsOf = ({ pools }: HostStorage) =>
+    pools.filter(({ kind }) => (kind === 'qcow2') === /\.iso$/i.test(wish.source.trim()));
   const pools = $derived(hosts.filter(({ host }) => host.name === wish.host).flatMap(poolsOf));
 
   async function write(): Promise<void> {
@@ -32,7 +48,13 @@
       await api.write('PATCH', `/images/${name}`, offer);
       return done(name, shared.saved(name));
     }
-    const body = { name: wish.name.trim(), source: wish.source.trim(), host: given(wish.host), pool: pools.find(({ name }) => name === wish.pool)?.name, ...offer };
+    const body = {
+      name: wish.name.trim(),
+      source: wish.source.trim(),
+      host: given(wish.host),
+      pool: pools.find(({ name }) => name === wish.pool)?.name,
+      ...offer,
+    };
     began(body.name, 'add_image', await api.write<Started>('POST', '/images', body));
   }
 
@@ -41,10 +63,31 @@
   }
 </script>
 
-<DialogForm title={image === null ? say.addImage : say.offerOf(image.name)} submit={image === null ? shared.add : shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={image === null ? say.addImage : say.offerOf(image.name)}
+  submit={image === null ? shared.add : shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   {#if image === null}
-    <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
-    <Field name="source" autocapitalize="off" label={say.source} hint={say.sourceHint} {sending} bind:value={wish.source} />
+    <Field
+      name="name"
+      autocapitalize="off"
+      label={shared.name}
+      hint={shared.nameHint}
+      {sending}
+      bind:value={wish.name}
+    />
+    <Field
+      name="source"
+      autocapitalize="off"
+      label={say.source}
+      hint={say.sourceHint}
+      {sending}
+      bind:value={wish.source}
+    />
     {#if hosts.length > 1}
       <Select label={shared.host} hint={say.sourceHost} bind:value={wish.host}>
         <option value="">{say.thisHost}</option>
@@ -61,5 +104,10 @@
     {/if}
   {/if}
   <Check label={say.offerToAll} bind:checked={wish.toAll} />
-  {#if !wish.toAll && customers.length > 0}<Checks legend={say.offeredTo} hint={say.offerHint} names={customers} bind:chosen={wish.to} />{/if}
+  {#if !wish.toAll && customers.length > 0}<Checks
+      legend={say.offeredTo}
+      hint={say.offerHint}
+      names={customers}
+      bind:chosen={wish.to}
+    />{/if}
 </DialogForm>

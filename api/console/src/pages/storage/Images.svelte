@@ -27,7 +27,14 @@
   const mayEdit = $derived(may('storage.edit'));
 
   async function remove({ name }: Image): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeImageMore, yes: shared.remove }))) return;
+    if (
+      !(await questions.ask({
+        title: shared.named(shared.remove, name),
+        text: say.removeImageMore,
+        yes: shared.remove,
+      }))
+    )
+      return;
     await act(name, shared.removed(name), () => api.write('DELETE', `/images/${name}`));
   }
 
@@ -36,26 +43,51 @@
 </script>
 
 <Section title={say.images}>
-  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (open = 'new')}>{say.addImage}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (open = 'new')}>
+        {say.addImage}
+      </Act>{/if}{/snippet}
   <Loading of={images} />
   {#if images.value?.length === 0}
     <Nothing text={say.noImages} more={mayEdit ? say.noImagesMore : ''} />
   {:else if images.value !== null}
     {@const hasPlaces = images.value.some(({ places }) => places.length > 0)}
     <table class="rows" aria-label={say.images}>
-      <thead><tr><th>{say.image}</th><th>{say.size}</th>{#if hasPlaces}<th>{say.unpackedOn}</th>{/if}{#if mayEdit}<th>{say.offeredTo}</th><th><span class="unseen">{words.blocks.actions}</span></th>{/if}</tr></thead>
+      <thead>
+        <tr>
+          <th>{say.image}</th><th>{say.size}</th>{#if hasPlaces}<th>
+              {say.unpackedOn}
+            </th>{/if}{#if mayEdit}<th>{say.offeredTo}</th><th>
+              <span class="unseen">{words.blocks.actions}</span>
+            </th>{/if}
+        </tr>
+      </thead>
       <tbody>
         {#each images.value as image (image.id)}
           <tr>
-            <th scope="row" class="wide"><strong>{image.name}</strong><div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div></th>
+            <th scope="row" class="wide">
+              <strong>{image.name}</strong>
+              <div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div>
+            </th>
             <td class="figures nowrap" data-label={say.size}>{size(image.size_bytes)}</td>
-            {#if hasPlaces}<td data-label={say.unpackedOn}>{image.places.map(({ host, pool }) => `${host.name} (${pool})`).join(', ')}</td>{/if}
+            {#if hasPlaces}<td data-label={say.unpackedOn}>
+                {image.places.map(({ host, pool }) => `${host.name} (${pool})`).join(', ')}
+              </td>{/if}
             {#if mayEdit}
-              <td data-label={say.offeredTo}>{image.offered_to_all ? say.allPartitions : image.offered_to.join(', ') || say.onlySystem}</td>
+              <td data-label={say.offeredTo}>
+                {image.offered_to_all ? say.allPartitions : image.offered_to.join(', ') || say.onlySystem}
+              </td>
               <td class="act wide">
                 {#if mayAct('storage.edit')}
-                  <Act kind="small" label={say.offerOf(image.name)} onclick={() => (open = image)}>{say.offer}</Act>
-                  <Act kind="small" label={shared.named(shared.remove, image.name)} onclick={() => remove(image)}>{shared.remove}</Act>
+                  <Act kind="small" label={say.offerOf(image.name)} onclick={() => (open = image)}>
+                    {say.offer}
+                  </Act>
+                  <Act
+                    kind="small"
+                    label={shared.named(shared.remove, image.name)}
+                    onclick={() => remove(image)}
+                  >
+                    {shared.remove}
+                  </Act>
                 {/if}
               </td>
             {/if}
@@ -66,7 +98,11 @@
   {/if}
 </Section>
 
-{#if open !== null && form.Component !== null}<form.Component image={open === 'new' ? null : open} {hosts} onclose={() => (open = null)} />{/if}
+{#if open !== null && form.Component !== null}<form.Component
+    image={open === 'new' ? null : open}
+    {hosts}
+    onclose={() => (open = null)}
+  />{/if}
 
 <style>
   bdi {

@@ -21,24 +21,41 @@
 
 {#snippet unknown()}<span class="dim">{shared.states.unknown}</span>{/snippet}
 
-<Section title={say.memory} about={capacity.value === null ? '' : say.bookable(formatNumber(capacity.value.memory_percent))}>
+<Section
+  title={say.memory}
+  about={capacity.value === null ? '' : say.bookable(formatNumber(capacity.value.memory_percent))}
+>
   {#snippet actions()}
-    {#if mayAct('storage.edit') && capacity.value !== null}<Act kind="small" onclick={() => (editing = true)}>{say.changeOverbooking}</Act>{/if}
+    {#if mayAct('storage.edit') && capacity.value !== null}<Act kind="small" onclick={() => (editing = true)}>
+        {say.changeOverbooking}
+      </Act>{/if}
   {/snippet}
   <Loading of={capacity} />
   {#if capacity.value !== null}
     <table class="rows figures" aria-label={say.memory}>
-      <thead><tr><th>{shared.host}</th><th>{shared.memory}</th><th>{say.booked}</th><th>{say.left}</th></tr></thead>
+      <thead>
+        <tr><th>{shared.host}</th><th>{shared.memory}</th><th>{say.booked}</th><th>{say.left}</th></tr>
+      </thead>
       <tbody>
         {#each capacity.value.hosts as { host, memory_bytes: own, booked_memory_bytes: booked, bookable_memory_bytes: bookable } (host.id)}
           <tr>
             <th scope="row" class="first"><strong>{host.name}</strong></th>
-            <td>{#if own === null}{@render unknown()}{:else}{size(own)}{/if}</td>
+            <td>
+              {#if own === null}{@render unknown()}{:else}{size(own)}{/if}
+            </td>
             <td class="wide" data-label={say.booked}>
-              {#if bookable === null}{size(booked)}{:else}<Meter used={booked} most={bookable} isTight={booked >= bookable} label={say.booked} /> {shared.of(size(booked), size(bookable))}{/if}
+              {#if bookable === null}{size(booked)}{:else}<Meter
+                  used={booked}
+                  most={bookable}
+                  isTight={booked >= bookable}
+                  label={say.booked}
+                />
+                {shared.of(size(booked), size(bookable))}{/if}
             </td>
             <td class="wide" data-label={say.left}>
-              {#if bookable === null}{@render unknown()}{:else if booked > bookable}<span class="warn">{say.over(size(booked - bookable))}</span>{:else}{size(bookable - booked)}{/if}
+              {#if bookable === null}{@render unknown()}{:else if booked > bookable}<span class="warn">
+                  {say.over(size(booked - bookable))}
+                </span>{:else}{size(bookable - booked)}{/if}
             </td>
           </tr>
         {/each}
@@ -47,7 +64,10 @@
   {/if}
 </Section>
 
-{#if editing && capacity.value !== null}<OverbookingForm percent={capacity.value.memory_percent} onclose={() => (editing = false)} />{/if}
+{#if editing && capacity.value !== null}<OverbookingForm
+    percent={capacity.value.memory_percent}
+    onclose={() => (editing = false)}
+  />{/if}
 
 <style>
   .warn {

@@ -17,13 +17,28 @@
   import Services, { addressesIn } from './Services.svelte';
 
   /** `proposal`: a network that a server of another cluster had. */
-  const { proposal, onclose }: { proposal?: { name: string; range: string; gateway: string | null }; onclose: () => void } = $props();
+  const {
+    proposal,
+    onclose,
+  }: { proposal?: { name: string; range: string; gateway: string | null }; onclose: () => void } = $props();
 
   const say = words.storage;
   const shared = words.compute;
   const sending = new Sending();
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state(untrack(() => ({ name: proposal?.name ?? '', range: proposal?.range ?? '', bridge: '', vlan: '', gateway: proposal?.gateway ?? '', partition: 'system', decoys: false, dns: '', nat: false })));
+  const wish = $state(
+    untrack(() => ({
+      name: proposal?.name ?? '',
+      range: proposal?.range ?? '',
+      bridge: '',
+      vlan: '',
+      gateway: proposal?.gateway ?? '',
+      partition: 'system',
+      decoys: false,
+      dns: '',
+      nat: false,
+    })),
+  );
   let policy = $state(policyOf(null));
   /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
   const hasNoBridge = $derived(given(wish.bridge) === undefined);
@@ -38,7 +53,11 @@
       gateway: given(wish.gateway),
       dns: addressesIn(wish.dns),
       nat: hasNoBridge && wish.nat,
-      ...changedPolicy(policyOf(null), { ...policy, offered_to: wish.partition === 'system' ? policy.offered_to : [], open_to: policy.open_to.filter((name) => strangers.includes(name)) }),
+      ...changedPolicy(policyOf(null), {
+        ...policy,
+        offered_to: wish.partition === 'system' ? policy.offered_to : [],
+        open_to: policy.open_to.filter((name) => strangers.includes(name)),
+      }),
     };
   }
 
@@ -50,15 +69,38 @@
   }
 </script>
 
-<DialogForm title={say.addNetwork} submit={shared.add} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={say.addNetwork}
+  submit={shared.add}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={wish.name} />
   <Field name="range" placeholder="10.1.0.0/24" label={say.range} {sending} bind:value={wish.range} />
-  <Field name="bridge" autocapitalize="off" label={say.bridge} hint={say.bridgeHint} {sending} bind:value={wish.bridge} />
-  {#if !hasNoBridge}<Field name="vlan" inputmode="numeric" label="VLAN" hint={say.vlanHint} {sending} bind:value={wish.vlan} />{/if}
+  <Field
+    name="bridge"
+    autocapitalize="off"
+    label={say.bridge}
+    hint={say.bridgeHint}
+    {sending}
+    bind:value={wish.bridge}
+  />
+  {#if !hasNoBridge}<Field
+      name="vlan"
+      inputmode="numeric"
+      label="VLAN"
+      hint={say.vlanHint}
+      {sending}
+      bind:value={wish.vlan}
+    />{/if}
   <Field name="gateway" label={say.gateway} hint={say.gatewayHint} {sending} bind:value={wish.gateway} />
   <Services canHaveNat={hasNoBridge} {sending} bind:dns={wish.dns} bind:nat={wish.nat} />
   {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
+    <Select label={shared.partition} bind:value={wish.partition}>
+      {#each partitions as name (name)}<option>{name}</option>{/each}
+    </Select>
   {/if}
   <PolicyFields {strangers} isShared={wish.partition === 'system'} {sending} bind:policy />
   <Check label={say.decoysOn} bind:checked={wish.decoys} />

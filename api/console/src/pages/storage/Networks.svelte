@@ -23,12 +23,23 @@
   const pathOf = (name: string) => `/networks/${encodeURIComponent(name)}`;
 
   async function toggle({ name, range, decoys }: Network): Promise<void> {
-    if (!decoys && !(await questions.ask({ title: `${say.decoysOn}: ${range}`, text: say.decoysMore, yes: say.decoysOn }))) return;
+    if (
+      !decoys &&
+      !(await questions.ask({ title: `${say.decoysOn}: ${range}`, text: say.decoysMore, yes: say.decoysOn }))
+    )
+      return;
     await act(name, shared.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
   }
 
   async function remove({ name, range }: Network): Promise<void> {
-    if (!(await questions.ask({ title: shared.named(shared.remove, name), text: say.removeMore(range), yes: shared.remove }))) return;
+    if (
+      !(await questions.ask({
+        title: shared.named(shared.remove, name),
+        text: say.removeMore(range),
+        yes: shared.remove,
+      }))
+    )
+      return;
     await act(name, shared.removed(name), () => api.write('DELETE', pathOf(name)));
   }
 
@@ -39,13 +50,23 @@
 </script>
 
 <Section title={say.networks}>
-  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (adding = true)}>{say.addNetwork}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if mayAct('storage.edit')}<Act kind="small" onclick={() => (adding = true)}>
+        {say.addNetwork}
+      </Act>{/if}{/snippet}
   <Loading of={networks} />
   {#if networks.value?.length === 0}
     <Nothing text={say.noNetworks} more={say.noNetworksMore} />
   {:else if networks.value !== null}
     <table class="rows" aria-label={say.networks}>
-      <thead><tr><th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{words.titles.servers}</th><th>{say.nextFree}</th><th>{say.decoys}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+      <thead>
+        <tr>
+          <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>
+            {words.titles.servers}
+          </th><th>{say.nextFree}</th><th>{say.decoys}</th><th>
+            <span class="unseen">{words.blocks.actions}</span>
+          </th>
+        </tr>
+      </thead>
       <tbody>
         {#each networks.value as network (network.name)}
           {@const { name, decoys, servers } = network}
@@ -54,8 +75,14 @@
             <th scope="row" class="wide">
               <strong>{name}</strong>
               <div class="dim small">{network.partition}</div>
-              {#if network.open_to.length > 0}<div class="dim small">{say.isOpenTo(network.open_to.join(', '))}</div>{/if}
-              {#if network.offered_to.length > 0}<div class="dim small">{network.offered_to.includes('all') ? say.isOfferedToAll : say.isOfferedTo(network.offered_to.join(', '))}</div>{/if}
+              {#if network.open_to.length > 0}<div class="dim small">
+                  {say.isOpenTo(network.open_to.join(', '))}
+                </div>{/if}
+              {#if network.offered_to.length > 0}<div class="dim small">
+                  {network.offered_to.includes('all')
+                    ? say.isOfferedToAll
+                    : say.isOfferedTo(network.offered_to.join(', '))}
+                </div>{/if}
               {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
             </th>
             <td>
@@ -68,16 +95,29 @@
               {network.bridge}
               {#if network.vlan !== null}<div class="dim small">VLAN {network.vlan}</div>{/if}
               {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
-              {#if network.bridge_missing.length > 0}<div class="small warn">{say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}</div>{/if}
+              {#if network.bridge_missing.length > 0}<div class="small warn">
+                  {say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
+                </div>{/if}
             </td>
             <td><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
-            <td data-label={say.nextFree}><span class="mono">{network.next_free_address ?? say.full}</span></td>
+            <td data-label={say.nextFree}>
+              <span class="mono">{network.next_free_address ?? say.full}</span>
+            </td>
             <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
             <td class="act wide">
               {#if mayAct('storage.edit')}
-                <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>{shared.edit}</Act>
+                <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>
+                  {shared.edit}
+                </Act>
                 <Act kind="small" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
-                <Act kind="small" label={shared.named(shared.remove, name)} refused={servers > 0 ? say.inUse : null} onclick={() => remove(network)}>{shared.remove}</Act>
+                <Act
+                  kind="small"
+                  label={shared.named(shared.remove, name)}
+                  refused={servers > 0 ? say.inUse : null}
+                  onclick={() => remove(network)}
+                >
+                  {shared.remove}
+                </Act>
               {/if}
             </td>
           </tr>
@@ -88,7 +128,10 @@
 </Section>
 
 {#if adding && addForm.Component !== null}<addForm.Component onclose={() => (adding = false)} />{/if}
-{#if editing !== null && changeForm.Component !== null}<changeForm.Component network={editing} onclose={() => (editing = null)} />{/if}
+{#if editing !== null && changeForm.Component !== null}<changeForm.Component
+    network={editing}
+    onclose={() => (editing = null)}
+  />{/if}
 
 <style>
   .warn {

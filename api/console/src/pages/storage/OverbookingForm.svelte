@@ -16,13 +16,32 @@
   let typed = $state(untrack(() => String(percent)));
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PUT', '/capacity', { memory_percent: whole('memory_percent', typed, 10, 100_000) }))) === null) return;
+    if (
+      (await sending.run(() =>
+        api.write('PUT', '/capacity', { memory_percent: whole('memory_percent', typed, 10, 100_000) }),
+      )) === null
+    )
+      return;
     done(say.changeOverbooking, say.overbookingSaved);
     onclose();
   }
 </script>
 
-<DialogForm title={say.changeOverbooking} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="memory_percent" inputmode="numeric" label={say.percent} hint={say.percentHint} {sending} bind:value={typed} />
+<DialogForm
+  title={say.changeOverbooking}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="memory_percent"
+    inputmode="numeric"
+    label={say.percent}
+    hint={say.percentHint}
+    {sending}
+    bind:value={typed}
+  />
   <p>{say.overbookingMore}</p>
 </DialogForm>

@@ -8,15 +8,40 @@
   import Field from '../../components/Field.svelte';
   import type { Policy } from './policy';
 
-  let { policy = $bindable(), strangers, isShared, sending }: { policy: Policy; isShared: boolean; strangers: readonly string[]; sending: Sending } = $props();
+  let {
+    policy = $bindable(),
+    strangers,
+    isShared,
+    sending,
+  }: { policy: Policy; isShared: boolean; strangers: readonly string[]; sending: Sending } = $props();
 
   const say = words.storage;
 </script>
 
-<Field name="give" autocapitalize="off" label={say.give} hint={say.giveHint} {sending} bind:value={policy.give} />
-{#if strangers.length > 0}<Checks legend={say.openTo} hint={say.openToHint} names={strangers} bind:chosen={policy.open_to} />{/if}
+<Field
+  name="give"
+  autocapitalize="off"
+  label={say.give}
+  hint={say.giveHint}
+  {sending}
+  bind:value={policy.give}
+/>
+{#if strangers.length > 0}<Checks
+    legend={say.openTo}
+    hint={say.openToHint}
+    names={strangers}
+    bind:chosen={policy.open_to}
+  />{/if}
 {#if isShared}
-  <Check label={say.offerToEveryone} bind:checked={() => policy.offered_to.includes('all'), (all) => (policy.offered_to = all ? ['all'] : [])} />
-  {#if !policy.offered_to.includes('all') && ownPartitions().length > 0}<Checks legend={say.offerTo} hint={say.offerToHint} names={ownPartitions()} bind:chosen={policy.offered_to} />{/if}
+  <Check
+    label={say.offerToEveryone}
+    bind:checked={() => policy.offered_to.includes('all'), (all) => (policy.offered_to = all ? ['all'] : [])}
+  />
+  {#if !policy.offered_to.includes('all') && ownPartitions().length > 0}<Checks
+      legend={say.offerTo}
+      hint={say.offerToHint}
+      names={ownPartitions()}
+      bind:chosen={policy.offered_to}
+    />{/if}
 {/if}
 <Check label={say.reachConsole} bind:checked={policy.reaches_console} />

@@ -22,7 +22,12 @@
   $effect(() => () => task.leave());
 
   const kinds = untrack(() => usableKinds(row));
-  const wish = $state({ name: '', kind: kinds.includes('btrfs') ? 'btrfs' : (kinds[0] ?? ''), size: '8G', path: '' });
+  const wish = $state({
+    name: '',
+    kind: kinds.includes('btrfs') ? 'btrfs' : (kinds[0] ?? ''),
+    size: '8G',
+    path: '',
+  });
   const places = $derived(placesFor(wish.kind));
   let place = $derived<Place>(places[0] ?? 'loop');
   const proposed = $derived(freeName(row, wish.kind));
@@ -33,8 +38,22 @@
   }
 
   async function make(name: string): Promise<void> {
-    const site = place === 'loop' ? { loop_bytes: fileBytes() } : place === 'existing' ? { path: given(wish.path) ?? refuse('path', say.refusals.noPath) } : {};
-    await task.finish(name, 'make_pool', await api.write<Started>('POST', '/storage/pools', { host: row.host.id, name, kind: wish.kind, ...site }));
+    const site =
+      place === 'loop'
+        ? { loop_bytes: fileBytes() }
+        : place === 'existing'
+          ? { path: given(wish.path) ?? refuse('path', say.refusals.noPath) }
+          : {};
+    await task.finish(
+      name,
+      'make_pool',
+      await api.write<Started>('POST', '/storage/pools', {
+        host: row.host.id,
+        name,
+        kind: wish.kind,
+        ...site,
+      }),
+    );
   }
 
   async function send(): Promise<void> {
@@ -49,12 +68,45 @@
   }
 </script>
 
-<DialogForm title="{say.addPool}: {row.host.name}" submit={sending.busy ? say.making : shared.add} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Select label={say.kind} bind:value={wish.kind}>{#each kinds as kind (kind)}<option value={kind}>{say.kindFor(kind)}</option>{/each}</Select>
-  <Field name="name" autocapitalize="off" placeholder={proposed} label={shared.name} {sending} bind:value={wish.name} />
-  <Select label={say.location} hint={place === 'usual' && wish.kind === 'btrfs' ? say.usualOnBtrfs : ''} bind:value={place}>
+<DialogForm
+  title="{say.addPool}: {row.host.name}"
+  submit={sending.busy ? say.making : shared.add}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Select label={say.kind} bind:value={wish.kind}>
+    {#each kinds as kind (kind)}<option value={kind}>{say.kindFor(kind)}</option>{/each}
+  </Select>
+  <Field
+    name="name"
+    autocapitalize="off"
+    placeholder={proposed}
+    label={shared.name}
+    {sending}
+    bind:value={wish.name}
+  />
+  <Select
+    label={say.location}
+    hint={place === 'usual' && wish.kind === 'btrfs' ? say.usualOnBtrfs : ''}
+    bind:value={place}
+  >
     {#each places as name (name)}<option value={name}>{say.sites[name]}</option>{/each}
   </Select>
-  {#if place === 'loop'}<Field name="loop" label={say.size} hint={wish.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`} {sending} bind:value={wish.size} />{/if}
-  {#if place === 'existing'}<Field name="path" autocapitalize="off" label={wish.kind === 'zfs' ? say.zfsDataset : say.path} hint={say.pathHints[wish.kind] ?? ''} {sending} bind:value={wish.path} />{/if}
+  {#if place === 'loop'}<Field
+      name="loop"
+      label={say.size}
+      hint={wish.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
+      {sending}
+      bind:value={wish.size}
+    />{/if}
+  {#if place === 'existing'}<Field
+      name="path"
+      autocapitalize="off"
+      label={wish.kind === 'zfs' ? say.zfsDataset : say.path}
+      hint={say.pathHints[wish.kind] ?? ''}
+      {sending}
+      bind:value={wish.path}
+    />{/if}
 </DialogForm>

@@ -10,7 +10,12 @@
   import Field from '../../components/Field.svelte';
 
   /** Only a network whose bridge the hosts make can have NAT. */
-  let { dns = $bindable(), nat = $bindable(), canHaveNat, sending }: { dns: string; nat: boolean; canHaveNat: boolean; sending: Sending } = $props();
+  let {
+    dns = $bindable(),
+    nat = $bindable(),
+    canHaveNat,
+    sending,
+  }: { dns: string; nat: boolean; canHaveNat: boolean; sending: Sending } = $props();
 
   const say = words.storage;
 </script>

@@ -31,7 +31,10 @@
 {#if chosen !== undefined}
   <Loading of={storage} />
   <HostPools row={chosen} />
-  {#if pool !== undefined && !showsPast() && holdings.Component !== null}<holdings.Component host={chosen.host} {pool} />{/if}
+  {#if pool !== undefined && !showsPast() && holdings.Component !== null}<holdings.Component
+      host={chosen.host}
+      {pool}
+    />{/if}
   <p><a href="/storage">{words.storage.showAll}</a></p>
 {:else}
   <Networks />

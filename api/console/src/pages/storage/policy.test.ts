@@ -1,11 +1,21 @@
 import { expect, test } from 'vitest';
 import { changedPolicy, policyOf, strangersTo } from './policy';
 
-const had = { give: '10.1.0.20-10.1.0.99', open_to: ['acme', 'bank'], offered_to: ['all'], reaches_console: true };
+const had = {
+  give: '10.1.0.20-10.1.0.99',
+  open_to: ['acme', 'bank'],
+  offered_to: ['all'],
+  reaches_console: true,
+};
 
 test('only what the user has changed is sent', () => {
   expect(changedPolicy(had, { ...had, open_to: ['bank', 'acme'] })).toEqual({});
-  expect(changedPolicy(had, policyOf(null))).toEqual({ give: '', open_to: [], offered_to: [], reaches_console: false });
+  expect(changedPolicy(had, policyOf(null))).toEqual({
+    give: '',
+    open_to: [],
+    offered_to: [],
+    reaches_console: false,
+  });
 });
 
 test('a network is opened only to partitions that do not reach it anyway', () => {

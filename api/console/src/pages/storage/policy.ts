@@ -13,7 +13,12 @@ export interface Policy {
 
 /** The defaults for a new network. */
 export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
-  return { give: network?.give ?? '', open_to: [...(network?.open_to ?? [])], offered_to: [...(network?.offered_to ?? [])], reaches_console: network?.reaches_console ?? false };
+  return {
+    give: network?.give ?? '',
+    open_to: [...(network?.open_to ?? [])],
+    offered_to: [...(network?.offered_to ?? [])],
+    reaches_console: network?.reaches_console ?? false,
+  };
 }
 
 /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses these members. */
@@ -22,12 +27,16 @@ export function changedPolicy(had: Policy, wish: Policy): Partial<Policy> {
   return {
     ...(give !== had.give && { give }),
     ...(wish.open_to.toSorted().join() !== had.open_to.toSorted().join() && { open_to: wish.open_to }),
-    ...(wish.offered_to.toSorted().join() !== had.offered_to.toSorted().join() && { offered_to: wish.offered_to }),
+    ...(wish.offered_to.toSorted().join() !== had.offered_to.toSorted().join() && {
+      offered_to: wish.offered_to,
+    }),
     ...(wish.reaches_console !== had.reaches_console && { reaches_console: wish.reaches_console }),
   };
 }
 
 /** The partitions to which a network can be opened. All reach a network of `system`, and `system` reaches all. */
 export function strangersTo(owner: string, partitions: readonly string[]): string[] {
-  return owner === 'system' ? [] : [...new Set(partitions)].filter((name) => name !== owner && name !== 'system');
+  return owner === 'system'
+    ? []
+    : [...new Set(partitions)].filter((name) => name !== owner && name !== 'system');
 }

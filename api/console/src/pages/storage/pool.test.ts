@@ -13,6 +13,9 @@ test('the proposed name is free', () => {
 });
 
 test('a refusal names a choice of the form, and no option of the shell', () => {
-  expect(refusalOf('/srv is not on btrfs; for a pool in a file, add `--loop 8G`')).toEqual({ field: 'path', text: expect.stringContaining('Choose a new file') });
+  expect(refusalOf('/srv is not on btrfs; for a pool in a file, add `--loop 8G`')).toEqual({
+    field: 'path',
+    text: expect.stringContaining('Choose a new file'),
+  });
   expect(refusalOf(undefined)).toBeNull();
 });

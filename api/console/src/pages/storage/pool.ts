@@ -9,7 +9,8 @@ export type Place = keyof typeof words.storage.sites;
 /** The sizes that a host accepts for a file. */
 export const FILE_BYTES = [128 * 2 ** 20, 64 * 2 ** 40] as const;
 
-export const usableKinds = ({ stores }: Pick<HostStorage, 'stores'>): string[] => stores.filter(({ missing }) => missing === null).map(({ name }) => name);
+export const usableKinds = ({ stores }: Pick<HostStorage, 'stores'>): string[] =>
+  stores.filter(({ missing }) => missing === null).map(({ name }) => name);
 
 /** Null if a pool can be added to the host now. */
 export function whyNoPool(row: HostStorage): string | null {
@@ -22,7 +23,12 @@ export function whyNoPool(row: HostStorage): string | null {
  * The first place always works. Only qcow2 lives on any file system; btrfs needs the folder of the engine service to be
  * on btrfs, and ZFS cannot use that folder.
  */
-export const placesFor = (kind: string): Place[] => (kind === 'qcow2' ? ['usual', 'loop', 'existing'] : kind === 'zfs' ? ['loop', 'existing'] : ['loop', 'existing', 'usual']);
+export const placesFor = (kind: string): Place[] =>
+  kind === 'qcow2'
+    ? ['usual', 'loop', 'existing']
+    : kind === 'zfs'
+      ? ['loop', 'existing']
+      : ['loop', 'existing', 'usual'];
 
 /** The kind's name, with a number if the host has such a pool. */
 export function freeName({ pools }: Pick<HostStorage, 'pools'>, kind: string): string {
@@ -36,7 +42,11 @@ const REFUSALS = [
   ['path', 'holdsPool', /it holds a pool/],
   ['path', 'notEmpty', /is not empty/],
   ['path', 'notFolder', /is not a folder|is not a plain, absolute path/],
-  ['path', 'unsafe', /can be changed by other users|belongs to the system or to a pool|belongs to a pool already/],
+  [
+    'path',
+    'unsafe',
+    /can be changed by other users|belongs to the system or to a pool|belongs to a pool already/,
+  ],
   ['path', 'notDataset', /is no dataset of ZFS/],
   ['name', 'remains', /pools\.json lists no such pool/],
   ['name', 'nameTaken', /has a pool \S+ already|exists already/],

@@ -38,7 +38,12 @@
   async function create(): Promise<Created> {
     if (lost !== null) await api.write('DELETE', tokenPath(user.email, lost));
     lost = null;
-    const body = { ...wish, name: wish.name.trim(), networks: networks.match(/[^\s,;]+/g) ?? [], ...(days > 0 ? { seconds: days * DAY_SECONDS } : {}) };
+    const body = {
+      ...wish,
+      name: wish.name.trim(),
+      networks: networks.match(/[^\s,;]+/g) ?? [],
+      ...(days > 0 ? { seconds: days * DAY_SECONDS } : {}),
+    };
     return api.write<Created>('POST', tokensPath(user), body, { 'idempotency-key': key });
   }
 
@@ -49,7 +54,8 @@
     const { problem } = sending;
     if (problem === null || problem.status === 0 || problem.status >= 500) return;
     key = api.newIdempotencyKey();
-    lost = problem.code === 'already_created_secret_not_recoverable' ? String(problem.members['token']) : null;
+    lost =
+      problem.code === 'already_created_secret_not_recoverable' ? String(problem.members['token']) : null;
     if (lost !== null) sending.refuse('token', say.lost);
   }
 </script>
@@ -60,14 +66,26 @@
     <p class="mono dim">{EXAMPLE}</p>
   </ShownOnce>
 {:else}
-  <DialogForm title={say.create} submit={lost === null ? say.submit : say.recreate} busy={sending.busy} problem={sending.message} onsubmit={submit} {onclose}>
+  <DialogForm
+    title={say.create}
+    submit={lost === null ? say.submit : say.recreate}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={submit}
+    {onclose}
+  >
     <Field name="name" label={words.access.name} hint={say.nameHint} {sending} bind:value={wish.name} />
     <Check label={say.readOnly} bind:checked={wish.read_only} />
     <Select label={say.expires} bind:value={days}>
       <option value={0}>{words.access.never}</option>
       {#each DAYS as value (value)}<option {value}>{say.after(value)}</option>{/each}
     </Select>
-    {#if partitions.length > 1}<Checks legend={say.partitions} hint={say.partitionsHint} names={partitions} bind:chosen={wish.partitions} />{/if}
+    {#if partitions.length > 1}<Checks
+        legend={say.partitions}
+        hint={say.partitionsHint}
+        names={partitions}
+        bind:chosen={wish.partitions}
+      />{/if}
     <Field name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={networks} />
   </DialogForm>
 {/if}

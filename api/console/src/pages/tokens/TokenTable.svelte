@@ -13,14 +13,23 @@
   import When from '../../components/When.svelte';
   import { tokenPath } from './paths';
 
-  const { tokens, label, withOwner = false, onchange }: { tokens: ApiToken[]; label: string; withOwner?: boolean; onchange: () => void } = $props();
+  const {
+    tokens,
+    label,
+    withOwner = false,
+    onchange,
+  }: { tokens: ApiToken[]; label: string; withOwner?: boolean; onchange: () => void } = $props();
 
   const say = words.tokens;
   const day = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium' });
 
   async function revoke({ id, name, user }: ApiToken): Promise<void> {
-    if (!(await questions.ask({ title: say.revokeNamed(visible(name)), text: say.revokeMore, yes: say.revoke }))) return;
-    if ((await attempt(id, () => api.write('DELETE', tokenPath(user, id)))) !== null) toasts.say(id, say.revoked(visible(name)));
+    if (
+      !(await questions.ask({ title: say.revokeNamed(visible(name)), text: say.revokeMore, yes: say.revoke }))
+    )
+      return;
+    if ((await attempt(id, () => api.write('DELETE', tokenPath(user, id)))) !== null)
+      toasts.say(id, say.revoked(visible(name)));
     onchange();
   }
 </script>
@@ -31,7 +40,9 @@
       <tr>
         <th>{words.access.name}</th>
         {#if withOwner}<th>{say.owner}</th>{/if}
-        <th>{say.rights}</th><th>{say.created}</th><th title={say.lastUsedTitle}>{say.lastUsed}</th><th>{say.expires}</th>
+        <th>{say.rights}</th><th>{say.created}</th><th title={say.lastUsedTitle}>{say.lastUsed}</th><th>
+          {say.expires}
+        </th>
         <th><span class="unseen">{words.blocks.actions}</span></th>
       </tr>
     </thead>
@@ -39,21 +50,35 @@
       {#each tokens as token (token.id)}
         {@const { last_used: used, expires_at: until } = token}
         <tr>
-          <th scope="row" class="wide"><bdi>{visible(token.name)}</bdi><p class="mono dim small">plsd_{token.id}</p></th>
+          <th scope="row" class="wide">
+            <bdi>{visible(token.name)}</bdi>
+            <p class="mono dim small">plsd_{token.id}</p>
+          </th>
           {#if withOwner}<td class="wide">{visible(token.user)}</td>{/if}
           <td class="wide">
             {token.read_only ? say.readOnly : say.allRights}
-            {#if token.partitions.length > 0}<p class="dim small">{say.onlyIn(token.partitions.join(', '))}</p>{/if}
-            {#if token.networks.length > 0}<p class="dim small">{say.onlyFrom(token.networks.join(', '))}</p>{/if}
+            {#if token.partitions.length > 0}<p class="dim small">
+                {say.onlyIn(token.partitions.join(', '))}
+              </p>{/if}
+            {#if token.networks.length > 0}<p class="dim small">
+                {say.onlyFrom(token.networks.join(', '))}
+              </p>{/if}
           </td>
           <td data-label={say.created}><When at={token.created_at} /></td>
           <td data-label={say.lastUsed}>
-            {#if used === null}{words.access.never}{:else}<When at={used.at} /><p class="dim small">{used.address} {visible(used.client)}</p>{/if}
+            {#if used === null}{words.access.never}{:else}<When at={used.at} />
+              <p class="dim small">{used.address} {visible(used.client)}</p>{/if}
           </td>
           <td class="first" data-label={say.expires}>
-            {#if until === null}{words.access.never}{:else}<time datetime={until} title={fullTime(until)}>{day.format(instant(until))}</time>{/if}
+            {#if until === null}{words.access.never}{:else}<time datetime={until} title={fullTime(until)}>
+                {day.format(instant(until))}
+              </time>{/if}
           </td>
-          <td class="act"><Act kind="small" label={say.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>{say.revoke}</Act></td>
+          <td class="act">
+            <Act kind="small" label={say.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
+              {say.revoke}
+            </Act>
+          </td>
         </tr>
       {/each}
     </tbody>

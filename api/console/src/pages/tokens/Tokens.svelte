@@ -31,7 +31,12 @@
 {#if seesAll}
   <Section title={say.all}>
     <search class="filters"><Search hint={say.searchHint} /></search>
-    <TokenTable tokens={all.answer?.items ?? []} label={say.all} withOwner onchange={() => Promise.all([all.reload(), own?.reload()])} />
+    <TokenTable
+      tokens={all.answer?.items ?? []}
+      label={say.all}
+      withOwner
+      onchange={() => Promise.all([all.reload(), own?.reload()])}
+    />
     <ListEnd list={all}><span class="dim">{say.none}</span></ListEnd>
   </Section>
 {/if}

@@ -22,7 +22,9 @@
   const say = words.tokens;
   /** Hosts report the use of tokens once a minute. */
   const EVERY_MS = 30_000;
-  const list = new Resource<components['schemas']['ApiTokenList']>(() => tokensPath(user), { every: EVERY_MS });
+  const list = new Resource<components['schemas']['ApiTokenList']>(() => tokensPath(user), {
+    every: EVERY_MS,
+  });
   let creating = $state(false);
 
   $effect(() => list.follow());
@@ -38,8 +40,17 @@
   }
 
   async function revokeAll(): Promise<void> {
-    if (!(await questions.ask({ title: say.revokeAll, text: say.revokeAllMore(visible(user.email)), yes: say.revokeAll, typed: user.email }))) return;
-    if ((await attempt(user.id, () => api.write('DELETE', tokensPath(user)))) !== null) toasts.say(user.id, say.revokedAll);
+    if (
+      !(await questions.ask({
+        title: say.revokeAll,
+        text: say.revokeAllMore(visible(user.email)),
+        yes: say.revokeAll,
+        typed: user.email,
+      }))
+    )
+      return;
+    if ((await attempt(user.id, () => api.write('DELETE', tokensPath(user)))) !== null)
+      toasts.say(user.id, say.revokedAll);
     changed();
   }
 </script>
@@ -47,7 +58,13 @@
 <Section {title} about={known === null ? '' : (full ?? say.used(known.total, known.limit))}>
   {#snippet actions()}
     <Act refused={known?.total ? null : say.none} onclick={revokeAll}>{say.revokeAll}</Act>
-    <Act kind="main" refused={user.status === 'suspended' ? say.suspended : full} onclick={() => (creating = true)}><Plus size={16} strokeWidth={1.75} />{say.create}</Act>
+    <Act
+      kind="main"
+      refused={user.status === 'suspended' ? say.suspended : full}
+      onclick={() => (creating = true)}
+    >
+      <Plus size={16} strokeWidth={1.75} />{say.create}
+    </Act>
   {/snippet}
   <Loading of={list} />
   <TokenTable tokens={known?.items ?? []} label={title} onchange={changed} />

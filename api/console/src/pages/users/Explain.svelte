@@ -17,9 +17,17 @@
   const ACTIONS = Object.entries(words.access.privileges).map(([value, text]) => ({ value, text }));
 
   /** `system` comes first: most privileges work only there. */
-  const targets = $derived([...(sessions.me?.partitions ?? [])].sort((one, other) => Number(other === 'system') - Number(one === 'system')));
+  const targets = $derived(
+    [...(sessions.me?.partitions ?? [])].sort(
+      (one, other) => Number(other === 'system') - Number(one === 'system'),
+    ),
+  );
   const decision = new Resource<components['schemas']['AccessExplained']>(() => '/access/explain', {
-    params: () => ({ user: user.id, action: route.params.get('action') ?? 'sip.read', target: route.params.get('target') ?? targets[0] ?? null }),
+    params: () => ({
+      user: user.id,
+      action: route.params.get('action') ?? 'sip.read',
+      target: route.params.get('target') ?? targets[0] ?? null,
+    }),
   });
   $effect(() => (route.path.startsWith('/users/') ? decision.follow() : undefined));
 </script>
@@ -27,7 +35,12 @@
 <Section title={say.explain}>
   <div class="filters">
     <Choice name="action" label={say.action} choices={ACTIONS} />
-    <Choice name="target" label={words.access.partition} shown choices={targets.map((value) => ({ value, text: value }))} />
+    <Choice
+      name="target"
+      label={words.access.partition}
+      shown
+      choices={targets.map((value) => ({ value, text: value }))}
+    />
   </div>
   <Loading of={decision} />
   {#if decision.value !== null && decision.problem === null}
@@ -36,7 +49,10 @@
     <ol>
       {#each steps as { passed, sentence }, place (place)}
         {@const own = say.step(sentence)}
-        <li><strong class:passed>{passed ? say.yes : say.no}</strong> <span lang={own === null ? 'en' : undefined}>{visible(own ?? sentence)}</span></li>
+        <li>
+          <strong class:passed>{passed ? say.yes : say.no}</strong>
+          <span lang={own === null ? 'en' : undefined}>{visible(own ?? sentence)}</span>
+        </li>
       {/each}
     </ol>
   {/if}

@@ -9,17 +9,28 @@
   import ShownOnce from '../../components/ShownOnce.svelte';
   import type { LoginMail } from './login-mail.svelte';
 
-  const { written, mail, onclose }: { written: UserWritten | null; mail: LoginMail; onclose: () => void } = $props();
+  const { written, mail, onclose }: { written: UserWritten | null; mail: LoginMail; onclose: () => void } =
+    $props();
 
   const order = $derived(mail.order?.of === written ? mail.order : null);
 </script>
 
 {#if written?.link}
-  <ShownOnce title={words.users.link(visible(written.user.email))} secret={location.origin + written.link.path} {onclose}>
+  <ShownOnce
+    title={words.users.link(visible(written.user.email))}
+    secret={location.origin + written.link.path}
+    {onclose}
+  >
     <p>{words.users.linkMore(shortTime(written.link.expires_at, clock.now))}</p>
     {#if mail.isPossible && written.user.status === 'active'}
       <div class="mail">
-        <Act kind="small" refused={order !== null && order.state !== 'failed' ? order.text : null} onclick={() => mail.send(written)}>{words.users.mail.send}</Act>
+        <Act
+          kind="small"
+          refused={order !== null && order.state !== 'failed' ? order.text : null}
+          onclick={() => mail.send(written)}
+        >
+          {words.users.mail.send}
+        </Act>
         <p role="status" data-state={order?.state}>{order?.text}</p>
       </div>
     {/if}

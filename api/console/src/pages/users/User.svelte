@@ -48,7 +48,11 @@
   }
 
   async function setStatus(status: User['status']): Promise<void> {
-    if (status === 'suspended' && !(await questions.ask({ title: say.suspend, text: say.suspendMore(email), yes: say.suspend }))) return;
+    if (
+      status === 'suspended' &&
+      !(await questions.ask({ title: say.suspend, text: say.suspendMore(email), yes: say.suspend }))
+    )
+      return;
     if ((await attempt(path, () => api.write('PUT', path, { status }))) !== null) await saved();
   }
 
@@ -62,7 +66,15 @@
   }
 
   async function remove(): Promise<void> {
-    if (!(await questions.ask({ title: shared.removeNamed(email), text: say.removeMore, yes: shared.remove, typed: email }))) return;
+    if (
+      !(await questions.ask({
+        title: shared.removeNamed(email),
+        text: say.removeMore,
+        yes: shared.remove,
+        typed: email,
+      }))
+    )
+      return;
     if ((await attempt(path, () => api.write('DELETE', path))) === null) return;
     toasts.say(path, shared.removed(email));
     route.go('/users');
@@ -76,7 +88,9 @@
       {@const isActive = user.status === 'active'}
       {#if isActive}<Act onclick={makeLink}>{say.newLink}</Act>{/if}
       {#if user.second_factor !== 'off'}<Act onclick={resetFactor}>{say.reset}</Act>{/if}
-      <Act onclick={() => setStatus(isActive ? 'suspended' : 'active')}>{isActive ? say.suspend : say.activate}</Act>
+      <Act onclick={() => setStatus(isActive ? 'suspended' : 'active')}>
+        {isActive ? say.suspend : say.activate}
+      </Act>
       <Act onclick={remove}>{shared.remove}</Act>
     {/if}
   {/if}
@@ -102,7 +116,13 @@
     <MailChoice {user} />
     <Explain {user} />
   {/if}
-  {#if editing}<UserForm id={user.id} start={wishOf(user)} {mail} ondone={saved} onclose={() => (editing = false)} />{/if}
+  {#if editing}<UserForm
+      id={user.id}
+      start={wishOf(user)}
+      {mail}
+      ondone={saved}
+      onclose={() => (editing = false)}
+    />{/if}
 {/if}
 <PasswordLink written={linked} {mail} onclose={() => (linked = null)} />
 

@@ -52,7 +52,9 @@
   const mayHaveAll = $derived(role?.global && sessions.me?.all_partitions);
   const mayMail = $derived(id === null && mail.isPossible && wish.status === 'active');
   const mayChoose = $derived(role?.privileges.includes('sip.read') ?? false);
-  const offered = $derived((roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions));
+  const offered = $derived(
+    (roles.value?.items ?? []).filter(({ name }) => name !== 'administrator' || sessions.me?.all_partitions),
+  );
 
   function mistake(): [string, string] | null {
     if (wish.email.trim() === '') return ['email', say.emailEmpty];
@@ -69,17 +71,35 @@
     const after = { ...wish, email: wish.email.trim(), partitions: isAdministrator ? [] : wish.partitions };
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
-    const done = await sending.run(() => (id === null ? api.write<UserWritten>('POST', '/users', body) : api.write<UserWritten>('PUT', `/users/${id}`, body)));
+    const done = await sending.run(() =>
+      id === null
+        ? api.write<UserWritten>('POST', '/users', body)
+        : api.write<UserWritten>('PUT', `/users/${id}`, body),
+    );
     if (done === null) return;
-    if (mayChoose && Object.values(mails).includes(true)) await attempt('notifications', () => api.write('PUT', `/users/${done.user.id}/notifications`, mails));
+    if (mayChoose && Object.values(mails).includes(true))
+      await attempt('notifications', () => api.write('PUT', `/users/${done.user.id}/notifications`, mails));
     ondone(done, mayMail && byMail);
   }
 </script>
 
-<DialogForm title={id === null ? say.add : shared.editNamed(visible(before.email))} submit={id === null ? shared.add : shared.save} busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)} problem={roles.problem?.message ?? sending.message} onsubmit={submit} {onclose}>
+<DialogForm
+  title={id === null ? say.add : shared.editNamed(visible(before.email))}
+  submit={id === null ? shared.add : shared.save}
+  busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)}
+  problem={roles.problem?.message ?? sending.message}
+  onsubmit={submit}
+  {onclose}
+>
   {#if id === null}
     <div class="tabs">
-      {#each TABS as name (name)}<button type="button" aria-pressed={tab === name} onclick={() => (tab = name)}>{say.tabs[name]}</button>{/each}
+      {#each TABS as name (name)}<button
+          type="button"
+          aria-pressed={tab === name}
+          onclick={() => (tab = name)}
+        >
+          {say.tabs[name]}
+        </button>{/each}
     </div>
   {/if}
   {#if tab === 'notifications'}
@@ -87,10 +107,20 @@
       <Check label={shared.mails.kinds.each_attack} bind:checked={mails.each_attack} />
       <Check label={shared.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
     {/if}
-    <p class="dim">{role === undefined ? say.roleEmpty : mayChoose ? shared.mails.ofOwn : shared.mails.mayNot} {shared.mails.always}</p>
+    <p class="dim">
+      {role === undefined ? say.roleEmpty : mayChoose ? shared.mails.ofOwn : shared.mails.mayNot}
+      {shared.mails.always}
+    </p>
     {#if !mail.isPossible}<p class="dim">{shared.mails.noServer}</p>{/if}
   {:else}
-    <Field name="email" inputmode="email" autocapitalize="off" label={shared.email} {sending} bind:value={wish.email} />
+    <Field
+      name="email"
+      inputmode="email"
+      autocapitalize="off"
+      label={shared.email}
+      {sending}
+      bind:value={wish.email}
+    />
     <div class="pairs">
       <Field name="first_name" label={say.firstName} {sending} bind:value={wish.first_name} />
       <Field name="last_name" label={say.lastName} {sending} bind:value={wish.last_name} />
@@ -108,7 +138,12 @@
     {#if isAdministrator}
       <p class="dim small">{say.administratorHint}</p>
     {:else}
-      <Checks legend={words.titles.partitions} hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}" names={sessions.me?.partitions ?? []} bind:chosen={wish.partitions} />
+      <Checks
+        legend={words.titles.partitions}
+        hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}"
+        names={sessions.me?.partitions ?? []}
+        bind:chosen={wish.partitions}
+      />
     {/if}
     {#if id === null}
       <Select label={say.firstSignIn} bind:value={byLink}>

@@ -34,7 +34,10 @@
   $effect(() => mail.follow());
 
   const adding = $derived(may('user.edit') && route.at === null ? route.params.get('add') : null);
-  const choices = (all: string, names: string[] = []) => [{ value: '', text: all }, ...names.map((value) => ({ value, text: value }))];
+  const choices = (all: string, names: string[] = []) => [
+    { value: '', text: all },
+    ...names.map((value) => ({ value, text: value })),
+  ];
 
   async function added(done: UserWritten, byMail: boolean): Promise<void> {
     route.filter({ add: null });
@@ -51,13 +54,26 @@
 </script>
 
 <Head title={words.titles.users} about={list.answer === null ? '' : shared.users(list.answer.total)}>
-  {#if may('user.edit')}<Act kind="main" onclick={() => route.filter({ add: ANY })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>{/if}
+  {#if may('user.edit')}<Act kind="main" onclick={() => route.filter({ add: ANY })}>
+      <Plus size={16} strokeWidth={1.75} />{say.add}
+    </Act>{/if}
 </Head>
 
 <search class="filters">
   <Search hint={say.searchHint} />
-  <Choice name="role" label={shared.role} choices={choices(say.allRoles, roles.value?.items.map(({ name }) => name))} />
-  <Choice name="partition" label={shared.partition} choices={choices(shared.allPartitions, sessions.me?.partitions)} />
+  <Choice
+    name="role"
+    label={shared.role}
+    choices={choices(
+      say.allRoles,
+      roles.value?.items.map(({ name }) => name),
+    )}
+  />
+  <Choice
+    name="partition"
+    label={shared.partition}
+    choices={choices(shared.allPartitions, sessions.me?.partitions)}
+  />
 </search>
 
 {#if list.answer?.items.length}
@@ -71,13 +87,22 @@
     <tbody>
       {#each list.answer.items as user (user.id)}
         <tr>
-          <th scope="row" class="first"><a href="/users/{user.id}">{visible(user.email)}</a><p class="dim small"><bdi>{visible(user.name)}</bdi></p></th>
+          <th scope="row" class="first">
+            <a href="/users/{user.id}">{visible(user.email)}</a>
+            <p class="dim small"><bdi>{visible(user.name)}</bdi></p>
+          </th>
           <td data-state={stateOf(user)}>{say.states[stateOf(user)]}</td>
           <td data-label={shared.role}>{user.role}</td>
-          <td data-label={user.partitions.length > 0 ? words.titles.partitions : undefined}>{partitionsOf(user)}</td>
-          <td data-label={shared.secondFactor} data-state={user.second_factor}>{shared.factor[user.second_factor]}</td>
+          <td data-label={user.partitions.length > 0 ? words.titles.partitions : undefined}>
+            {partitionsOf(user)}
+          </td>
+          <td data-label={shared.secondFactor} data-state={user.second_factor}>
+            {shared.factor[user.second_factor]}
+          </td>
           <td data-label={words.titles.tokens} class="figures">{user.tokens}</td>
-          <td data-label={say.signedIn}>{#if user.signed_in_at === null}{shared.never}{:else}<When at={user.signed_in_at} />{/if}</td>
+          <td data-label={say.signedIn}>
+            {#if user.signed_in_at === null}{shared.never}{:else}<When at={user.signed_in_at} />{/if}
+          </td>
         </tr>
       {/each}
     </tbody>
@@ -86,7 +111,13 @@
 <ListEnd {list}><p class="dim">{say.none}</p></ListEnd>
 
 {#if adding !== null}
-  <UserForm id={null} start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })} {mail} ondone={added} onclose={() => route.filter({ add: null })} />
+  <UserForm
+    id={null}
+    start={wishOf({ role: adding === ANY ? '' : adding, partitions: route.params.getAll('partition') })}
+    {mail}
+    ondone={added}
+    onclose={() => route.filter({ add: null })}
+  />
 {/if}
 <PasswordLink written={invited} {mail} onclose={() => (invited = null)} />
 

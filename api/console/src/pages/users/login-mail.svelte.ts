@@ -18,7 +18,9 @@ export interface Order {
 export class LoginMail {
   /** The last mail that was asked for. */
   order = $state.raw<Order | null>(null);
-  #source = new Resource<Notifications | components['schemas']['MailChoiceShown']>(() => (may('sip.read') ? '/notifications' : '/me/notifications'));
+  #source = new Resource<Notifications | components['schemas']['MailChoiceShown']>(() =>
+    may('sip.read') ? '/notifications' : '/me/notifications',
+  );
 
   /** Finds out whether there is a mail server. Call it in an `$effect`. */
   follow(): (() => void) | undefined {

@@ -3,18 +3,33 @@
 import { words } from '../../words';
 import type { User } from '../../lib/dto';
 
-export type Wish = Pick<User, 'email' | 'status' | 'role' | 'partitions' | 'first_name' | 'last_name' | 'phone' | 'fax'>;
+export type Wish = Pick<
+  User,
+  'email' | 'status' | 'role' | 'partitions' | 'first_name' | 'last_name' | 'phone' | 'fax'
+>;
 
-export const stateOf = (user: User) => (user.status === 'active' && !user.has_password ? 'invited' : user.status);
+export const stateOf = (user: User) =>
+  user.status === 'active' && !user.has_password ? 'invited' : user.status;
 export const partitionsOf = (user: User) => user.partitions.join(', ') || words.access.allPartitions;
 
 /** The fields of the form. */
 export function wishOf(user: Partial<Wish>): Wish {
-  const { email = '', status = 'active', role = '', partitions = [], first_name = '', last_name = '', phone = '', fax = '' } = user;
+  const {
+    email = '',
+    status = 'active',
+    role = '',
+    partitions = [],
+    first_name = '',
+    last_name = '',
+    phone = '',
+    fax = '',
+  } = user;
   return { email, status, role, partitions, first_name, last_name, phone, fax };
 }
 
 /** Only these are sent: a new phone number must not undo a suspension that came meanwhile. */
 export function changedFields(before: Wish, after: Wish): Partial<Wish> {
-  return Object.fromEntries(Object.entries(after).filter(([field, value]) => String(value) !== String(before[field as keyof Wish])));
+  return Object.fromEntries(
+    Object.entries(after).filter(([field, value]) => String(value) !== String(before[field as keyof Wish])),
+  );
 }

@@ -21,4 +21,6 @@
   ]);
 </script>
 
-<ShownOnce title={form.accountsOf(name)} secret={lines.join('\n')} {onclose}><p>{form.accountsMore}</p></ShownOnce>
+<ShownOnce title={form.accountsOf(name)} secret={lines.join('\n')} {onclose}>
+  <p>{form.accountsMore}</p>
+</ShownOnce>

@@ -22,17 +22,48 @@
   const say = words.vps;
   const id = $props.id();
   const refused = $derived(isHeld(vps) ? say.busy : null);
-  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () => (forms.open = { form, vps });
+  const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () =>
+    (forms.open = { form, vps });
   const all = $derived<Action[]>([
-    { key: 'takeOver', text: say.takeOver, isOffered: mayAct('vps.takeover') && mainVerb(vps) === 'takeOver', run: () => (forms.open = { form: 'takeover', servers: [vps] }) },
-    { key: 'start', text: say.start, isOffered: mayAct('vps.operate') && fits('start', vps), run: () => start(vps) },
+    {
+      key: 'takeOver',
+      text: say.takeOver,
+      isOffered: mayAct('vps.takeover') && mainVerb(vps) === 'takeOver',
+      run: () => (forms.open = { form: 'takeover', servers: [vps] }),
+    },
+    {
+      key: 'start',
+      text: say.start,
+      isOffered: mayAct('vps.operate') && fits('start', vps),
+      run: () => start(vps),
+    },
     { key: 'stop', text: say.stop, isOffered: mayAct('vps.operate') && fits('stop', vps), run: ask('stop') },
-    { key: 'restart', text: say.restart, isOffered: mayAct('vps.operate') && fits('restart', vps), run: ask('restart') },
-    { key: 'eject', text: say.machine.eject, isOffered: mayAct('vps.edit') && Boolean(vps.iso), run: () => eject(vps) },
+    {
+      key: 'restart',
+      text: say.restart,
+      isOffered: mayAct('vps.operate') && fits('restart', vps),
+      run: ask('restart'),
+    },
+    {
+      key: 'eject',
+      text: say.machine.eject,
+      isOffered: mayAct('vps.edit') && Boolean(vps.iso),
+      run: () => eject(vps),
+    },
     { key: 'clone', text: say.clone, isOffered: mayAct('vps.edit'), run: ask('clone') },
-    { key: 'edit', text: inRow ? say.rename : words.compute.edit, isOffered: mayAct('vps.edit'), run: ask(inRow ? 'rename' : 'edit') },
+    {
+      key: 'edit',
+      text: inRow ? say.rename : words.compute.edit,
+      isOffered: mayAct('vps.edit'),
+      run: ask(inRow ? 'rename' : 'edit'),
+    },
     { key: 'move', text: say.move, isOffered: mayAct('vps.takeover'), run: ask('move') },
-    { key: 'export', text: words.compute.export, isOffered: mayAct('vps.enter') && vps.state !== 'unknown', run: ask('export') },
+    {
+      key: 'export',
+      text: words.compute.export,
+      isOffered: mayAct('vps.enter') && vps.state !== 'unknown',
+      run: ask('export'),
+    },
     { key: 'delete', text: say.delete, isOffered: mayAct('vps.edit'), run: () => remove(vps) },
   ]);
   const offered = $derived(all.filter(({ isOffered }) => isOffered));
@@ -48,10 +79,26 @@
   {#each offered as action (action.key)}{@render button(action)}{/each}
 {:else}
   {#if main !== undefined}{@render button(main, 'small')}
-  {:else if vps.state === 'unknown' || mainVerb(vps) === null}<a class="button small" href="/vps/{vps.id}" aria-label="{say.seeWhy}: {vps.name}">{say.seeWhy}</a>{/if}
+  {:else if vps.state === 'unknown' || mainVerb(vps) === null}<a
+      class="button small"
+      href="/vps/{vps.id}"
+      aria-label="{say.seeWhy}: {vps.name}"
+    >
+      {say.seeWhy}
+    </a>{/if}
   {#if others.length > 0}
-    <button type="button" class="button small plain more" popovertarget={id} aria-label={words.compute.menu(vps.name)} title={words.compute.menu(vps.name)}><Ellipsis size={16} strokeWidth={1.75} /></button>
-    <Menu {id} label={vps.name}>{#each others as action (action.key)}{@render button(action, 'item')}{/each}</Menu>
+    <button
+      type="button"
+      class="button small plain more"
+      popovertarget={id}
+      aria-label={words.compute.menu(vps.name)}
+      title={words.compute.menu(vps.name)}
+    >
+      <Ellipsis size={16} strokeWidth={1.75} />
+    </button>
+    <Menu {id} label={vps.name}>
+      {#each others as action (action.key)}{@render button(action, 'item')}{/each}
+    </Menu>
   {/if}
 {/if}
 

@@ -29,7 +29,15 @@
   const isNewCard = $derived(card === null && link !== null);
   const isFull = $derived(isNewCard && vps.nics.length >= MAX_CARDS);
   const hasMac = $derived(isNewCard && !isFull && old === null);
-  const hint = $derived(card !== null ? form.onCard(card.name) : isFull ? form.cardsFull(MAX_CARDS) : isNewCard ? form.onNewCard : '');
+  const hint = $derived(
+    card !== null
+      ? form.onCard(card.name)
+      : isFull
+        ? form.cardsFull(MAX_CARDS)
+        : isNewCard
+          ? form.onNewCard
+          : '',
+  );
 
   function mac(): string | null | undefined {
     if (!hasMac || given(wish.mac) === undefined) return undefined;
@@ -38,7 +46,9 @@
 
   function write(): Promise<unknown> {
     const body = { network: given(wish.network), address: given(wish.address) };
-    return old === null ? api.write('POST', `/vps/${vps.id}/addresses`, { ...body, mac: mac() }) : api.write('PUT', pathOf(vps, old.address), body);
+    return old === null
+      ? api.write('POST', `/vps/${vps.id}/addresses`, { ...body, mac: mac() })
+      : api.write('PUT', pathOf(vps, old.address), body);
   }
 
   async function send(): Promise<void> {
@@ -61,8 +71,28 @@
   onsubmit={send}
   {onclose}
 >
-  <Card partition={vps.partition} usual={networksOf(vps)} {hint} label={old === null ? shared.address : form.newAddress} {sending} bind:network={wish.network} bind:address={wish.address} bind:link />
-  {#if hasMac}<Field name="mac" class="field mono" autocapitalize="off" label={say.mac} hint={form.anyMac} {sending} bind:value={wish.mac} />{/if}
+  <Card
+    partition={vps.partition}
+    usual={networksOf(vps)}
+    {hint}
+    label={old === null ? shared.address : form.newAddress}
+    {sending}
+    bind:network={wish.network}
+    bind:address={wish.address}
+    bind:link
+  />
+  {#if hasMac}<Field
+      name="mac"
+      class="field mono"
+      autocapitalize="off"
+      label={say.mac}
+      hint={form.anyMac}
+      {sending}
+      bind:value={wish.mac}
+    />{/if}
   <p>{say.addressApplies[vps.engine]}</p>
-  {#if old !== null}<Remark>{say.phonesLose(old.address)} {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}</Remark>{/if}
+  {#if old !== null}<Remark>
+      {say.phonesLose(old.address)}
+      {removed === null ? '' : say.cardGoes(removed.name, removed.mac)}
+    </Remark>{/if}
 </DialogForm>

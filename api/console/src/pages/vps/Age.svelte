@@ -13,9 +13,13 @@
   <span class="dim nowrap">{say.notReplicated}</span>
 {:else}
   <span class="figures nowrap" class:late={recovery.late}>
-    {recovery.age_seconds === null ? say.noPointYet : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}
+    {recovery.age_seconds === null
+      ? say.noPointYet
+      : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}
   </span>
-  {#if hasGoal && recovery.goal_seconds !== null}<span class="dim small nowrap">{say.goal(duration(recovery.goal_seconds * 1000))}</span>{/if}
+  {#if hasGoal && recovery.goal_seconds !== null}<span class="dim small nowrap">
+      {say.goal(duration(recovery.goal_seconds * 1000))}
+    </span>{/if}
 {/if}
 
 <style>

@@ -29,24 +29,46 @@
   });
   $effect(() => (address === null ? undefined : attacks.follow()));
 
-  const own = $derived(Object.entries(vps.rules).map(([rule, mode]): [string, string] => [words.rules[rule as Rule], say.modes[mode]]));
+  const own = $derived(
+    Object.entries(vps.rules).map(([rule, mode]): [string, string] => [
+      words.rules[rule as Rule],
+      say.modes[mode],
+    ]),
+  );
   let editing = $state(false);
 </script>
 
 {#if address === null}
   <Nothing text={say.noCard} />
 {:else}
-  {#if addresses.length > 1}<div><Choice name="to" label={say.attacksOn} shown choices={addresses.map((value) => ({ value, text: value }))} /></div>{/if}
+  {#if addresses.length > 1}<div>
+      <Choice
+        name="to"
+        label={say.attacksOn}
+        shown
+        choices={addresses.map((value) => ({ value, text: value }))}
+      />
+    </div>{/if}
   <Loading of={attacks} />
   {#if attacks.value !== null}
     <div><LatestAttacks attacks={attacks.value.items} /></div>
-    <p><a href={may('sip.read') ? `/attacks?q=${encodeURIComponent(`to:${address}`)}` : `/protection?partition=${vps.partition}`}>{say.allAttacks(attacks.value.total)}</a></p>
+    <p>
+      <a
+        href={may('sip.read')
+          ? `/attacks?q=${encodeURIComponent(`to:${address}`)}`
+          : `/protection?partition=${vps.partition}`}
+      >
+        {say.allAttacks(attacks.value.total)}
+      </a>
+    </p>
   {/if}
 {/if}
 
 <Section title={say.ownRules}>
   {#snippet actions()}
-    {#if mayAct('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>{say.changeRules}</Act>{/if}
+    {#if mayAct('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>
+        {say.changeRules}
+      </Act>{/if}
   {/snippet}
   {#if own.length === 0 && vps.bad_registrations_per_minute === null}
     <Nothing text={say.noRules} more={say.noRulesMore} />

@@ -29,15 +29,37 @@
   const usage = new Resource<VpsWithUsage>(() => `/vps/${vps.id}`);
   $effect(() => (onlyName ? undefined : usage.follow()));
 
-  const wish = $state(untrack(() => ({ name: vps.name, memory: writeSize(vps.memory_bytes), cpus: writeCpus(vps.cpus), grace: String(vps.grace_seconds), priority: String(vps.priority), zone: vps.time_zone ?? '', exclusion: vps.exclude_from_backup, partition: vps.partition })));
+  const wish = $state(
+    untrack(() => ({
+      name: vps.name,
+      memory: writeSize(vps.memory_bytes),
+      cpus: writeCpus(vps.cpus),
+      grace: String(vps.grace_seconds),
+      priority: String(vps.priority),
+      zone: vps.time_zone ?? '',
+      exclusion: vps.exclude_from_backup,
+      partition: vps.partition,
+    })),
+  );
   const partitions = isProvider() ? (sessions.me?.partitions ?? []) : [];
 
   /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
   function changes() {
     const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', form.notCpus[vps.engine](wish.cpus));
     const before = { ...vps, cpus: vps.cpus ?? 0, time_zone: vps.time_zone ?? '' };
-    const all = { name: wish.name.trim(), memory_bytes: bytes('memory', wish.memory), cpus, grace_seconds: whole('grace', wish.grace, 0, 600), priority: whole('priority', wish.priority, 0, 1000), time_zone: wish.zone.trim(), exclude_from_backup: wish.exclusion, partition: wish.partition };
-    return Object.fromEntries(Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value));
+    const all = {
+      name: wish.name.trim(),
+      memory_bytes: bytes('memory', wish.memory),
+      cpus,
+      grace_seconds: whole('grace', wish.grace, 0, 600),
+      priority: whole('priority', wish.priority, 0, 1000),
+      time_zone: wish.zone.trim(),
+      exclude_from_backup: wish.exclusion,
+      partition: wish.partition,
+    };
+    return Object.fromEntries(
+      Object.entries(all).filter(([name, value]) => before[name as keyof typeof all] !== value),
+    );
   }
 
   async function send(): Promise<void> {
@@ -47,16 +69,67 @@
   }
 </script>
 
-<DialogForm title={shared.named(onlyName ? say.rename : shared.edit, vps.name)} submit={shared.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
+<DialogForm
+  title={shared.named(onlyName ? say.rename : shared.edit, vps.name)}
+  submit={shared.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={shared.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
   {#if !onlyName}
-    <Field name="memory" label={shared.memory} hint="{shared.sizeHint} {vps.engine === 'qemu' ? form.atNextStart : form.memoryAtOnce}" {sending} bind:value={wish.memory} />
-    <Field name="cpus" inputmode="decimal" label={say.cpus} hint="{form.cpusHint[vps.engine]} {vps.engine === 'qemu' ? form.atNextStart : form.atOnce}" {sending} bind:value={wish.cpus} />
-    <Field name="grace" inputmode="numeric" label={say.grace} hint={form.graceHint} {sending} bind:value={wish.grace} />
-    <Field name="priority" inputmode="numeric" label={say.priority} hint="{form.priorityHint} {isProvider() ? '' : form.priorityOfProvider}" {sending} bind:value={wish.priority} />
-    {#if vps.engine === 'lxc'}<ZoneField hint="{form.timeZoneHint} {form.atOnce}" {sending} bind:value={wish.zone} />{/if}
+    <Field
+      name="memory"
+      label={shared.memory}
+      hint="{shared.sizeHint} {vps.engine === 'qemu' ? form.atNextStart : form.memoryAtOnce}"
+      {sending}
+      bind:value={wish.memory}
+    />
+    <Field
+      name="cpus"
+      inputmode="decimal"
+      label={say.cpus}
+      hint="{form.cpusHint[vps.engine]} {vps.engine === 'qemu' ? form.atNextStart : form.atOnce}"
+      {sending}
+      bind:value={wish.cpus}
+    />
+    <Field
+      name="grace"
+      inputmode="numeric"
+      label={say.grace}
+      hint={form.graceHint}
+      {sending}
+      bind:value={wish.grace}
+    />
+    <Field
+      name="priority"
+      inputmode="numeric"
+      label={say.priority}
+      hint="{form.priorityHint} {isProvider() ? '' : form.priorityOfProvider}"
+      {sending}
+      bind:value={wish.priority}
+    />
+    {#if vps.engine === 'lxc'}<ZoneField
+        hint="{form.timeZoneHint} {form.atOnce}"
+        {sending}
+        bind:value={wish.zone}
+      />{/if}
     {#if partitions.length > 1}
-      <Select label={shared.partition} hint={wish.partition === vps.partition ? '' : form.newOwner} bind:value={wish.partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
+      <Select
+        label={shared.partition}
+        hint={wish.partition === vps.partition ? '' : form.newOwner}
+        bind:value={wish.partition}
+      >
+        {#each partitions as name (name)}<option>{name}</option>{/each}
+      </Select>
     {/if}
     <Exclusion bind:value={wish.exclusion} />
     <div>

@@ -29,18 +29,45 @@
   const jobs = new Resource<Page<Job>>(() => '/schedules');
   $effect(() => (mayInclude ? jobs.follow() : undefined));
 
-  const wish = $state(untrack(() => ({ name: `${vps.name.slice(0, 25)}-clone`, network: vps.network ?? '', address: '', replicate: '', start: true })));
+  const wish = $state(
+    untrack(() => ({
+      name: `${vps.name.slice(0, 25)}-clone`,
+      network: vps.network ?? '',
+      address: '',
+      replicate: '',
+      start: true,
+    })),
+  );
   let exclusion = $state<Vps['exclude_from_backup']>('never');
   let link = $state.raw<Link | null>(null);
 
   const replications = $derived((jobs.value?.items ?? []).filter(({ kind }) => kind === 'replication'));
-  const anyway = $derived(replications.filter((job) => job.selection === 'all' || job.partition === vps.partition).map(({ name }) => name));
-  const hint = $derived(anyway.length > 0 ? form.includedAnyway(anyway.join(', ')) : jobs.value !== null && replications.length === 0 ? form.noJob : '');
+  const anyway = $derived(
+    replications
+      .filter((job) => job.selection === 'all' || job.partition === vps.partition)
+      .map(({ name }) => name),
+  );
+  const hint = $derived(
+    anyway.length > 0
+      ? form.includedAnyway(anyway.join(', '))
+      : jobs.value !== null && replications.length === 0
+        ? form.noJob
+        : '',
+  );
   const first = $derived(vps.nics[0]);
-  const leavesLink = $derived(first !== undefined && first.addresses.length > 1 && link !== null && !isOnLink(first, link));
+  const leavesLink = $derived(
+    first !== undefined && first.addresses.length > 1 && link !== null && !isOnLink(first, link),
+  );
 
   async function send(): Promise<void> {
-    const body = { name: wish.name.trim(), network: given(wish.network), address: given(wish.address), replicate: given(wish.replicate), exclude_from_backup: exclusion, start: wish.start };
+    const body = {
+      name: wish.name.trim(),
+      network: given(wish.network),
+      address: given(wish.address),
+      replicate: given(wish.replicate),
+      exclude_from_backup: exclusion,
+      start: wish.start,
+    };
     const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/clone`, body));
     if (started === null) return;
     began(body.name, 'clone', started);
@@ -48,15 +75,40 @@
   }
 </script>
 
-<DialogForm title={shared.named(say.clone, vps.name)} submit={say.clone} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={shared.named(say.clone, vps.name)}
+  submit={say.clone}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{form.basedOn} <strong>{vps.name}</strong></p>
-  <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
-  <Card partition={vps.partition} usual={vps.network === null ? [] : [vps.network]} {sending} bind:network={wish.network} bind:address={wish.address} bind:link />
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={shared.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
+  <Card
+    partition={vps.partition}
+    usual={vps.network === null ? [] : [vps.network]}
+    {sending}
+    bind:network={wish.network}
+    bind:address={wish.address}
+    bind:link
+  />
   {#if addressesOf(vps).length > 1}<p>{leavesLink ? form.cloneElsewhere : form.cloneAddresses}</p>{/if}
   {#if mayInclude}
     <Select label={form.include} {hint} bind:value={wish.replicate}>
       <option value="">{anyway.length > 0 ? form.noFurtherJob : form.notIncluded}</option>
-      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_site: site } (name)}<option value={name}>{name} → {site ?? to?.name}</option>{/each}
+      {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_site: site } (name)}<option
+          value={name}
+        >
+          {name} → {site ?? to?.name}
+        </option>{/each}
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />

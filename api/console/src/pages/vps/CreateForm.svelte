@@ -44,15 +44,39 @@
   $effect(() => storage.follow());
 
   const partitions = sessions.me?.partitions ?? [];
-  const wish = $state({ name: '', source: 'lxc busybox', image: '', password: '', keys: '', env: '', zone: '', memory: '512M', cpus: '', host: '', network: '', address: '', start: true, emulate: false, disk: '20G', firmware: 'bios', userData: '' });
+  const wish = $state({
+    name: '',
+    source: 'lxc busybox',
+    image: '',
+    password: '',
+    keys: '',
+    env: '',
+    zone: '',
+    memory: '512M',
+    cpus: '',
+    host: '',
+    network: '',
+    address: '',
+    start: true,
+    emulate: false,
+    disk: '20G',
+    firmware: 'bios',
+    userData: '',
+  });
   let partition = $state(partitions.includes('system') ? 'system' : (partitions[0] ?? ''));
   const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
   let isUnfolded = $state(false);
   $effect(() => (isUnfolded ? void later.load() : undefined));
 
-  const template = $derived(templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source));
-  const offered = $derived((images.value ?? []).filter((image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition)));
+  const template = $derived(
+    templates.value?.items.find(({ engine, name }) => `${engine} ${name}` === wish.source),
+  );
+  const offered = $derived(
+    (images.value ?? []).filter(
+      (image) => partition === 'system' || image.offered_to_all || image.offered_to.includes(partition),
+    ),
+  );
   const isImage = $derived(wish.source.startsWith('image'));
   const isIso = $derived(wish.source.startsWith('iso '));
   const kind = $derived(wish.source.startsWith('qemu ') || isIso || wish.source === BY_DISK ? 'qemu' : 'lxc');
@@ -60,8 +84,20 @@
   const able = $derived(storage.value?.items.filter((row) => canRun(row, kind)) ?? null);
   const lack = $derived(kind === 'lxc' ? (templates.value?.missing ?? template?.missing) : null);
   const candidates = $derived(able?.filter(({ host }) => wish.host === '' || host.name === wish.host) ?? []);
-  const needsEmulation = $derived(kind === 'qemu' && candidates.length > 0 && candidates.every(({ virtualization }) => virtualization !== 'active'));
-  const refused = $derived(lack ? say.notReady : able?.length === 0 ? ready.noHostFor[kind] : needsEmulation && !wish.emulate ? ready.needsEmulation : null);
+  const needsEmulation = $derived(
+    kind === 'qemu' &&
+      candidates.length > 0 &&
+      candidates.every(({ virtualization }) => virtualization !== 'active'),
+  );
+  const refused = $derived(
+    lack
+      ? say.notReady
+      : able?.length === 0
+        ? ready.noHostFor[kind]
+        : needsEmulation && !wish.emulate
+          ? ready.needsEmulation
+          : null,
+  );
 
   $effect(() => {
     if (able !== null && !able.some(({ host }) => host.name === wish.host)) wish.host = '';
@@ -71,10 +107,20 @@
     const [engine, name] = wish.source.split(' ');
     return {
       name: wish.name.trim(),
-      ...(isIso ? { iso: name } : isImage ? { image: name ?? wish.image.trim() } : { template: name, engine }),
+      ...(isIso
+        ? { iso: name }
+        : isImage
+          ? { image: name ?? wish.image.trim() }
+          : { template: name, engine }),
       root_password: wish.password || undefined,
       ssh_keys: linesOf(wish.keys),
-      ...(kind === 'lxc' ? { env: linesOf(wish.env), time_zone: given(wish.zone) } : { engine: kind, firmware: wish.firmware, user_data: given(wish.userData) && `${wish.userData.trim()}\n` }),
+      ...(kind === 'lxc'
+        ? { env: linesOf(wish.env), time_zone: given(wish.zone) }
+        : {
+            engine: kind,
+            firmware: wish.firmware,
+            user_data: given(wish.userData) && `${wish.userData.trim()}\n`,
+          }),
       memory_bytes: bytes('memory', wish.memory),
       // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', form.notCpus[kind](wish.cpus))) || undefined,
@@ -95,43 +141,119 @@
     if (created === null) return;
     began(name, 'create', created);
     onclose();
-    if (created.accounts.length > 0) forms.accounts = [...forms.accounts, { name, vps: created.vps, accounts: created.accounts, echo: created.echo_number }];
+    if (created.accounts.length > 0)
+      forms.accounts = [
+        ...forms.accounts,
+        { name, vps: created.vps, accounts: created.accounts, echo: created.echo_number },
+      ];
   }
 </script>
 
-<DialogForm title={say.add} submit={form.create} {refused} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="name" autocapitalize="off" label={shared.name} hint={shared.nameHint} {sending} bind:value={wish.name} />
+<DialogForm
+  title={say.add}
+  submit={form.create}
+  {refused}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="name"
+    autocapitalize="off"
+    label={shared.name}
+    hint={shared.nameHint}
+    {sending}
+    bind:value={wish.name}
+  />
   <Select label={shared.template} hint={aboutTemplate(template)} bind:value={wish.source}>
     {#each templates.value?.items ?? [] as { name, engine, missing } (`${engine} ${name}`)}
-      <option value="{engine} {name}">{missing === null ? `${name} (${shared.engines[engine]})` : ready.notReady(name)}</option>
+      <option value="{engine} {name}">
+        {missing === null ? `${name} (${shared.engines[engine]})` : ready.notReady(name)}
+      </option>
     {/each}
-    {#if offered.length > 0}<optgroup label={form.images}>{#each offered as { id, name, iso } (id)}<option value="{iso ? 'iso' : 'image'} {name}">{name}{iso ? ' (ISO)' : ''}</option>{/each}</optgroup>{/if}
-    {#if may('storage.edit')}<option value={BY_PATH}>{form.ownImage}</option><option value={BY_DISK}>{machine.ownDisk}</option>{/if}
+    {#if offered.length > 0}<optgroup label={form.images}>
+        {#each offered as { id, name, iso } (id)}<option value="{iso ? 'iso' : 'image'} {name}">
+            {name}{iso ? ' (ISO)' : ''}
+          </option>{/each}
+      </optgroup>{/if}
+    {#if may('storage.edit')}<option value={BY_PATH}>{form.ownImage}</option><option value={BY_DISK}>
+        {machine.ownDisk}
+      </option>{/if}
   </Select>
   {#if lack}<Missing {lack} about={say.notReady} />
-  {:else if refused !== null}<Remark>{refused} {#if able?.length === 0}<a href="/storage">{say.seeStorage}</a>{/if}</Remark>{/if}
-  {#if wish.source === BY_PATH}<Field name="image" label={form.image} hint={form.imageHint} {sending} bind:value={wish.image} />{/if}
+  {:else if refused !== null}<Remark>
+      {refused}
+      {#if able?.length === 0}<a href="/storage">{say.seeStorage}</a>{/if}
+    </Remark>{/if}
+  {#if wish.source === BY_PATH}<Field
+      name="image"
+      label={form.image}
+      hint={form.imageHint}
+      {sending}
+      bind:value={wish.image}
+    />{/if}
   {#if kind === 'qemu'}
-    {#if wish.source === BY_DISK}<Field name="image" label={machine.disk} hint={machine.diskHint} {sending} bind:value={wish.image} />{/if}
-    {#if isIso}<Field name="disk_bytes" label={machine.emptyDisk} hint={machine.emptyDiskHint} {sending} bind:value={wish.disk} />{/if}
-    <Select label={machine.firmware} bind:value={wish.firmware}><option value="bios">BIOS</option><option value="uefi">UEFI</option></Select>
+    {#if wish.source === BY_DISK}<Field
+        name="image"
+        label={machine.disk}
+        hint={machine.diskHint}
+        {sending}
+        bind:value={wish.image}
+      />{/if}
+    {#if isIso}<Field
+        name="disk_bytes"
+        label={machine.emptyDisk}
+        hint={machine.emptyDiskHint}
+        {sending}
+        bind:value={wish.disk}
+      />{/if}
+    <Select label={machine.firmware} bind:value={wish.firmware}>
+      <option value="bios">BIOS</option><option value="uefi">UEFI</option>
+    </Select>
     <Check label={form.emulate} bind:checked={wish.emulate} />
   {/if}
   {#if !isIso}
-    <Field name="root_password" type="password" autocomplete="new-password" label={say.password} hint={kind === 'qemu' ? machine.needsCloudInit : isImage ? form.passwordNeeded : form.passwordHint} {sending} bind:value={wish.password} />
+    <Field
+      name="root_password"
+      type="password"
+      autocomplete="new-password"
+      label={say.password}
+      hint={kind === 'qemu' ? machine.needsCloudInit : isImage ? form.passwordNeeded : form.passwordHint}
+      {sending}
+      bind:value={wish.password}
+    />
     <Lines name="ssh_keys" label={form.sshKeys} hint={form.sshKeysHint} {sending} bind:value={wish.keys} />
-    {#if kind === 'qemu'}<Lines name="user_data" label={machine.userData} hint={machine.userDataHint} rows={4} {sending} bind:value={wish.userData} />{/if}
+    {#if kind === 'qemu'}<Lines
+        name="user_data"
+        label={machine.userData}
+        hint={machine.userDataHint}
+        rows={4}
+        {sending}
+        bind:value={wish.userData}
+      />{/if}
   {/if}
   <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={wish.memory} />
-  <Field name="cpus" inputmode="decimal" label={say.cpus} hint={form.cpusHint[kind]} {sending} bind:value={wish.cpus} />
+  <Field
+    name="cpus"
+    inputmode="decimal"
+    label={say.cpus}
+    hint={form.cpusHint[kind]}
+    {sending}
+    bind:value={wish.cpus}
+  />
   {#if partitions.length > 1}
-    <Select label={shared.partition} bind:value={partition}>{#each partitions as name (name)}<option>{name}</option>{/each}</Select>
+    <Select label={shared.partition} bind:value={partition}>
+      {#each partitions as name (name)}<option>{name}</option>{/each}
+    </Select>
   {/if}
   {#if may('host.read')}
     <Select label={shared.host} bind:value={wish.host}>
       <option value="">{form.anyHost}</option>
       {#each storage.value?.items ?? [] as row (row.host.id)}
-        <option value={row.host.name} disabled={!canRun(row, kind)}>{canRun(row, kind) ? row.host.name : ready.hostNotReady(row.host.name)}</option>
+        <option value={row.host.name} disabled={!canRun(row, kind)}>
+          {canRun(row, kind) ? row.host.name : ready.hostNotReady(row.host.name)}
+        </option>
       {/each}
     </Select>
   {/if}
@@ -142,7 +264,13 @@
   {/if}
   <details bind:open={isUnfolded}>
     <summary>{say.parts.limits}</summary>
-    {#if later.Component !== null}<later.Component engine={kind} memory={wish.memory} {sending} onrefused={() => (isUnfolded = true)} bind:this={limits} />{/if}
+    {#if later.Component !== null}<later.Component
+        engine={kind}
+        memory={wish.memory}
+        {sending}
+        onrefused={() => (isUnfolded = true)}
+        bind:this={limits}
+      />{/if}
   </details>
   <Check label={form.startNow} bind:checked={wish.start} />
 </DialogForm>

@@ -8,5 +8,7 @@
 </script>
 
 <Select label={words.vps.exclude} bind:value>
-  {#each Object.entries(words.vps.exclusions) as [name, text] (name)}<option value={name}>{text}</option>{/each}
+  {#each Object.entries(words.vps.exclusions) as [name, text] (name)}<option value={name}>
+      {text}
+    </option>{/each}
 </Select>

@@ -16,21 +16,50 @@
   const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
   const exporting = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
   const password = laterWithTexts(() => import('../guest/PasswordForm.svelte'));
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { create, move, failback: move, takeover, password, import: importing, export: exporting };
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = {
+    create,
+    move,
+    failback: move,
+    takeover,
+    password,
+    import: importing,
+    export: exporting,
+  };
   $effect(() => void fetchedLater[forms.open?.form ?? '']?.load());
 </script>
 
 {#each forms.open === null ? [] : [forms.open] as asked (asked)}
   {#if asked.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
-  {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component servers={asked.servers} point={asked.point} {onclose} />{/if}
+  {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component
+        servers={asked.servers}
+        point={asked.point}
+        {onclose}
+      />{/if}
   {:else if asked.form === 'import'}{#if importing.Component !== null}<importing.Component {onclose} />{/if}
-  {:else if asked.form === 'export'}{#if exporting.Component !== null}<exporting.Component vps={asked.vps} {onclose} />{/if}
-  {:else if asked.form === 'password'}{#if password.Component !== null}<password.Component vps={asked.vps} {onclose} />{/if}
+  {:else if asked.form === 'export'}{#if exporting.Component !== null}<exporting.Component
+        vps={asked.vps}
+        {onclose}
+      />{/if}
+  {:else if asked.form === 'password'}{#if password.Component !== null}<password.Component
+        vps={asked.vps}
+        {onclose}
+      />{/if}
   {:else if asked.form === 'clone'}<CloneForm vps={asked.vps} {onclose} />
-  {:else if asked.form === 'move' || asked.form === 'failback'}{#if move.Component !== null}<move.Component vps={asked.vps} verb={asked.form} {onclose} />{/if}
-  {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm vps={asked.vps} verb={asked.form} {onclose} />
+  {:else if asked.form === 'move' || asked.form === 'failback'}{#if move.Component !== null}<move.Component
+        vps={asked.vps}
+        verb={asked.form}
+        {onclose}
+      />{/if}
+  {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm
+      vps={asked.vps}
+      verb={asked.form}
+      {onclose}
+    />
   {:else if asked.form === 'mac'}<MacForm vps={asked.vps} {onclose} />
   {:else if asked.form === 'address'}<AddressForm vps={asked.vps} old={asked.old} {onclose} />
   {:else}<ChangeForm vps={asked.vps} onlyName={asked.form === 'rename'} {onclose} />{/if}
 {/each}
-{#each forms.accounts.slice(0, 1) as first (first)}<Accounts {...first} onclose={() => (forms.accounts = forms.accounts.slice(1))} />{/each}
+{#each forms.accounts.slice(0, 1) as first (first)}<Accounts
+    {...first}
+    onclose={() => (forms.accounts = forms.accounts.slice(1))}
+  />{/each}

@@ -36,7 +36,10 @@
   async function send(): Promise<void> {
     const flaw = flawOf(typed);
     if (flaw !== null) return sending.refuse('mac', form.flaws[flaw](typed));
-    if ((await sending.run(() => api.write('PUT', `/vps/${vps.id}/mac`, { mac: readMac(typed), live }))) === null) {
+    if (
+      (await sending.run(() => api.write('PUT', `/vps/${vps.id}/mac`, { mac: readMac(typed), live }))) ===
+      null
+    ) {
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
@@ -45,8 +48,23 @@
   }
 </script>
 
-<DialogForm title={form.macOf(vps.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="mac" class="field mono" autocapitalize="off" label={say.mac} hint={say.macKept} {sending} bind:value={() => typed, (text) => ((typed = text), check())} />
+<DialogForm
+  title={form.macOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="mac"
+    class="field mono"
+    autocapitalize="off"
+    label={say.mac}
+    hint={say.macKept}
+    {sending}
+    bind:value={() => typed, (text) => ((typed = text), check())}
+  />
   <p><button type="button" class="button small" onclick={generate}>{form.generate}</button></p>
   {#if canBeLive}<Check label={form.live} bind:checked={live} />{:else}<p>{form.atNextStart}</p>{/if}
   <Remark>{form.licence}</Remark>

@@ -25,12 +25,19 @@
   const say = words.vps;
   const form = words.serverForms;
   const sending = new Sending();
-  const storage = new Polled<Page<HostStorage>>(() => (may('host.read') && verb === 'move' ? '/storage' : null));
+  const storage = new Polled<Page<HostStorage>>(() =>
+    may('host.read') && verb === 'move' ? '/storage' : null,
+  );
   $effect(() => storage.follow());
 
   const source = $derived(storage.value?.items.find(({ host }) => host.id === vps.host.id));
-  const isDraining = ({ host }: HostStorage) => hosts.cluster?.hosts.some(({ id, draining }) => id === host.id && draining);
-  const others = $derived((storage.value?.items ?? []).filter((row) => row !== source && !isDraining(row) && canReceive(row, vps, source)).map(({ host }) => host.name));
+  const isDraining = ({ host }: HostStorage) =>
+    hosts.cluster?.hosts.some(({ id, draining }) => id === host.id && draining);
+  const others = $derived(
+    (storage.value?.items ?? [])
+      .filter((row) => row !== source && !isDraining(row) && canReceive(row, vps, source))
+      .map(({ host }) => host.name),
+  );
   const refused = $derived(storage.value !== null && others.length === 0 ? words.guest.nowhereToMove : null);
   const isBack = $derived(verb === 'failback');
   let to = $state('');
@@ -44,17 +51,32 @@
   });
 
   async function send(): Promise<void> {
-    const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/${verb}`, { ...(!isBack && { to: to.trim() }), ...(isLive ? { live: true } : whenIdle(deadline)) }));
+    const started = await sending.run(() =>
+      api.write<Started>('POST', `/vps/${vps.id}/${verb}`, {
+        ...(!isBack && { to: to.trim() }),
+        ...(isLive ? { live: true } : whenIdle(deadline)),
+      }),
+    );
     if (started === null) return;
     began(vps.name, 'move', started);
     onclose();
   }
 </script>
 
-<DialogForm title={isBack ? say.failBackTo(vps.former_host?.name ?? '') : words.compute.named(say.move, vps.name)} submit={isBack ? form.failBack : say.move} {refused} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={isBack ? say.failBackTo(vps.former_host?.name ?? '') : words.compute.named(say.move, vps.name)}
+  submit={isBack ? form.failBack : say.move}
+  {refused}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{isLive ? words.guest.liveMore : form.moveMore}</p>
   {#if !isBack && others.length > 0}
-    <Select label={words.compute.toHost} bind:value={to}>{#each others as name (name)}<option>{name}</option>{/each}</Select>
+    <Select label={words.compute.toHost} bind:value={to}>
+      {#each others as name (name)}<option>{name}</option>{/each}
+    </Select>
   {:else if refused !== null}
     <Remark>{refused}</Remark>
   {:else if !isBack && may('host.read')}

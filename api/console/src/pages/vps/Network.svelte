@@ -27,16 +27,34 @@
 
 {#snippet addresses(card: Nic)}
   <table class="rows" aria-label={say.addressesOn(card.name)}>
-    <thead><tr><th>{shared.address}</th><th>{shared.network}</th><th><span class="unseen">{words.blocks.actions}</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>{shared.address}</th><th>{shared.network}</th><th>
+          <span class="unseen">{words.blocks.actions}</span>
+        </th>
+      </tr>
+    </thead>
     <tbody>
       {#each card.addresses as own (own.address)}
         <tr>
-          <th scope="row" class="wide"><span class="mono">{own.address}</span> {#if count > 1 && own.address === vps.address}<span class="dim small">{say.primary}</span>{/if}</th>
+          <th scope="row" class="wide">
+            <span class="mono">{own.address}</span>
+            {#if count > 1 && own.address === vps.address}<span class="dim small">{say.primary}</span>{/if}
+          </th>
           <td class="network" data-label={shared.network}>{own.network}</td>
           <td class="act">
             {#if mayAct('vps.edit')}
-              <Act kind="small" label={say.changeAddress(own.address)} {refused} onclick={ask(own)}>{say.change}</Act>
-              <Act kind="small" label={say.removeAddress(own.address)} {refused} onclick={() => removeAddress(vps, own.address)}>{shared.remove}</Act>
+              <Act kind="small" label={say.changeAddress(own.address)} {refused} onclick={ask(own)}>
+                {say.change}
+              </Act>
+              <Act
+                kind="small"
+                label={say.removeAddress(own.address)}
+                {refused}
+                onclick={() => removeAddress(vps, own.address)}
+              >
+                {shared.remove}
+              </Act>
             {/if}
           </td>
         </tr>
@@ -51,16 +69,36 @@
     {@const running = place === 0 ? vps.running_mac : null}
     <Section title={say.card(card.name)}>
       {#snippet actions()}
-        {#if place === 0 && mayAct('vps.edit') && networks.owns(vps.network)}<Act kind="small" onclick={() => (forms.open = { form: 'mac', vps })}>{say.changeMac}</Act>{/if}
+        {#if place === 0 && mayAct('vps.edit') && networks.owns(vps.network)}<Act
+            kind="small"
+            onclick={() => (forms.open = { form: 'mac', vps })}
+          >
+            {say.changeMac}
+          </Act>{/if}
       {/snippet}
-      <div class="facts"><Facts facts={[[say.mac, card.mac], [say.runningMac, running], [say.bridge, card.bridge]]} /></div>
+      <div class="facts">
+        <Facts
+          facts={[
+            [say.mac, card.mac],
+            [say.runningMac, running],
+            [say.bridge, card.bridge],
+          ]}
+        />
+      </div>
       {#if running !== null && running !== card.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
       {@render addresses(card)}
     </Section>
   {:else}
     <Nothing text={say.noCard} />
   {/each}
-  {#if mayAct('vps.edit')}<p><Act refused={refused ?? (count >= MAX_ADDRESSES ? say.addressesFull(MAX_ADDRESSES) : null)} onclick={ask(null)}>{say.addAddress}</Act></p>{/if}
+  {#if mayAct('vps.edit')}<p>
+      <Act
+        refused={refused ?? (count >= MAX_ADDRESSES ? say.addressesFull(MAX_ADDRESSES) : null)}
+        onclick={ask(null)}
+      >
+        {say.addAddress}
+      </Act>
+    </p>{/if}
   {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
 </div>
 

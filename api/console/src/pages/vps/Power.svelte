@@ -16,6 +16,10 @@
 </script>
 
 <!-- No space follows the state: it may end a sentence. -->
-<State {...lampOf(vps, alerts)} />{#if !showsPast() && vps.state === 'stopping' && deadline !== undefined && deadline > clock.now}
-  <div class="dim small figures nowrap" role="timer">{words.vps.forcedIn(duration(deadline - clock.now))}</div>
+<State
+  {...lampOf(vps, alerts)}
+/>{#if !showsPast() && vps.state === 'stopping' && deadline !== undefined && deadline > clock.now}
+  <div class="dim small figures nowrap" role="timer">
+    {words.vps.forcedIn(duration(deadline - clock.now))}
+  </div>
 {/if}

@@ -22,13 +22,17 @@
   const { vps }: { vps: Vps } = $props();
 
   const say = words.vps;
-  const all = new Polled<Page<Point>>(() => `/vps/${vps.id}/points${api.query({ per: 200 })}`, { isBusy: () => vps.task !== null });
+  const all = new Polled<Page<Point>>(() => `/vps/${vps.id}/points${api.query({ per: 200 })}`, {
+    isBusy: () => vps.task !== null,
+  });
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   $effect(() => all.follow());
   $effect(() => datasets.follow());
 
   // Bases only serve the next incremental copy.
-  const points = $derived((all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'));
+  const points = $derived(
+    (all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'),
+  );
   const isElsewhere = (point: Point) => point.kind === 'replica' && point.host.id !== vps.host.id;
   const newest = $derived(points.find(isElsewhere));
   const sites = $derived(vps.recovery?.copied_to_sites ?? []);
@@ -48,21 +52,34 @@
 <Section title={say.points}>
   {#snippet actions()}
     {#if mayAct('vps.takeover')}
-      {#if newest !== undefined}<Act kind="small" onclick={() => drill(vps, newest.host.id)}>{say.drillOn(newest.host.name)}</Act>{/if}
-      {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', vps })}>{say.failBackTo(former)}</Act>{/if}
+      {#if newest !== undefined}<Act kind="small" onclick={() => drill(vps, newest.host.id)}>
+          {say.drillOn(newest.host.name)}
+        </Act>{/if}
+      {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', vps })}>
+          {say.failBackTo(former)}
+        </Act>{/if}
     {/if}
   {/snippet}
   <Loading of={all} />
   {#if points.length > 0 || sites.length > 0}<p><Age recovery={vps.recovery} /></p>{/if}
   {#each sites as site (site)}
-    <p>{say.pointsAt(site)} {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{say.toSite(site)}</a>{/if}</p>
+    <p>
+      {say.pointsAt(site)}
+      {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{say.toSite(site)}</a>{/if}
+    </p>
   {/each}
   {#if points.length > 0}
     <p class="dim small about">{say.drillMore}</p>
     <Points {points} label={say.points}>
       {#snippet more(point)}
         {#if mayAct('vps.takeover') && isElsewhere(point)}
-          <Act kind="small" label={words.compute.named(say.takeOver, fullTime(point.taken_at))} onclick={() => (forms.open = { form: 'takeover', servers: [vps], point })}>{say.takeOver}</Act>
+          <Act
+            kind="small"
+            label={words.compute.named(say.takeOver, fullTime(point.taken_at))}
+            onclick={() => (forms.open = { form: 'takeover', servers: [vps], point })}
+          >
+            {say.takeOver}
+          </Act>
         {/if}
       {/snippet}
     </Points>

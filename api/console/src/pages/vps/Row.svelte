@@ -24,7 +24,9 @@
 
 {#snippet count(label: string, value: number | null)}
   <td class="number" data-label={label}>
-    {#if value !== null}{formatNumber(value)}{:else}<span class="dim small">{vps.state === 'stopped' ? '–' : words.compute.states.unknown.toLowerCase()}</span>{/if}
+    {#if value !== null}{formatNumber(value)}{:else}<span class="dim small">
+        {vps.state === 'stopped' ? '–' : words.compute.states.unknown.toLowerCase()}
+      </span>{/if}
   </td>
 {/snippet}
 
@@ -44,14 +46,20 @@
   <td>
     <Power {vps} {alerts} />
     {#if failoverMark(vps) !== ''}<a class="small line mark" href={page}>{failoverMark(vps)}</a>{/if}
-    {#each marksOf(vps, alerts) as mark (mark)}<a class="small line mark" href={page}>{say.marks[mark]}</a>{/each}
-    {#if filterMark(vps) !== ''}<a class="small line mark" href="{page}?part=limits">{filterMark(vps)}</a>{/if}
+    {#each marksOf(vps, alerts) as mark (mark)}<a class="small line mark" href={page}>
+        {say.marks[mark]}
+      </a>{/each}
+    {#if filterMark(vps) !== ''}<a class="small line mark" href="{page}?part=limits">
+        {filterMark(vps)}
+      </a>{/if}
   </td>
   {#if !showsPast()}
     {@render count(say.phones, vps.service.phones)}
     {@render count(say.calls, vps.service.calls)}
   {/if}
-  <td class="customer" data-label={say.customer}><span class="short" title={vps.partition}>{vps.partition}</span></td>
+  <td class="customer" data-label={say.customer}>
+    <span class="short" title={vps.partition}>{vps.partition}</span>
+  </td>
   <td data-label={words.compute.host}><span class="short" title={vps.host.name}>{vps.host.name}</span></td>
   <td data-label={say.point}><Age recovery={vps.recovery} hasGoal={false} /></td>
   <td class="act wide"><div class="buttons"><Actions {vps} inRow /></div></td>

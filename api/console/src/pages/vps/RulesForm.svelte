@@ -14,7 +14,9 @@
 
   const say = words.vps;
   const sending = new Sending();
-  const modes = $state<Record<string, string>>(untrack(() => Object.fromEntries(Object.keys(words.rules).map((rule) => [rule, vps.rules[rule] ?? '']))));
+  const modes = $state<Record<string, string>>(
+    untrack(() => Object.fromEntries(Object.keys(words.rules).map((rule) => [rule, vps.rules[rule] ?? '']))),
+  );
   let limit = $state(untrack(() => String(vps.bad_registrations_per_minute ?? '')));
 
   const protection = () => ({
@@ -23,14 +25,31 @@
   });
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, { protection: protection() }))) === null) return;
+    if (
+      (await sending.run(() => api.write('PATCH', `/vps/${vps.id}`, { protection: protection() }))) === null
+    )
+      return;
     done(vps.name, words.compute.saved(vps.name));
     onclose();
   }
 </script>
 
-<DialogForm title={say.rulesOf(vps.name)} submit={words.compute.save} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
-  <Field name="limit" inputmode="numeric" label={say.badRegistrations} placeholder={say.asCluster} {sending} bind:value={limit} />
+<DialogForm
+  title={say.rulesOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Field
+    name="limit"
+    inputmode="numeric"
+    label={say.badRegistrations}
+    placeholder={say.asCluster}
+    {sending}
+    bind:value={limit}
+  />
   <div class="rules">
     {#each Object.entries(words.rules) as [rule, text] (rule)}
       <span>{text}</span>

@@ -25,7 +25,9 @@
 
   const say = words.vps;
   const typed = $derived(/^\/vps\/([^/]+)$/.exec(route.path)?.[1]);
-  const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), { isBusy: isAtWork });
+  const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), {
+    isBusy: isAtWork,
+  });
   $effect(() => server.follow());
 
   const vps = $derived(server.value);
@@ -33,10 +35,23 @@
   const shown = $derived(vps ?? (server.problem === null ? known(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(mayAct('vps.enter'));
-  const parts = $derived(partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read'), isMachine: shown?.engine === 'qemu' }).filter((name) => name !== 'storage' || !showsPast()));
+  const parts = $derived(
+    partsOf({ mayEnter, seesAttacks: mayInOwn('sip.read'), isMachine: shown?.engine === 'qemu' }).filter(
+      (name) => name !== 'storage' || !showsPast(),
+    ),
+  );
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
-  const tabs = $derived(parts.map((name) => ({ text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name], href: `${route.path}?part=${name}`, current: name === part })));
-  const overview = new Later(async () => (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0]);
+  const tabs = $derived(
+    parts.map((name) => ({
+      text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name],
+      href: `${route.path}?part=${name}`,
+      current: name === part,
+    })),
+  );
+  const overview = new Later(
+    async () =>
+      (await Promise.all([import('../service/Overview.svelte'), loadWords(['alerts', 'service'])]))[0],
+  );
   const screen = laterWithTexts(() => import('../guest/Screen.svelte'));
   const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
   const output = laterWithTexts(() => import('../guest/Output.svelte'));
@@ -46,7 +61,18 @@
   const recovery = new Later(() => import('./Recovery.svelte'));
   const attacks = new Later(() => import('./Attacks.svelte'));
   const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = { overview, screen, terminal, output, snapshots, network, limits, recovery, attacks, tasks };
+  const fetchedLater: Record<string, { load: () => Promise<void> }> = {
+    overview,
+    screen,
+    terminal,
+    output,
+    snapshots,
+    network,
+    limits,
+    recovery,
+    attacks,
+    tasks,
+  };
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
 
@@ -84,11 +110,19 @@
       {@const { what, why } = words.compute.exposures[vps.exposure.code]}
       <Remark><strong>{what(vps.name)}</strong> {why}</Remark>
     {/if}
-    {#if vps.state === 'unknown'}<Remark>{say.unknown(vps.host.name)} <strong>{failoverMark(vps)}</strong></Remark>{/if}
+    {#if vps.state === 'unknown'}<Remark>
+        {say.unknown(vps.host.name)} <strong>{failoverMark(vps)}</strong>
+      </Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && vps.id === typed}<output.Component {vps} />{/if}
-  {:else if part === 'screen'}{#if screen.Component !== null && vps.id === typed}<screen.Component {vps} />{/if}
-  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component {vps} hasFiles={mayEnter} refused={isHeld(vps) ? say.busy : null} />{/if}
+  {:else if part === 'screen'}{#if screen.Component !== null && vps.id === typed}<screen.Component
+        {vps}
+      />{/if}
+  {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component
+        {vps}
+        hasFiles={mayEnter}
+        refused={isHeld(vps) ? say.busy : null}
+      />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {vps} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {vps} />{/if}
   {:else if part === 'storage'}
@@ -97,9 +131,15 @@
   {:else if part === 'recovery'}{#if recovery.Component !== null}<recovery.Component {vps} />{/if}
   {:else if part === 'attacks'}{#if attacks.Component !== null}<attacks.Component {vps} />{/if}
   {/if}
-  {#if mayEnter && entered === typed && terminal.Component !== null}<terminal.Component {vps} isShown={part === 'terminal'} />{/if}
+  {#if mayEnter && entered === typed && terminal.Component !== null}<terminal.Component
+      {vps}
+      isShown={part === 'terminal'}
+    />{/if}
   {#if tasks.Component !== null}
-    {#if part === 'tasks'}<tasks.Component vps={vps.id} per={25} />{:else if vps.task !== null}<tasks.Component vps={vps.id} per={3} />{/if}
+    {#if part === 'tasks'}<tasks.Component
+        vps={vps.id}
+        per={25}
+      />{:else if vps.task !== null}<tasks.Component vps={vps.id} per={3} />{/if}
   {/if}
 {:else if server.problem !== null}
   <p><a href="/vps">{say.toList}</a></p>

@@ -36,14 +36,32 @@
   $effect(() => servers.follow());
   $effect(() => open.follow());
 
-  const all = $derived(order((servers.value ?? []).filter((vps) => vps.partition === (partition ?? vps.partition))));
+  const all = $derived(
+    order((servers.value ?? []).filter((vps) => vps.partition === (partition ?? vps.partition))),
+  );
   const isEmpty = $derived(servers.value !== null && all.length === 0);
   const alerts = $derived(open.value ?? []);
   const search = $derived(route.params.get('q') ?? '');
-  const stateOf = (vps: Vps) => [shared.states[lampOf(vps, alerts).state], failoverMark(vps), filterMark(vps), ...marksOf(vps, alerts).map((mark) => say.marks[mark])].join(' ');
-  const found = $derived(all.filter((vps) => isChosen(vps, route.params, alerts) && (search === '' || matches(vps, stateOf(vps), search))));
-  const customers = $derived([...new Set(all.map(({ partition }) => partition))].sort().map((name) => ({ value: name, text: name })));
-  const hosts = $derived([...new Map(all.map(({ host }) => [host.id, host.name]))].map(([value, text]) => ({ value, text })).sort((a, b) => a.text.localeCompare(b.text)));
+  const stateOf = (vps: Vps) =>
+    [
+      shared.states[lampOf(vps, alerts).state],
+      failoverMark(vps),
+      filterMark(vps),
+      ...marksOf(vps, alerts).map((mark) => say.marks[mark]),
+    ].join(' ');
+  const found = $derived(
+    all.filter(
+      (vps) => isChosen(vps, route.params, alerts) && (search === '' || matches(vps, stateOf(vps), search)),
+    ),
+  );
+  const customers = $derived(
+    [...new Set(all.map(({ partition }) => partition))].sort().map((name) => ({ value: name, text: name })),
+  );
+  const hosts = $derived(
+    [...new Map(all.map(({ host }) => [host.id, host.name]))]
+      .map(([value, text]) => ({ value, text }))
+      .sort((a, b) => a.text.localeCompare(b.text)),
+  );
   /** The provider has all alerts on the dashboard, and here those of one customer. A dead host has its own remark. */
   const told = $derived(
     may('sip.read') && !partition && !route.params.has('customer')
@@ -67,7 +85,9 @@
   <Head title={words.titles.servers} about={servers.value === null ? '' : shared.servers(found.length)}>
     {#if mayAct('vps.edit')}
       <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
-      <Act kind="main" onclick={() => (forms.open = { form: 'create' })}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
+      <Act kind="main" onclick={() => (forms.open = { form: 'create' })}>
+        <Plus size={16} strokeWidth={1.75} />{say.add}
+      </Act>
     {/if}
   </Head>
 {/if}
@@ -79,8 +99,16 @@
   {#if !partition}
     <div class="filters">
       <Search hint={say.searchHint} />
-      {#if customers.length > 1}<Choice name="customer" label={say.customer} choices={[{ value: '', text: say.allCustomers }, ...customers]} />{/if}
-      {#if hosts.length > 1}<Choice name="host" label={shared.host} choices={[{ value: '', text: say.allHosts }, ...hosts]} />{/if}
+      {#if customers.length > 1}<Choice
+          name="customer"
+          label={say.customer}
+          choices={[{ value: '', text: say.allCustomers }, ...customers]}
+        />{/if}
+      {#if hosts.length > 1}<Choice
+          name="host"
+          label={shared.host}
+          choices={[{ value: '', text: say.allHosts }, ...hosts]}
+        />{/if}
       <Reset />
     </div>
   {/if}

@@ -13,7 +13,11 @@
   const { selection, picked }: { selection: Selection; picked: readonly Vps[] } = $props();
 
   const say = words.vps;
-  const verbs = $derived((['start', 'stop', 'restart', 'takeOver'] as const).filter((verb) => may(verb === 'takeOver' ? 'vps.takeover' : 'vps.operate')));
+  const verbs = $derived(
+    (['start', 'stop', 'restart', 'takeOver'] as const).filter((verb) =>
+      may(verb === 'takeOver' ? 'vps.takeover' : 'vps.operate'),
+    ),
+  );
 
   async function run(verb: Verb, servers: Vps[]): Promise<void> {
     if (verb === 'takeOver') forms.open = { form: 'takeover', servers };

@@ -24,7 +24,10 @@
   let deadline = $state<string | null>(null);
 
   async function request(): Promise<void> {
-    const body = { ...(verb === 'stop' && { grace_seconds: whole('grace', grace, 0, 600) }), ...whenIdle(deadline) };
+    const body = {
+      ...(verb === 'stop' && { grace_seconds: whole('grace', grace, 0, 600) }),
+      ...whenIdle(deadline),
+    };
     const answer = await api.write<Started>('POST', `/vps/${vps.id}/${verb}`, body);
     // A stop is a task only while it waits.
     if (answer.task) return began(vps.name, verb, answer);
@@ -37,8 +40,22 @@
   }
 </script>
 
-<DialogForm title={words.compute.named(say[verb], vps.name)} submit={say[verb]} busy={sending.busy} problem={sending.message} onsubmit={send} {onclose}>
+<DialogForm
+  title={words.compute.named(say[verb], vps.name)}
+  submit={say[verb]}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
   <p>{deadline === null ? form.stopMore : form.stopIdleMore}</p>
-  {#if verb === 'stop'}<Field name="grace" inputmode="numeric" label={say.grace} hint={form.graceHint} {sending} bind:value={grace} />{/if}
+  {#if verb === 'stop'}<Field
+      name="grace"
+      inputmode="numeric"
+      label={say.grace}
+      hint={form.graceHint}
+      {sending}
+      bind:value={grace}
+    />{/if}
   {#if mayHaveCalls(vps)}<WhenIdle {sending} calls={vps.service.calls} bind:deadline />{/if}
 </DialogForm>

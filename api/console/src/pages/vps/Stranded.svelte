@@ -18,8 +18,18 @@
   {@const without = servers.filter((vps) => !fits('takeOver', vps)).length}
   <Remark tone="bad">
     <div>
-      <p><strong>{say.hostDown(host.name, servers.length, new Set(servers.map(({ partition }) => partition)).size)}</strong> {without > 0 ? say.withoutPoint(without) : ''}</p>
-      {#if able.length > 0 && mayAct('vps.takeover')}<Act kind="main" onclick={() => (forms.open = { form: 'takeover', servers: able })}>{say.several.takeOver(able.length)}</Act>{/if}
+      <p>
+        <strong>
+          {say.hostDown(host.name, servers.length, new Set(servers.map(({ partition }) => partition)).size)}
+        </strong>
+        {without > 0 ? say.withoutPoint(without) : ''}
+      </p>
+      {#if able.length > 0 && mayAct('vps.takeover')}<Act
+          kind="main"
+          onclick={() => (forms.open = { form: 'takeover', servers: able })}
+        >
+          {say.several.takeOver(able.length)}
+        </Act>{/if}
     </div>
   </Remark>
 {/each}

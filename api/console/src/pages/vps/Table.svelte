@@ -44,11 +44,15 @@
           />
         {/if}{shared.server}
       </th>
-      <th>{shared.state}</th>{#if !showsPast()}<th class="number">{say.phones}</th><th class="number">{say.calls}</th>{/if}<th class="customer">{say.customer}</th><th>{shared.host}</th><th>{say.point}</th>
+      <th>{shared.state}</th>{#if !showsPast()}<th class="number">{say.phones}</th><th class="number">
+          {say.calls}
+        </th>{/if}<th class="customer">{say.customer}</th><th>{shared.host}</th><th>{say.point}</th>
       <th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
-  <tbody>{#each rows as vps (vps.id)}<Row {vps} {alerts} pick={mayPick ? pick : null} />{/each}</tbody>
+  <tbody>
+    {#each rows as vps (vps.id)}<Row {vps} {alerts} pick={mayPick ? pick : null} />{/each}
+  </tbody>
 </table>
 <Turn name="page" total={servers.length} per={PER} />
 {#if several.Component !== null}<several.Component {selection} {picked} />{/if}

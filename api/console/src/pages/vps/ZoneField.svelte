@@ -9,5 +9,15 @@
   const id = $props.id();
 </script>
 
-<Field name="time_zone" list={id} autocapitalize="off" label={words.vps.timeZone} {hint} {sending} bind:value />
-<datalist {id}>{#each Intl.supportedValuesOf('timeZone') as zone (zone)}<option value={zone}></option>{/each}</datalist>
+<Field
+  name="time_zone"
+  list={id}
+  autocapitalize="off"
+  label={words.vps.timeZone}
+  {hint}
+  {sending}
+  bind:value
+/>
+<datalist {id}>
+  {#each Intl.supportedValuesOf('timeZone') as zone (zone)}<option value={zone}></option>{/each}
+</datalist>

@@ -12,7 +12,20 @@ import { addressesOf, cardOfOnly } from './cards';
 export type Asked =
   | { form: 'create' }
   | { form: 'import' }
-  | { form: 'clone' | 'rename' | 'move' | 'failback' | 'stop' | 'restart' | 'edit' | 'mac' | 'export' | 'password'; vps: Vps }
+  | {
+      form:
+        | 'clone'
+        | 'rename'
+        | 'move'
+        | 'failback'
+        | 'stop'
+        | 'restart'
+        | 'edit'
+        | 'mac'
+        | 'export'
+        | 'password';
+      vps: Vps;
+    }
   | { form: 'address'; vps: Vps; old: VpsAddress | null }
   | { form: 'takeover'; servers: readonly Vps[]; point?: Point };
 
@@ -39,24 +52,46 @@ export function start({ id, name }: Vps): Promise<void> {
   return act(name, words.vps.starts(name), () => api.write('POST', `/vps/${id}/start`));
 }
 
-export const eject = ({ id, name }: Vps): Promise<void> => act(name, words.vps.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
+export const eject = ({ id, name }: Vps): Promise<void> =>
+  act(name, words.vps.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
 
 export async function remove({ id, name }: Vps): Promise<void> {
   const say = words.vps;
-  if (!(await questions.ask({ title: words.compute.named(say.delete, name), text: say.deleteMore, yes: say.delete, typed: name }))) return;
+  if (
+    !(await questions.ask({
+      title: words.compute.named(say.delete, name),
+      text: say.deleteMore,
+      yes: say.delete,
+      typed: name,
+    }))
+  )
+    return;
   const started = await attempt(name, () => api.write<Started>('DELETE', `/vps/${id}`));
   if (started === null) return;
   if (route.path !== '/vps') route.go('/vps');
   began(name, 'delete', started);
 }
 
-export const pathOf = ({ id }: Vps, address: string): string => `/vps/${id}/addresses/${encodeURIComponent(address)}`;
+export const pathOf = ({ id }: Vps, address: string): string =>
+  `/vps/${id}/addresses/${encodeURIComponent(address)}`;
 
 export async function removeAddress(vps: Vps, address: string): Promise<void> {
   const say = words.vps;
   const card = cardOfOnly(vps.nics, address);
-  const effects = [say.phonesLose(address), card && say.cardGoes(card.name, card.mac), addressesOf(vps).length === 1 && say.lastAddress, say.addressApplies[vps.engine]];
-  if (!(await questions.ask({ title: say.removeAddress(address), text: effects.filter(Boolean).join(' '), yes: words.compute.remove }))) return;
+  const effects = [
+    say.phonesLose(address),
+    card && say.cardGoes(card.name, card.mac),
+    addressesOf(vps).length === 1 && say.lastAddress,
+    say.addressApplies[vps.engine],
+  ];
+  if (
+    !(await questions.ask({
+      title: say.removeAddress(address),
+      text: effects.filter(Boolean).join(' '),
+      yes: words.compute.remove,
+    }))
+  )
+    return;
   await act(vps.name, words.compute.removed(address), () => api.write('DELETE', pathOf(vps, address)));
 }
 

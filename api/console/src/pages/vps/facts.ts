@@ -8,7 +8,12 @@ export function storageFacts({ storage }: VpsWithUsage): [string, string][] {
   const say = words.vps;
   const shown = (bytes: number | null) => (bytes === null ? words.compute.states.unknown : size(bytes));
   return [
-    [words.compute.pool, storage.kind === null || storage.kind === storage.pool ? storage.pool : `${storage.pool} (${storage.kind})`],
+    [
+      words.compute.pool,
+      storage.kind === null || storage.kind === storage.pool
+        ? storage.pool
+        : `${storage.pool} (${storage.kind})`,
+    ],
     [say.provisioned, shown(storage.provisioned_bytes)],
     [say.referenced, shown(storage.referenced_bytes)],
     [say.exclusive, shown(storage.exclusive_bytes)],

@@ -24,7 +24,10 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
 }
 
 /** `answering` without a tone is the only green: a process that runs proves nothing. */
-export function lampOf(vps: Vps, alerts: readonly Alert[]): { state: Vps['state'] | 'answering'; tone?: 'warn' | 'bad' } {
+export function lampOf(
+  vps: Vps,
+  alerts: readonly Alert[],
+): { state: Vps['state'] | 'answering'; tone?: 'warn' | 'bad' } {
   if (DOWN.includes(vps.state)) return { state: vps.state, tone: 'bad' };
   if (vps.state !== 'running') return { state: vps.state };
   if (vps.service.state === 'silent') return { state: 'not_answering', tone: 'bad' };
@@ -36,13 +39,20 @@ export function lampOf(vps: Vps, alerts: readonly Alert[]): { state: Vps['state'
 export function failoverMark({ failover, taken_over_by: site }: Vps): string {
   if (site) return words.vps.runsAt(site);
   if (!failover) return '';
-  return failover.reason === null ? words.vps.failsOver : words.vps.failoverHeld(words.vps.holds[failover.reason]);
+  return failover.reason === null
+    ? words.vps.failsOver
+    : words.vps.failoverHeld(words.vps.holds[failover.reason]);
 }
 
 export function fits(verb: Verb, vps: Vps): boolean {
   if (vps.taken_over_by) return false;
   const isOn = vps.wanted === 'running' && vps.state !== 'failed';
-  const fit = { start: !isOn, stop: vps.wanted === 'running', restart: isOn && vps.state !== 'unknown', takeOver: Boolean(vps.recovery?.host) };
+  const fit = {
+    start: !isOn,
+    stop: vps.wanted === 'running',
+    restart: isOn && vps.state !== 'unknown',
+    takeOver: Boolean(vps.recovery?.host),
+  };
   return fit[verb];
 }
 
@@ -55,11 +65,15 @@ export function mainVerb(vps: Vps): Verb | null {
 }
 
 /** Those of a selection to which an action applies now. */
-export const fitting = (verb: Verb, servers: readonly Vps[]): Vps[] => servers.filter((vps) => fits(verb, vps) && !isHeld(vps));
+export const fitting = (verb: Verb, servers: readonly Vps[]): Vps[] =>
+  servers.filter((vps) => fits(verb, vps) && !isHeld(vps));
 
 /** The servers whose host does not report, by host. */
 export function stranded(servers: readonly Vps[]): { host: Vps['host']; servers: Vps[] }[] {
   const lost = servers.filter(({ state }) => state === 'unknown');
   const hosts = new Map(lost.map(({ host }) => [host.id, host]));
-  return [...hosts.values()].map((host) => ({ host, servers: lost.filter((vps) => vps.host.id === host.id) }));
+  return [...hosts.values()].map((host) => ({
+    host,
+    servers: lost.filter((vps) => vps.host.id === host.id),
+  }));
 }

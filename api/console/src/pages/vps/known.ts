@@ -18,6 +18,7 @@ export async function getServers(path = '/vps', signal?: AbortSignal): Promise<V
 }
 
 export function known(id: string | undefined): Vps | null {
-  if (last.session !== sessions.csrfToken || last.moment !== route.at || Date.now() - last.at > FRESH_MS) return null;
+  if (last.session !== sessions.csrfToken || last.moment !== route.at || Date.now() - last.at > FRESH_MS)
+    return null;
   return last.servers.find((vps) => vps.id === id) ?? null;
 }

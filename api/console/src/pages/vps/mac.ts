@@ -1,6 +1,7 @@
 /** MAC addresses, checked as the host checks them. Pure. */
 
-const FORMS = /^(?:(?:[\da-f]{2}:){5}[\da-f]{2}|(?:[\da-f]{2}-){5}[\da-f]{2}|(?:[\da-f]{4}\.){2}[\da-f]{4}|[\da-f]{12})$/;
+const FORMS =
+  /^(?:(?:[\da-f]{2}:){5}[\da-f]{2}|(?:[\da-f]{2}-){5}[\da-f]{2}|(?:[\da-f]{4}\.){2}[\da-f]{4}|[\da-f]{12})$/;
 
 export type Flaw = 'form' | 'zero' | 'multicast' | 'router';
 

@@ -11,7 +11,11 @@ import type { Vps } from '../compute/dto';
 import type { Verb } from './health';
 
 /** Asks for each server in turn: a refusal does not keep the others back. Returns the refusals by the server's id. */
-export async function forEach(verb: Verb, servers: readonly Vps[], write: (vps: Vps) => Promise<unknown>): Promise<Map<string, string>> {
+export async function forEach(
+  verb: Verb,
+  servers: readonly Vps[],
+  write: (vps: Vps) => Promise<unknown>,
+): Promise<Map<string, string>> {
   const refusals = new Map<string, string>();
   for (const vps of servers) {
     try {
@@ -31,8 +35,14 @@ export async function forEach(verb: Verb, servers: readonly Vps[], write: (vps: 
 export async function power(verb: Exclude<Verb, 'takeOver'>, servers: readonly Vps[]): Promise<boolean> {
   const say = words.vps;
   const text = `${servers.map(({ name }) => name).join(', ')}. ${say.stopSeveralMore}`;
-  if (verb !== 'start' && !(await questions.ask({ title: say.several[verb](servers.length), text, yes: say[verb] }))) return false;
-  const refusals = await forEach(verb, servers, ({ id }) => api.write('POST', `/vps/${id}/${verb}`, verb === 'stop' ? {} : undefined));
+  if (
+    verb !== 'start' &&
+    !(await questions.ask({ title: say.several[verb](servers.length), text, yes: say[verb] }))
+  )
+    return false;
+  const refusals = await forEach(verb, servers, ({ id }) =>
+    api.write('POST', `/vps/${id}/${verb}`, verb === 'stop' ? {} : undefined),
+  );
   for (const [id, refusal] of refusals) toasts.complain(id, words.blocks.didNotWork(refusal));
   return refusals.size === 0;
 }

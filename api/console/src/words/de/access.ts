@@ -35,7 +35,8 @@ export const access: Words['access'] = {
   onlyNow: 'Diese Seite zeigt die Gegenwart, nicht den gewählten Zeitpunkt.',
   noAccount: 'Sie sind mit einem Einmalpasswort angemeldet, das zu keinem Benutzer gehört.',
   wrongPassword: 'Das ist nicht Ihr jetziges Passwort.',
-  wrongCode: 'Der Code ist falsch oder schon benutzt. Warten Sie auf den nächsten und prüfen Sie die Uhr Ihres Telefons.',
+  wrongCode:
+    'Der Code ist falsch oder schon benutzt. Warten Sie auf den nächsten und prüfen Sie die Uhr Ihres Telefons.',
   mails: {
     kinds: { each_attack: 'Eine E-Mail zu jedem Angriff', daily_summary: 'Der Tagesbericht' },
     notSent: 'Der Cluster sendet das zurzeit nicht.',
@@ -58,7 +59,8 @@ export const access: Words['access'] = {
     'host.members': 'Hosts aufnehmen und entfernen, die Lizenz ändern (gibt alle Rechte)',
     'vps.read': 'Virtuelle Server, ihre Aufgaben und Sicherungen sehen',
     'vps.operate': 'Virtuelle Server starten und stoppen',
-    'vps.enter': 'In virtuellen Servern Befehle ausführen, ihre Ausgabe lesen, Dateien hinein- und herauskopieren',
+    'vps.enter':
+      'In virtuellen Servern Befehle ausführen, ihre Ausgabe lesen, Dateien hinein- und herauskopieren',
     'vps.edit': 'Virtuelle Server anlegen, klonen, ändern, wiederherstellen und löschen',
     'vps.takeover': 'Virtuelle Server umziehen, übernehmen und Proben starten',
     'vps.takeover.force': 'Übernehmen, ohne auf einen stummen Host zu warten',

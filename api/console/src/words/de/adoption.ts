@@ -3,7 +3,8 @@ import type { Words } from '../en';
 import { many } from './counts';
 
 export const adoption: Words['adoption'] = {
-  about: 'Öffnet einen Pool, den ein anderer Cluster benutzt hat, etwa die Platte eines verlorenen Hosts. Danach wählen Sie, welche seiner Server Sie aufnehmen.',
+  about:
+    'Öffnet einen Pool, den ein anderer Cluster benutzt hat, etwa die Platte eines verlorenen Hosts. Danach wählen Sie, welche seiner Server Sie aufnehmen.',
   mustBeGone: 'Der frühere Cluster darf diesen Pool nicht mehr benutzen.',
   path: 'Pfad auf dem Host',
   pathHint: 'Der Ordner des Pools, seine Loop-Datei oder sein ZFS-Dataset.',
@@ -24,7 +25,8 @@ export const adoption: Words['adoption'] = {
   addNetwork: (name) => `${name} anlegen`,
 
   asks: 'Eine frühere Version von Palisade hat diese Daten ohne ihre Einstellungen geschrieben. Prüfen Sie Namen, Arbeitsspeicher und Netz.',
-  onlyCopies: (n) => `Der Cluster nimmt ${many(n, 'Snapshot', 'Snapshots')} dieses Servers in seine Listen auf. Danach ist eine Wiederherstellung möglich.`,
+  onlyCopies: (n) =>
+    `Der Cluster nimmt ${many(n, 'Snapshot', 'Snapshots')} dieses Servers in seine Listen auf. Danach ist eine Wiederherstellung möglich.`,
   ownNetwork: (names) => `Wie zuvor: ${names}`,
   noNetwork: 'Keines, um seine Dateien anzusehen',
   start: 'Gleich starten',

@@ -17,60 +17,193 @@ export const alerts: Words['alerts'] = {
   original: 'Einzelheiten auf Englisch',
   severities: { critical: 'Kritisch', warning: 'Warnung', notice: 'Hinweis' },
   kinds: {
-    'host-inactive': [(host) => `Host ${host} antwortet nicht.`, 'Bringen Sie ihn zurück, oder lassen Sie einen anderen Host seine Server übernehmen. Ist er nur abgeschnitten, behält er seine Sperren.'],
-    'engines-down': [(hosts) => `Der Engine-Dienst von ${hosts} antwortet nicht.`, 'Server lassen sich dort weder starten noch stoppen oder prüfen. Starten Sie den Dienst auf dem Host.'],
-    'failover-held': [(host) => `Der Failover von Servern auf ${host} beginnt nicht von selbst.`, 'Bringen Sie den Host zurück, oder übernehmen Sie sie.'],
-    'drain-stuck': [(hosts) => `Die Räumung von ${hosts} stockt.`, 'Ein Server ist nicht umgezogen. Schaffen Sie Platz oder beheben Sie den Fehler, und räumen Sie erneut.'],
-    'firewall-failing': [(hosts) => `Die Firewall von ${hosts} lehnt ab.`, 'Sperren erreichen den Kernel dort nicht.'],
-    'not-dropping': [(hosts, n) => `${hosts} ${verb(n, 'beobachtet', 'beobachten')} nur.`, 'Angriffe werden dort aufgezeichnet, aber nicht blockiert.'],
-    'no-sensor': [(hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} keinen Verkehr.`, 'Kein Angriff fällt dort auf. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts.'],
-    unprotected: [(hosts) => `Eine Telefonanlage hinter ${hosts} ist nicht geschützt.`, 'Vielleicht umgehen ihre Pakete die Firewall. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts, und testen Sie neu.'],
-    untested: [(hosts) => `Der Schutz durch ${hosts} ist nicht nachgewiesen.`, 'Lassen Sie die anderen Hosts auf den SIP-Port der Anlagen, und testen Sie neu.'],
-    countries: [(hosts) => `Die Länderdatenbank von ${hosts} fehlt oder ist veraltet.`, 'Regeln für Länder sperren vielleicht zu wenig oder die falschen Adressen.'],
+    'host-inactive': [
+      (host) => `Host ${host} antwortet nicht.`,
+      'Bringen Sie ihn zurück, oder lassen Sie einen anderen Host seine Server übernehmen. Ist er nur abgeschnitten, behält er seine Sperren.',
+    ],
+    'engines-down': [
+      (hosts) => `Der Engine-Dienst von ${hosts} antwortet nicht.`,
+      'Server lassen sich dort weder starten noch stoppen oder prüfen. Starten Sie den Dienst auf dem Host.',
+    ],
+    'failover-held': [
+      (host) => `Der Failover von Servern auf ${host} beginnt nicht von selbst.`,
+      'Bringen Sie den Host zurück, oder übernehmen Sie sie.',
+    ],
+    'drain-stuck': [
+      (hosts) => `Die Räumung von ${hosts} stockt.`,
+      'Ein Server ist nicht umgezogen. Schaffen Sie Platz oder beheben Sie den Fehler, und räumen Sie erneut.',
+    ],
+    'firewall-failing': [
+      (hosts) => `Die Firewall von ${hosts} lehnt ab.`,
+      'Sperren erreichen den Kernel dort nicht.',
+    ],
+    'not-dropping': [
+      (hosts, n) => `${hosts} ${verb(n, 'beobachtet', 'beobachten')} nur.`,
+      'Angriffe werden dort aufgezeichnet, aber nicht blockiert.',
+    ],
+    'no-sensor': [
+      (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} keinen Verkehr.`,
+      'Kein Angriff fällt dort auf. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts.',
+    ],
+    unprotected: [
+      (hosts) => `Eine Telefonanlage hinter ${hosts} ist nicht geschützt.`,
+      'Vielleicht umgehen ihre Pakete die Firewall. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts, und testen Sie neu.',
+    ],
+    untested: [
+      (hosts) => `Der Schutz durch ${hosts} ist nicht nachgewiesen.`,
+      'Lassen Sie die anderen Hosts auf den SIP-Port der Anlagen, und testen Sie neu.',
+    ],
+    countries: [
+      (hosts) => `Die Länderdatenbank von ${hosts} fehlt oder ist veraltet.`,
+      'Regeln für Länder sperren vielleicht zu wenig oder die falschen Adressen.',
+    ],
     'task-failing': [(hosts) => `Eine Hintergrundaufgabe von ${hosts} schlägt fehl.`, ''],
     clock: [(hosts) => `Das Log geht der Uhr von ${hosts} voraus.`, 'Prüfen Sie die Uhren aller Hosts.'],
-    secrets: [(hosts) => `Geheime Dateien von ${hosts} stehen anderen offen.`, 'Nur ihr Eigentümer sollte sie lesen dürfen.'],
+    secrets: [
+      (hosts) => `Geheime Dateien von ${hosts} stehen anderen offen.`,
+      'Nur ihr Eigentümer sollte sie lesen dürfen.',
+    ],
     webhook: [(hosts, n) => `${hosts} ${verb(n, 'erreicht', 'erreichen')} den Webhook nicht.`, ''],
     reports: [(hosts) => `Meldungen der Telefonanlagen sind auf ${hosts} aus.`, ''],
-    tls: [(hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} TLS ohne Meldungen.`, 'Angriffe und Telefone in TLS sind nur zu sehen, wenn die Telefonanlage sie meldet.'],
-    ports: [(hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} SIP auf einem Port, der nicht überwacht wird.`, 'Nehmen Sie den Port in die SIP-Ports auf.'],
-    'no-reports': [(hosts) => `Keine Telefonanlage meldet an ${hosts}.`, 'Prüfen Sie, wohin die Telefonanlagen ihre Meldungen senden.'],
+    tls: [
+      (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} TLS ohne Meldungen.`,
+      'Angriffe und Telefone in TLS sind nur zu sehen, wenn die Telefonanlage sie meldet.',
+    ],
+    ports: [
+      (hosts, n) => `${hosts} ${verb(n, 'sieht', 'sehen')} SIP auf einem Port, der nicht überwacht wird.`,
+      'Nehmen Sie den Port in die SIP-Ports auf.',
+    ],
+    'no-reports': [
+      (hosts) => `Keine Telefonanlage meldet an ${hosts}.`,
+      'Prüfen Sie, wohin die Telefonanlagen ihre Meldungen senden.',
+    ],
     version: [(hosts, n) => `${hosts} ${verb(n, 'ist', 'sind')} noch nicht aktualisiert.`, ''],
     twin: [(hosts) => `Eine zweite Maschine hat die Identität von ${hosts}.`, 'Stoppen Sie eine der beiden.'],
 
-    'server-silent': [(names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`, 'Telefone können sich weder registrieren noch anrufen. Meist hilft ein Neustart.'],
-    'server-keeps-ending': [(names, n) => `${names} ${verb(n, 'bricht', 'brechen')} immer wieder ab.`, 'Die Seite eines Servers nennt die Ursache und seine letzte Ausgabe.'],
-    'server-paused': [(names, n) => `${names} ${verb(n, 'ist', 'sind')} pausiert.`, 'Eine Maschine läuft von selbst weiter, sobald ihr Pool wieder Platz hat.'],
-    'server-failed': [(names, n) => `${names} ${verb(n, 'ist', 'sind')} ausgefallen.`, 'Die Seite eines Servers nennt den Grund.'],
-    'no-copy': [(names) => `Von ${names} fehlt eine Kopie.`, 'Ohne sie lässt sich ein Server weder übernehmen noch wiederherstellen. Prüfen Sie seine Aufträge.'],
-    'late-copy': [(names) => `Die Kopie von ${names} ist überfällig.`, 'Bei einer Übernahme oder Wiederherstellung ginge mehr verloren, als der Zyklus des Auftrags erlaubt.'],
-    'check-failed': [(names) => `Eine Kopie von ${names} bestand die Prüfung nicht.`, 'Sie startete nicht oder antwortete nicht auf SIP.'],
-    'packets-filtered': [(names, n) => `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Adressfilter nicht erlaubt.`, 'Erlauben Sie sie, wenn sie gewollt sind. Andernfalls wurde vielleicht in den Server eingebrochen.'],
-    'filter-observed': [(names) => `Gefälschte Adressen werden nur beobachtet: ${names}.`, 'Bis sein Filter an ist, kann ein Server mit den Adressen seiner Nachbarn senden.'],
-    'phones-gone': [(names) => `Die meisten Telefone von ${names} sind weg.`, 'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.'],
-    'phones-blocked': [(names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`, 'Bis zur Freigabe können sie sich weder registrieren noch anrufen.'],
-    'trunk-unregistered': [(names) => `Ein Trunk von ${names} registriert sich nicht.`, 'Anrufe von außen kommen nicht an. Prüfen Sie das Konto des Trunks beim Netzbetreiber.'],
-    'system-silent': [(names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`, 'Die Telefone fragen vergeblich. Sehen Sie nach der Telefonanlage selbst.'],
+    'server-silent': [
+      (names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`,
+      'Telefone können sich weder registrieren noch anrufen. Meist hilft ein Neustart.',
+    ],
+    'server-keeps-ending': [
+      (names, n) => `${names} ${verb(n, 'bricht', 'brechen')} immer wieder ab.`,
+      'Die Seite eines Servers nennt die Ursache und seine letzte Ausgabe.',
+    ],
+    'server-paused': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} pausiert.`,
+      'Eine Maschine läuft von selbst weiter, sobald ihr Pool wieder Platz hat.',
+    ],
+    'server-failed': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} ausgefallen.`,
+      'Die Seite eines Servers nennt den Grund.',
+    ],
+    'no-copy': [
+      (names) => `Von ${names} fehlt eine Kopie.`,
+      'Ohne sie lässt sich ein Server weder übernehmen noch wiederherstellen. Prüfen Sie seine Aufträge.',
+    ],
+    'late-copy': [
+      (names) => `Die Kopie von ${names} ist überfällig.`,
+      'Bei einer Übernahme oder Wiederherstellung ginge mehr verloren, als der Zyklus des Auftrags erlaubt.',
+    ],
+    'check-failed': [
+      (names) => `Eine Kopie von ${names} bestand die Prüfung nicht.`,
+      'Sie startete nicht oder antwortete nicht auf SIP.',
+    ],
+    'packets-filtered': [
+      (names, n) => `${names} ${verb(n, 'sendet', 'senden')} Pakete, die der Adressfilter nicht erlaubt.`,
+      'Erlauben Sie sie, wenn sie gewollt sind. Andernfalls wurde vielleicht in den Server eingebrochen.',
+    ],
+    'filter-observed': [
+      (names) => `Gefälschte Adressen werden nur beobachtet: ${names}.`,
+      'Bis sein Filter an ist, kann ein Server mit den Adressen seiner Nachbarn senden.',
+    ],
+    'phones-gone': [
+      (names) => `Die meisten Telefone von ${names} sind weg.`,
+      'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.',
+    ],
+    'phones-blocked': [
+      (names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`,
+      'Bis zur Freigabe können sie sich weder registrieren noch anrufen.',
+    ],
+    'trunk-unregistered': [
+      (names) => `Ein Trunk von ${names} registriert sich nicht.`,
+      'Anrufe von außen kommen nicht an. Prüfen Sie das Konto des Trunks beim Netzbetreiber.',
+    ],
+    'system-silent': [
+      (names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`,
+      'Die Telefone fragen vergeblich. Sehen Sie nach der Telefonanlage selbst.',
+    ],
 
-    'pool-nearly-full': [(pools) => `Der Pool ${pools} ist voll oder fast voll.`, 'Seine Server können vielleicht nicht mehr schreiben. Schaffen Sie Platz, oder ziehen Sie einen Server in einen anderen Pool um.'],
-    'pool-read-only': [(pools) => `Der Pool ${pools} ist nur lesbar.`, 'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.'],
-    'pool-gone': [(pools) => `Der Pool ${pools} ist verschwunden.`, 'Hängen Sie ihn wieder ein, oder lassen Sie einen anderen Host seine Server übernehmen.'],
+    'pool-nearly-full': [
+      (pools) => `Der Pool ${pools} ist voll oder fast voll.`,
+      'Seine Server können vielleicht nicht mehr schreiben. Schaffen Sie Platz, oder ziehen Sie einen Server in einen anderen Pool um.',
+    ],
+    'pool-read-only': [
+      (pools) => `Der Pool ${pools} ist nur lesbar.`,
+      'Seine Server können nicht schreiben. Prüfen Sie die Platte darunter, und ob sie voll ist.',
+    ],
+    'pool-gone': [
+      (pools) => `Der Pool ${pools} ist verschwunden.`,
+      'Hängen Sie ihn wieder ein, oder lassen Sie einen anderen Host seine Server übernehmen.',
+    ],
 
-    'run-failed': [(jobs) => `Der letzte Lauf von ${jobs} hatte Fehler.`, 'Mindestens ein Server hat keine neue Kopie, oder seine Kopie bestand die Prüfung nicht.'],
-    'slow-link': [(jobs) => `Die Leitung von ${jobs} ist langsam.`, 'Sie schafft weniger als 25 Mbps; Kopien werden vielleicht nicht rechtzeitig fertig.'],
-    'job-empty': [(jobs, n) => `${jobs} ${verb(n, 'hat', 'haben')} keinen Server zu kopieren.`, 'Nehmen Sie einen Server in den Auftrag auf, oder entfernen Sie den Auftrag.'],
-    'cycle-too-short': [(jobs) => `Der Zyklus von ${jobs} ist zu kurz.`, 'Läufe fallen aus, weil der vorige noch arbeitet.'],
-    'site-unreachable': [(site) => `Der Standort ${site} antwortet nicht.`, 'Keine Kopie erreicht ihn. Prüfen Sie den Standort und die Leitung dorthin.'],
-    'site-took-over': [(site) => `Der Standort ${site} betreibt Server dieses Clusters.`, 'Hier starten sie erst wieder, wenn Sie sie zurückschalten.'],
-    'site-late': [(source) => `Die Quelle ${source} sendet keine Kopien.`, 'Eine Übernahme verlöre mehr als zwei Tage. Prüfen Sie dort die Replikationsaufträge.'],
-    'repository-failing': [(datasets) => `Das Repository von ${datasets} ist gestört.`, 'Abgelaufene Sicherungen bleiben darin, und neue können fehlschlagen. Prüfen Sie seinen Server und seine Schlüssel.'],
-    'feed-failing': [(feeds, n) => `${verb(n, 'Der Feed', 'Die Feeds')} ${feeds} ${verb(n, 'bringt', 'bringen')} nichts Neues.`, 'Ist seine letzte Datei abgelaufen, werden seine Adressen nicht mehr gesperrt.'],
+    'run-failed': [
+      (jobs) => `Der letzte Lauf von ${jobs} hatte Fehler.`,
+      'Mindestens ein Server hat keine neue Kopie, oder seine Kopie bestand die Prüfung nicht.',
+    ],
+    'slow-link': [
+      (jobs) => `Die Leitung von ${jobs} ist langsam.`,
+      'Sie schafft weniger als 25 Mbps; Kopien werden vielleicht nicht rechtzeitig fertig.',
+    ],
+    'job-empty': [
+      (jobs, n) => `${jobs} ${verb(n, 'hat', 'haben')} keinen Server zu kopieren.`,
+      'Nehmen Sie einen Server in den Auftrag auf, oder entfernen Sie den Auftrag.',
+    ],
+    'cycle-too-short': [
+      (jobs) => `Der Zyklus von ${jobs} ist zu kurz.`,
+      'Läufe fallen aus, weil der vorige noch arbeitet.',
+    ],
+    'site-unreachable': [
+      (site) => `Der Standort ${site} antwortet nicht.`,
+      'Keine Kopie erreicht ihn. Prüfen Sie den Standort und die Leitung dorthin.',
+    ],
+    'site-took-over': [
+      (site) => `Der Standort ${site} betreibt Server dieses Clusters.`,
+      'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
+    ],
+    'site-late': [
+      (source) => `Die Quelle ${source} sendet keine Kopien.`,
+      'Eine Übernahme verlöre mehr als zwei Tage. Prüfen Sie dort die Replikationsaufträge.',
+    ],
+    'repository-failing': [
+      (datasets) => `Das Repository von ${datasets} ist gestört.`,
+      'Abgelaufene Sicherungen bleiben darin, und neue können fehlschlagen. Prüfen Sie seinen Server und seine Schlüssel.',
+    ],
+    'feed-failing': [
+      (feeds, n) =>
+        `${verb(n, 'Der Feed', 'Die Feeds')} ${feeds} ${verb(n, 'bringt', 'bringen')} nichts Neues.`,
+      'Ist seine letzte Datei abgelaufen, werden seine Adressen nicht mehr gesperrt.',
+    ],
 
-    'no-leader': [() => 'Die Hosts können sich auf keine Änderung einigen.', 'Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.'],
-    'watch-only': [() => 'Der Cluster beobachtet nur.', 'Angriffe werden aufgezeichnet, aber nicht blockiert.'],
-    'countries-on-trial': [() => 'Eine Regel für Länder gilt zur Probe.', 'Behalten Sie sie, sonst wird sie zurückgenommen.'],
-    'messages-failed': [() => 'Nachrichten ließen sich nicht zustellen.', 'Der Postausgang nennt den Grund und kann es erneut versuchen.'],
-    license: [() => 'Die Lizenz muss erneuert werden.', 'Ohne eine gültige kann kein Host beitreten. Der Schutz läuft weiter.'],
+    'no-leader': [
+      () => 'Die Hosts können sich auf keine Änderung einigen.',
+      'Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.',
+    ],
+    'watch-only': [
+      () => 'Der Cluster beobachtet nur.',
+      'Angriffe werden aufgezeichnet, aber nicht blockiert.',
+    ],
+    'countries-on-trial': [
+      () => 'Eine Regel für Länder gilt zur Probe.',
+      'Behalten Sie sie, sonst wird sie zurückgenommen.',
+    ],
+    'messages-failed': [
+      () => 'Nachrichten ließen sich nicht zustellen.',
+      'Der Postausgang nennt den Grund und kann es erneut versuchen.',
+    ],
+    license: [
+      () => 'Die Lizenz muss erneuert werden.',
+      'Ohne eine gültige kann kein Host beitreten. Der Schutz läuft weiter.',
+    ],
   },
   see: {
     server: 'Zum Server',
@@ -100,7 +233,12 @@ export const alerts: Words['alerts'] = {
   silence: 'Stummschalten',
   silenceNamed: (what) => `Stummschalten: ${what}`,
   silenceMore: 'Er bleibt auf dieser Liste und löst keine Nachricht aus.',
-  spans: { 3600: 'Für eine Stunde', 28_800: 'Für 8 Stunden', 86_400: 'Für einen Tag', 604_800: 'Für eine Woche' },
+  spans: {
+    3600: 'Für eine Stunde',
+    28_800: 'Für 8 Stunden',
+    86_400: 'Für einen Tag',
+    604_800: 'Für eine Woche',
+  },
   silenced: (time) => `Stumm bis ${time}`,
   endSilence: 'Wieder melden',
 

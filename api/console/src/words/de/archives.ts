@@ -2,12 +2,15 @@
 import type { Words } from '../en';
 
 export const archives: Words['archives'] = {
-  exportsNow: (name) => `Speichert ${name} mit Daten und Einstellungen als eine .tar.zst-Datei. Der Server läuft weiter.`,
-  exportsPoint: (name, time) => `Speichert den Stand von ${name} vom ${time} mit seinen Einstellungen als eine .tar.zst-Datei.`,
+  exportsNow: (name) =>
+    `Speichert ${name} mit Daten und Einstellungen als eine .tar.zst-Datei. Der Server läuft weiter.`,
+  exportsPoint: (name, time) =>
+    `Speichert den Stand von ${name} vom ${time} mit seinen Einstellungen als eine .tar.zst-Datei.`,
   exportMore: 'Jeder Palisade-Cluster kann die Datei importieren, und tar entpackt sie.',
   notEncrypted: 'Die Datei ist nicht verschlüsselt und enthält alle Passwörter und Schlüssel des Servers.',
   download: 'Herunterladen',
-  downloads: (name) => `Der Browser lädt ${name} herunter. Seine Liste der Downloads zeigt, wann die Datei vollständig ist.`,
+  downloads: (name) =>
+    `Der Browser lädt ${name} herunter. Seine Liste der Downloads zeigt, wann die Datei vollständig ist.`,
 
   importServer: 'Server importieren',
   import: 'Importieren',

@@ -48,7 +48,8 @@ export const attackLog: Words['attackLog'] = {
     country: (n) => many(n, 'Land', 'Länder'),
   },
   keptSince: (time) => `Ältester Angriff: ${time}`,
-  keptTitle: 'Angriffe werden 90 Tage lang angezeigt. Die Konfiguration der Hosts kann sie früher löschen: log.retention_seconds',
+  keptTitle:
+    'Angriffe werden 90 Tage lang angezeigt. Die Konfiguration der Hosts kann sie früher löschen: log.retention_seconds',
 
   attacker: 'Angreifer',
   victim: 'Telefonanlage',
@@ -86,7 +87,8 @@ export const attackLog: Words['attackLog'] = {
     permanent: 'dauerhaft sperren',
   },
   spared: 'Eine Sperre träfe funktionierende Telefone an dieser Adresse, oder die Adresse ist ausgenommen.',
-  sparedForged: 'Die Pakete können gefälscht sein, und die Adresse hat funktionierende Telefone oder ist ausgenommen.',
+  sparedForged:
+    'Die Pakete können gefälscht sein, und die Adresse hat funktionierende Telefone oder ist ausgenommen.',
   verdict: 'Was jetzt gilt',
   counted: 'Gezählt',
   times: (n) => `${count.format(n)}-mal`,

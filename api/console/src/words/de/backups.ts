@@ -13,12 +13,20 @@ export const backups: Words['backups'] = {
   retention: 'Behält',
   retentionMore: 'So viele Sicherungen jedes Servers bleiben:',
   periods: { last: 'Neueste', daily: 'Tägliche', weekly: 'Wöchentliche', monthly: 'Monatliche' },
-  keeps: { last: (n) => `${n} neueste`, daily: (n) => `${n} tägliche`, weekly: (n) => `${n} wöchentliche`, monthly: (n) => `${n} monatliche` },
+  keeps: {
+    last: (n) => `${n} neueste`,
+    daily: (n) => `${n} tägliche`,
+    weekly: (n) => `${n} wöchentliche`,
+    monthly: (n) => `${n} monatliche`,
+  },
   checks: 'Prüfung',
   check: 'Jede neue Sicherung prüfen: isoliert starten',
-  removeRepository: 'Das Repository und seine Sicherungen bleiben. Um es wieder zu öffnen, brauchen Sie sein Passwort.',
+  removeRepository:
+    'Das Repository und seine Sicherungen bleiben. Um es wieder zu öffnen, brauchen Sie sein Passwort.',
   keptIn: 'Ablage',
   notOpen: 'Noch nicht geöffnet',
-  stateAt: (time) => `Mit dem Zustand des Clusters: ${time === null ? 'noch nicht gesichert' : `zuletzt gesichert ${time}`}`,
-  removeMore: (n) => (n === 0 ? 'Es hat keine Sicherungen.' : `Das entfernt ${many(n, 'Sicherung', 'Sicherungen')} endgültig.`),
+  stateAt: (time) =>
+    `Mit dem Zustand des Clusters: ${time === null ? 'noch nicht gesichert' : `zuletzt gesichert ${time}`}`,
+  removeMore: (n) =>
+    n === 0 ? 'Es hat keine Sicherungen.' : `Das entfernt ${many(n, 'Sicherung', 'Sicherungen')} endgültig.`,
 };

@@ -49,7 +49,8 @@ export const common: typeof english = {
     resume: 'Live-Anzeige fortsetzen',
     stale: (time) => `Stand von ${time}, die Verbindung wird neu aufgebaut.`,
     staleNever: 'Dieser Host hat noch nicht geantwortet. Es wird weiter versucht.',
-    pausedNote: 'Die Live-Anzeige ist angehalten. Die Seite ändert sich erst wieder, wenn sie fortgesetzt wird.',
+    pausedNote:
+      'Die Live-Anzeige ist angehalten. Die Seite ändert sich erst wieder, wenn sie fortgesetzt wird.',
     newVersion: 'Eine neue Version von Palisade ist installiert.',
     reload: 'Neu laden',
   },
@@ -72,16 +73,20 @@ export const common: typeof english = {
 
   cluster: {
     noLeader: 'Die Hosts können sich gerade auf keine Änderung einigen; diese Seite kann veraltet sein.',
-    noLeaderMore: 'Jeder Host sperrt weiter, was er selbst sieht. Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.',
+    noLeaderMore:
+      'Jeder Host sperrt weiter, was er selbst sieht. Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.',
     noLeaderShort: 'Die Hosts können sich gerade auf keine Änderung einigen',
     removed: 'Dieser Host wurde aus dem Cluster entfernt.',
-    removedMore: 'Diese Seite ist veraltet. Öffnen Sie die Konsole eines anderen Hosts und stoppen Sie diesen, oder lassen Sie ihn mit leerem Datenverzeichnis neu beitreten.',
+    removedMore:
+      'Diese Seite ist veraltet. Öffnen Sie die Konsole eines anderen Hosts und stoppen Sie diesen, oder lassen Sie ihn mit leerem Datenverzeichnis neu beitreten.',
     removedShort: 'Dieser Host wurde aus dem Cluster entfernt',
     diverged: (names) => `Der Zustand dieses Hosts wich vom Log ab (${names}).`,
-    divergedMore: 'Er wurde neu aufgebaut und stimmt wieder. Heben Sie Datenverzeichnis und Log des Hosts für einen Fehlerbericht auf. Der Hinweis bleibt bis zum Neustart des Hosts.',
+    divergedMore:
+      'Er wurde neu aufgebaut und stimmt wieder. Heben Sie Datenverzeichnis und Log des Hosts für einen Fehlerbericht auf. Der Hinweis bleibt bis zum Neustart des Hosts.',
     lostShort: 'Dieser Host antwortet nicht',
     silent: (names, n) => `${names} ${n === 1 ? 'antwortet' : 'antworten'} nicht.`,
-    silentMore: 'Ein abgeschnittener Host behält seine Sperren und schützt sich selbst, bekommt aber keine neuen von den anderen.',
+    silentMore:
+      'Ein abgeschnittener Host behält seine Sperren und schützt sich selbst, bekommt aber keine neuen von den anderen.',
     itsServers: (host) => `Server von ${host}`,
     watching: (names, n) => `${names} ${n === 1 ? 'beobachtet' : 'beobachten'} nur:`,
     watchingMore: 'Angriffe werden dort aufgezeichnet, aber niemand wird gesperrt.',
@@ -153,7 +158,8 @@ export const common: typeof english = {
     soon: 'endet gleich',
     onHosts: (n, of) => `${count.format(n)} von ${count.format(of)}`,
     onHostsTitle: (names) => (names === '' ? 'Auf keinem Host' : `Auf ${names}`),
-    unblocking: (n, of) => `wird freigegeben… ${count.format(n)}\u00a0von\u00a0${count.format(of)}\u00a0Hosts`,
+    unblocking: (n, of) =>
+      `wird freigegeben… ${count.format(n)}\u00a0von\u00a0${count.format(of)}\u00a0Hosts`,
     unblockingFirst: 'wird freigegeben…',
     byHand: 'von Hand',
     page: (page, of) => `Seite ${count.format(page)} von ${count.format(of)}`,
@@ -165,7 +171,8 @@ export const common: typeof english = {
     undo: (left) => `Rückgängig: wieder sperren für ${left}`,
     undone: (address, left) => `${address} ist wieder gesperrt, für ${left}.`,
     undoDenied: 'Rückgängig: wieder dauerhaft sperren',
-    unblockedSeveral: (n) => `${many(n, 'Adresse ist', 'Adressen sind')} frei. Wer wieder angreift, wird wieder gesperrt.`,
+    unblockedSeveral: (n) =>
+      `${many(n, 'Adresse ist', 'Adressen sind')} frei. Wer wieder angreift, wird wieder gesperrt.`,
     undoSeveral: 'Rückgängig: wieder sperren',
     blockedAgain: (n) => `${many(n, 'Adresse ist', 'Adressen sind')} wieder gesperrt.`,
     entries: (n) => many(n, 'Eintrag', 'Einträge'),
@@ -247,7 +254,8 @@ export const common: typeof english = {
   lockOut: {
     title: 'Das könnte Sie aussperren',
     serverTitle: 'Das trennt einen Ihrer Server',
-    server: (name, address) => `${address} ist der virtuelle Server ${name} dieses Clusters. Solange er gesperrt ist, fallen seine Telefone aus.`,
+    server: (name, address) =>
+      `${address} ist der virtuelle Server ${name} dieses Clusters. Solange er gesperrt ist, fallen seine Telefone aus.`,
     yes: 'Trotzdem ausführen',
   },
 
@@ -280,7 +288,13 @@ export const common: typeof english = {
   range: {
     label: 'Zeitraum',
     all: 'Gesamte Zeit',
-    last: { '1h': 'Letzte Stunde', '24h': 'Letzte 24 Stunden', '7d': 'Letzte 7 Tage', '30d': 'Letzte 30 Tage', '90d': 'Letzte 90 Tage' },
+    last: {
+      '1h': 'Letzte Stunde',
+      '24h': 'Letzte 24 Stunden',
+      '7d': 'Letzte 7 Tage',
+      '30d': 'Letzte 30 Tage',
+      '90d': 'Letzte 90 Tage',
+    },
     own: 'Von … bis …',
     from: 'Von',
     to: 'bis',
@@ -288,7 +302,11 @@ export const common: typeof english = {
 
   copy: 'Kopieren',
   copied: 'Kopiert',
-  shownOnce: { warning: 'Das wird nur einmal angezeigt. Kopieren Sie es jetzt.', notCopied: 'Der Browser hat nicht kopiert. Markieren und kopieren Sie den Text.', done: 'Fertig' },
+  shownOnce: {
+    warning: 'Das wird nur einmal angezeigt. Kopieren Sie es jetzt.',
+    notCopied: 'Der Browser hat nicht kopiert. Markieren und kopieren Sie den Text.',
+    done: 'Fertig',
+  },
 
   userAgent: {
     known: 'Bekanntes Angriffswerkzeug',
@@ -308,7 +326,8 @@ export const common: typeof english = {
     unreachable: 'Dieser Host antwortet nicht.',
     requestId: (id) => `Anfrage ${id}`,
     byCode: {
-      no_leader: 'Die Hosts können sich gerade auf keine Änderung einigen. Es wurde nichts geändert; versuchen Sie es in einigen Sekunden wieder.',
+      no_leader:
+        'Die Hosts können sich gerade auf keine Änderung einigen. Es wurde nichts geändert; versuchen Sie es in einigen Sekunden wieder.',
       outcome_unknown: 'Der Host kann nicht sagen, ob das wirksam wurde. Ein neuer Versuch ist ungefährlich.',
       busy: 'Dieser Host ist ausgelastet. Es wurde nichts geändert; versuchen Sie es wieder.',
     },

@@ -37,9 +37,11 @@ export const compute: Words['compute'] = {
   addresses: (n) => (n === 1 ? 'IP-Adresse' : 'IP-Adressen'),
   nextFree: (address) => `Die nächste freie ist ${address}.`,
   anyFree: 'Leer: die nächste freie, falls es eine gibt.',
-  sharedNetwork: 'Der Server erhält die nächste freie Adresse: In diesem Netz wählt nur der Anbieter eine aus.',
+  sharedNetwork:
+    'Der Server erhält die nächste freie Adresse: In diesem Netz wählt nur der Anbieter eine aus.',
   noneOffered: 'Ihr Anbieter hat Ihnen noch kein Netz angeboten; der Server erhält keine Adresse.',
-  noNetwork: 'Es gibt noch kein Netz, Telefone erreichen diesen Server also nicht. Legen Sie zuerst eines an:',
+  noNetwork:
+    'Es gibt noch kein Netz, Telefone erreichen diesen Server also nicht. Legen Sie zuerst eines an:',
 
   states: {
     creating: 'Wird angelegt',
@@ -72,7 +74,29 @@ export const compute: Words['compute'] = {
   automatic: 'automatisch',
   cleaning: 'Räumt auf.',
   began: (task) => `${task}: begonnen.`,
-  kinds: { make_pool: 'Neuer Pool', grow_pool: 'Vergrößerung des Pools', remove_pool: 'Entfernung des Pools', create: 'Neuer Server', clone: 'Klon', restore: 'Wiederherstellung', delete: 'Löschung', replicate: 'Replikation', backup: 'Sicherung', move: 'Umzug', takeover: 'Übernahme', drill: 'Probe', add_image: 'Neues Image', snapshot: 'Snapshot', rollback: 'Zurücksetzen', restart: 'Neustart', stop: 'Stopp', import: 'Import', adopt_pool: 'Aufnahme des Pools', tidy_repository: 'Pflege des Repositorys', site_failback: 'Zurückschalten' },
+  kinds: {
+    make_pool: 'Neuer Pool',
+    grow_pool: 'Vergrößerung des Pools',
+    remove_pool: 'Entfernung des Pools',
+    create: 'Neuer Server',
+    clone: 'Klon',
+    restore: 'Wiederherstellung',
+    delete: 'Löschung',
+    replicate: 'Replikation',
+    backup: 'Sicherung',
+    move: 'Umzug',
+    takeover: 'Übernahme',
+    drill: 'Probe',
+    add_image: 'Neues Image',
+    snapshot: 'Snapshot',
+    rollback: 'Zurücksetzen',
+    restart: 'Neustart',
+    stop: 'Stopp',
+    import: 'Import',
+    adopt_pool: 'Aufnahme des Pools',
+    tidy_repository: 'Pflege des Repositorys',
+    site_failback: 'Zurückschalten',
+  },
   failover: 'Failover',
   problems: {
     missing: 'Etwas Nötiges fehlt.',
@@ -92,7 +116,10 @@ export const compute: Words['compute'] = {
   original: (detail) => `Der Host meldet auf Englisch: ${detail}`,
   engines: { lxc: 'Container', qemu: 'virtuelle Maschine' },
   whenIdle: 'Auf einen Moment ohne Gespräch warten',
-  callsNow: (n) => (n === null ? 'Die Gespräche des Servers sind unbekannt.' : `${many(n, 'Gespräch läuft', 'Gespräche laufen')}.`),
+  callsNow: (n) =>
+    n === null
+      ? 'Die Gespräche des Servers sind unbekannt.'
+      : `${many(n, 'Gespräch läuft', 'Gespräche laufen')}.`,
   deadline: 'Frist',
   deadlineHint: 'Die längste Wartezeit, etwa 30m oder 2h. Danach werden laufende Gespräche getrennt.',
   deadlineAt: (time) => `Frist: ${time}.`,
@@ -112,7 +139,15 @@ export const compute: Words['compute'] = {
   taken: 'Stand',
   keptBy: 'Aufbewahrt als',
   deleted: '(gelöscht)',
-  pointKinds: { replica: 'Replikat von', backup: 'Sicherung in', base: 'Basis der nächsten Kopie', diverged: 'Stand auf einem früheren Host', snapshot: 'Snapshot', sent_to_site: 'Basis der nächsten Kopie nach', from_site: 'Replikat aus' },
+  pointKinds: {
+    replica: 'Replikat von',
+    backup: 'Sicherung in',
+    base: 'Basis der nächsten Kopie',
+    diverged: 'Stand auf einem früheren Host',
+    snapshot: 'Snapshot',
+    sent_to_site: 'Basis der nächsten Kopie nach',
+    from_site: 'Replikat aus',
+  },
   inRepository: 'restic-Repository',
   size: 'Größe',
   lastDrill: 'Letzte Probe',
@@ -129,11 +164,29 @@ export const compute: Words['compute'] = {
 
   filterMarks: { filtered: 'Pakete gefiltert', observed: 'Filter beobachtet nur' },
   exposures: {
-    no_job: { what: (names) => `Kein Auftrag kopiert noch ${names}.`, why: 'Nehmen Sie den Server in einen Auftrag auf, oder schließen Sie ihn dauerhaft von Sicherungen aus.' },
-    on_target: { what: (names) => `Nicht repliziert: ${names}.`, why: 'Der Server läuft auf dem Ziel seines Auftrags. Verschieben Sie ihn, oder legen Sie einen Auftrag zu einem anderen Host an.' },
-    no_recovery_point: { what: (names) => `Kein Replikat: ${names}.`, why: 'Kein Host kann den Server übernehmen, bis sein Auftrag läuft.' },
-    no_backup: { what: (names) => `Keine Sicherung: ${names}.`, why: 'Der Server lässt sich nicht wiederherstellen, bis sein Auftrag läuft.' },
-    no_bridge: { what: (names) => `Keine Übernahme möglich: ${names}.`, why: 'Dem Host mit den Replikaten fehlt die Bridge für das Netz des Servers.' },
-    check_failed: { what: (names) => `Prüfung nicht bestanden: ${names}.`, why: 'Die neueste geprüfte Kopie startete nicht oder antwortete nicht auf SIP.' },
+    no_job: {
+      what: (names) => `Kein Auftrag kopiert noch ${names}.`,
+      why: 'Nehmen Sie den Server in einen Auftrag auf, oder schließen Sie ihn dauerhaft von Sicherungen aus.',
+    },
+    on_target: {
+      what: (names) => `Nicht repliziert: ${names}.`,
+      why: 'Der Server läuft auf dem Ziel seines Auftrags. Verschieben Sie ihn, oder legen Sie einen Auftrag zu einem anderen Host an.',
+    },
+    no_recovery_point: {
+      what: (names) => `Kein Replikat: ${names}.`,
+      why: 'Kein Host kann den Server übernehmen, bis sein Auftrag läuft.',
+    },
+    no_backup: {
+      what: (names) => `Keine Sicherung: ${names}.`,
+      why: 'Der Server lässt sich nicht wiederherstellen, bis sein Auftrag läuft.',
+    },
+    no_bridge: {
+      what: (names) => `Keine Übernahme möglich: ${names}.`,
+      why: 'Dem Host mit den Replikaten fehlt die Bridge für das Netz des Servers.',
+    },
+    check_failed: {
+      what: (names) => `Prüfung nicht bestanden: ${names}.`,
+      why: 'Die neueste geprüfte Kopie startete nicht oder antwortete nicht auf SIP.',
+    },
   },
 };

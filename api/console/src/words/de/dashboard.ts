@@ -23,9 +23,11 @@ export const dashboard: Words['dashboard'] = {
   deniedTitle: 'Verworfen, bis die Adresse von der Sperrliste genommen wird',
   provisionalTitle: 'Von dem Host verworfen, der sie sah; der Cluster hat noch nicht zugestimmt',
   pulse: 'Angriffe pro Minute',
-  pulseSummary: (total, peak) => `Angriffe pro Minute in der letzten Stunde: ${count.format(total)} insgesamt, höchstens ${count.format(peak)} in einer Minute.`,
+  pulseSummary: (total, peak) =>
+    `Angriffe pro Minute in der letzten Stunde: ${count.format(total)} insgesamt, höchstens ${count.format(peak)} in einer Minute.`,
   trend: 'Angriffe im Zeitverlauf',
-  trendSummary: (total, peak, step) => `Angriffe im Zeitverlauf: ${count.format(total)} insgesamt, höchstens ${count.format(peak)} in ${step}.`,
+  trendSummary: (total, peak, step) =>
+    `Angriffe im Zeitverlauf: ${count.format(total)} insgesamt, höchstens ${count.format(peak)} in ${step}.`,
   barAt: (n, time) => `${many(n, 'Angriff', 'Angriffe')} ab ${time}`,
   peak: (n, step) => `höchstens ${count.format(n)} in ${step}`,
   pulsePeak: (n) => `höchstens ${count.format(n)}`,
@@ -44,8 +46,10 @@ export const dashboard: Words['dashboard'] = {
   attacksPerCountry: 'Angriffe pro Land',
   addressesIn: (n, place) => `${place}: ${many(n, 'gesperrte Adresse', 'gesperrte Adressen')}`,
   attacksFrom: (n, place) => `${place}: ${many(n, 'Angriff', 'Angriffe')}`,
-  blockedMap: 'Karte der gesperrten Adressen. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
-  attacksMap: 'Karte der Angriffe. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
+  blockedMap:
+    'Karte der gesperrten Adressen. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
+  attacksMap:
+    'Karte der Angriffe. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
   inCountries: (n, lands) => `${count.format(n)} in ${many(lands, 'Land', 'Ländern')}`,
   unknownPlaces: (n) => `${count.format(n)} von unbekannten Orten`,
   noBlockedCountries: 'Von keiner gesperrten Adresse ist das Land bekannt.',
@@ -79,7 +83,9 @@ export const dashboard: Words['dashboard'] = {
   noBlocks: 'Zurzeit ist keine Adresse gesperrt.',
   noAttacks: 'Noch keine Angriffe.',
   quietTitle: (hosts) => `${many(hosts, 'Host hört', 'Hosts hören')} mit. Noch ist nichts geschehen.`,
-  quiet: 'Der erste Angriff steht hier binnen einer Sekunde, und jeder Host, der nicht nur beobachtet, sperrt seinen Absender. Spielen Sie selbst den Angreifer, von einem anderen Rechner aus (bash):',
-  quietAfter: 'Es sieht aus wie ein bekannter Scanner. Ein Paket beweist nichts über seinen Absender; deshalb bleiben jenem Rechner die SIP-Ports nur wenige Minuten verschlossen.',
+  quiet:
+    'Der erste Angriff steht hier binnen einer Sekunde, und jeder Host, der nicht nur beobachtet, sperrt seinen Absender. Spielen Sie selbst den Angreifer, von einem anderen Rechner aus (bash):',
+  quietAfter:
+    'Es sieht aus wie ein bekannter Scanner. Ein Paket beweist nichts über seinen Absender; deshalb bleiben jenem Rechner die SIP-Ports nur wenige Minuten verschlossen.',
   failed: 'Das Dashboard konnte nicht geladen werden.',
 };

@@ -9,38 +9,81 @@ const moment = new Intl.DateTimeFormat('de', { dateStyle: 'medium', timeStyle: '
 const who = ({ of }: Told) => (of('by') === 'system' ? 'Das System' : of('by'));
 const note = ({ of }: Told) => (of('note') === '' ? '' : ` („${of('note')}“)`);
 const times = (n: string) => (n === '1' ? 'einmal' : `${count.format(Number(n))}-mal`);
-const until = ({ of }: Told) => (['', 'removed'].includes(of('until')) ? 'auf Dauer' : `bis ${moment.format(Date.parse(of('until')))}`);
+const until = ({ of }: Told) =>
+  ['', 'removed'].includes(of('until')) ? 'auf Dauer' : `bis ${moment.format(Date.parse(of('until')))}`;
 /** Networks of one address are shown as addresses. */
 const network = ({ of }: Told) => of('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
 const alerts = ({ of }: Told) => `${of('kinds')} (${of('subjects')})`;
 const seconds = (n: string) => duration(Number(n) * 1000);
 
-const FAILOVERS: Record<string, string> = { automatic: 'automatisch', manual: 'manuell', forced: 'erzwungen' };
-const WHEREABOUTS: Record<string, string> = { at_site: 'läuft am Standort', returning: 'kehrt zu seiner Quelle zurück', at_source: 'ist bei seiner Quelle' };
+const FAILOVERS: Record<string, string> = {
+  automatic: 'automatisch',
+  manual: 'manuell',
+  forced: 'erzwungen',
+};
+const WHEREABOUTS: Record<string, string> = {
+  at_site: 'läuft am Standort',
+  returning: 'kehrt zu seiner Quelle zurück',
+  at_source: 'ist bei seiner Quelle',
+};
 
 function pairing(of: Told['of']): string {
   if (of('address') !== '') return 'hat Kopien dieses Clusters';
   if (of('paired') === 'true') return 'darf seine Kopien hierher senden';
-  return of('invited_until') === '' ? 'darf keine Kopien mehr senden' : 'ist eingeladen, seine Kopien hierher zu senden';
+  return of('invited_until') === ''
+    ? 'darf keine Kopien mehr senden'
+    : 'ist eingeladen, seine Kopien hierher zu senden';
 }
 
 const WORKS: Record<string, string> = {
-  make_pool: 'Pool anlegen', grow_pool: 'Pool vergrößern', remove_pool: 'Pool entfernen', adopt_pool: 'Pool aufnehmen',
-  create: 'Anlegen', clone: 'Klonen', restore: 'Wiederherstellen', delete: 'Löschen', replicate: 'Replizieren', backup: 'Sichern',
-  move: 'Umziehen', takeover: 'Übernehmen', drill: 'Prüfen', add_image: 'Image hinzufügen', snapshot: 'Snapshot anlegen',
-  rollback: 'Zurücksetzen', restart: 'Neu starten', stop: 'Stoppen', import: 'Importieren', tidy_repository: 'Repository aufräumen',
+  make_pool: 'Pool anlegen',
+  grow_pool: 'Pool vergrößern',
+  remove_pool: 'Pool entfernen',
+  adopt_pool: 'Pool aufnehmen',
+  create: 'Anlegen',
+  clone: 'Klonen',
+  restore: 'Wiederherstellen',
+  delete: 'Löschen',
+  replicate: 'Replizieren',
+  backup: 'Sichern',
+  move: 'Umziehen',
+  takeover: 'Übernehmen',
+  drill: 'Prüfen',
+  add_image: 'Image hinzufügen',
+  snapshot: 'Snapshot anlegen',
+  rollback: 'Zurücksetzen',
+  restart: 'Neu starten',
+  stop: 'Stoppen',
+  import: 'Importieren',
+  tidy_repository: 'Repository aufräumen',
 };
-const ENDINGS: Record<string, string> = { completed: 'ist abgeschlossen', failed: 'schlug fehl', cancelled: 'wurde abgebrochen' };
-const CONDITIONS: Record<string, string> = { running: 'läuft', stopped: 'ist gestoppt', failed: 'ist ausgefallen' };
+const ENDINGS: Record<string, string> = {
+  completed: 'ist abgeschlossen',
+  failed: 'schlug fehl',
+  cancelled: 'wurde abgebrochen',
+};
+const CONDITIONS: Record<string, string> = {
+  running: 'läuft',
+  stopped: 'ist gestoppt',
+  failed: 'ist ausgefallen',
+};
 const ACCESSES: Record<string, string> = {
-  shell: 'Eine Shell wurde geöffnet', command: 'Ein Befehl wurde ausgeführt', output: 'Die Ausgabe wurde gelesen',
-  download: 'Dateien wurden heruntergeladen', upload: 'Dateien wurden hochgeladen', export: 'Ein Export wurde erstellt',
-  console: 'Die serielle Konsole wurde geöffnet', screen: 'Der Bildschirm wurde geöffnet', password: 'Das Passwort von root wurde gesetzt',
+  shell: 'Eine Shell wurde geöffnet',
+  command: 'Ein Befehl wurde ausgeführt',
+  output: 'Die Ausgabe wurde gelesen',
+  download: 'Dateien wurden heruntergeladen',
+  upload: 'Dateien wurden hochgeladen',
+  export: 'Ein Export wurde erstellt',
+  console: 'Die serielle Konsole wurde geöffnet',
+  screen: 'Der Bildschirm wurde geöffnet',
+  password: 'Das Passwort von root wurde gesetzt',
 };
 
-const task = ({ of }: Told) => `Die Aufgabe ${of('job').slice(0, 8)}${of('vps') === '' ? '' : ` für ${of('vps')}`}`;
+const task = ({ of }: Told) =>
+  `Die Aufgabe ${of('job').slice(0, 8)}${of('vps') === '' ? '' : ` für ${of('vps')}`}`;
 const problem = ({ of }: Told) => (of('problem') === '' ? '' : `: „${of('problem')}“`);
-const point = ({ of }: Told) => `${of('kept_as') === 'backup' ? 'Die Sicherung' : 'Der Snapshot'} ${of('point').slice(0, 8)} von ${of('vps')}`;
+const point = ({ of }: Told) =>
+  `${of('kept_as') === 'backup' ? 'Die Sicherung' : 'Der Snapshot'} ${of('point').slice(0, 8)} von ${of('vps')}`;
 const pool = ({ of, host }: Told) => `„${of('pool')}“ auf ${host(of('host'))}`;
 const gibibytes = (bytes: string) => `${count.format(Math.round(Number(bytes) / 2 ** 27) / 8)} GiB`;
 const items = (list: string) => list.split(', ').length;
@@ -53,15 +96,22 @@ const OUTCOMES: Record<string, string> = {
 };
 
 const NOTES: Record<string, (event: Told) => string> = {
-  'stale-credential': ({ of }) => `Ein Telefon unter ${of('source')} versucht es auf ${of('victim')} weiter mit einem alten Passwort.`,
-  'spoof-suspected': ({ of }) => `Pakete an ${of('victim')} tragen vermutlich die gefälschte Adresse ${of('source')}.`,
-  'rule-observed': ({ of, rule }) => `${of('source')} löste auf ${of('victim')} eine Regel aus: ${rule(of('rule'))}. Keine Sperre: Die Regel beobachtet nur, oder die Quelle ist eine geschützte Anlage oder ein Geschäftspartner.`,
+  'stale-credential': ({ of }) =>
+    `Ein Telefon unter ${of('source')} versucht es auf ${of('victim')} weiter mit einem alten Passwort.`,
+  'spoof-suspected': ({ of }) =>
+    `Pakete an ${of('victim')} tragen vermutlich die gefälschte Adresse ${of('source')}.`,
+  'rule-observed': ({ of, rule }) =>
+    `${of('source')} löste auf ${of('victim')} eine Regel aus: ${rule(of('rule'))}. Keine Sperre: Die Regel beobachtet nur, oder die Quelle ist eine geschützte Anlage oder ein Geschäftspartner.`,
   'victim-silent': ({ of }) => `${of('victim')} antwortet ${of('source')} nicht.`,
   'account-under-attack': ({ of }) => `Viele Absender raten das Passwort eines Kontos auf ${of('victim')}.`,
-  'call-from-unknown': ({ of }) => `Der unbekannte Anrufer ${of('source')} rief ${of('victim')} an, und der Anruf wurde angenommen.`,
-  'business-partner': ({ of }) => `${of('victim')} arbeitet mit ${of('source')} zusammen: ein Geschäftspartner.`,
-  monitoring: ({ of }) => `${of('source')} prüft nur regelmäßig, ob ${of('victim')} antwortet: eine Überwachung.`,
-  'certificate-refused': ({ of }) => `${of('source')} lehnt das TLS-Zertifikat von ${of('victim')} ab, ${times(of('count'))}.`,
+  'call-from-unknown': ({ of }) =>
+    `Der unbekannte Anrufer ${of('source')} rief ${of('victim')} an, und der Anruf wurde angenommen.`,
+  'business-partner': ({ of }) =>
+    `${of('victim')} arbeitet mit ${of('source')} zusammen: ein Geschäftspartner.`,
+  monitoring: ({ of }) =>
+    `${of('source')} prüft nur regelmäßig, ob ${of('victim')} antwortet: eine Überwachung.`,
+  'certificate-refused': ({ of }) =>
+    `${of('source')} lehnt das TLS-Zertifikat von ${of('victim')} ab, ${times(of('count'))}.`,
 };
 
 export const events: Words['events'] = {
@@ -115,20 +165,35 @@ export const events: Words['events'] = {
   command: 'Befehl',
 
   sentences: {
-    SignedIn: ({ of, host }) => `${of('by')} meldete sich von ${of('address')} aus an ${host(of('host'))} an.`,
-    SignInsFailed: ({ of, host }) => `Die Anmeldung an ${host(of('host'))} schlug fehl, ${times(of('count'))}.`,
-    SessionsEnded: ({ of }) => ({ 'signed-out': `${of('by')} meldete sich ab.`, revoked: `${of('by')} beendete Sitzungen.` })[of('cause')] ?? 'Sitzungen sind abgelaufen.',
-    ChangeRequested: ({ of }) => (of('credential') === 'local-token' ? 'Verlangt an der Kommandozeile des Hosts.' : `Verlangt ${of('credential') === 'api-token' ? 'mit einem API-Token' : 'in einer Sitzung'} von ${of('address')} aus.`),
-    AttackObserved: ({ of, rule }) => `${of('source')} griff ${of('victim')} an: ${rule(of('rule'))}, ${times(of('count'))}.`,
-    NoteObserved: (event) => NOTES[event.of('note')]?.(event) ?? `Ein Sensor bemerkte etwas zwischen ${event.of('source')} und ${event.of('victim')}: ${event.of('note')}.`,
+    SignedIn: ({ of, host }) =>
+      `${of('by')} meldete sich von ${of('address')} aus an ${host(of('host'))} an.`,
+    SignInsFailed: ({ of, host }) =>
+      `Die Anmeldung an ${host(of('host'))} schlug fehl, ${times(of('count'))}.`,
+    SessionsEnded: ({ of }) =>
+      ({ 'signed-out': `${of('by')} meldete sich ab.`, revoked: `${of('by')} beendete Sitzungen.` })[
+        of('cause')
+      ] ?? 'Sitzungen sind abgelaufen.',
+    ChangeRequested: ({ of }) =>
+      of('credential') === 'local-token'
+        ? 'Verlangt an der Kommandozeile des Hosts.'
+        : `Verlangt ${of('credential') === 'api-token' ? 'mit einem API-Token' : 'in einer Sitzung'} von ${of('address')} aus.`,
+    AttackObserved: ({ of, rule }) =>
+      `${of('source')} griff ${of('victim')} an: ${rule(of('rule'))}, ${times(of('count'))}.`,
+    NoteObserved: (event) =>
+      NOTES[event.of('note')]?.(event) ??
+      `Ein Sensor bemerkte etwas zwischen ${event.of('source')} und ${event.of('victim')}: ${event.of('note')}.`,
     StandingSeen: () => 'Ein Sensor meldete den Vertrauensstatus von Quellen.',
-    StandingRemoved: (event) => `${who(event)} entfernte den Vertrauensstatus von ${event.of('source')} bei allen Telefonanlagen.`,
+    StandingRemoved: (event) =>
+      `${who(event)} entfernte den Vertrauensstatus von ${event.of('source')} bei allen Telefonanlagen.`,
     AddressBlocked: (event) => {
       const { of, rule } = event;
       const why = of('rule') === '' ? `durch ${of('by')}${note(event)}` : `wegen: ${rule(of('rule'))}`;
       return `${of('source')} ist ${until(event)} gesperrt, ${why}.`;
     },
-    AddressReleased: (event) => (event.of('cause') === 'expired' ? `Die Sperre von ${event.of('source')} endete.` : `${who(event)} hob die Sperre von ${event.of('source')} auf.`),
+    AddressReleased: (event) =>
+      event.of('cause') === 'expired'
+        ? `Die Sperre von ${event.of('source')} endete.`
+        : `${who(event)} hob die Sperre von ${event.of('source')} auf.`,
     AddressDenied: (event) =>
       event.of('by') === ''
         ? `${network(event)} ist ${until(event)} gesperrt, nach ${event.of('blocks')} Sperren in 30 Tagen.`
@@ -136,20 +201,28 @@ export const events: Words['events'] = {
     AddressAllowed: (event) => `${who(event)} erlaubte ${network(event)} ${until(event)}${note(event)}.`,
     AddressDelisted: (event) => {
       const list = event.of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste';
-      return event.of('cause') === 'expired' ? `Der Eintrag ${network(event)} auf der ${list} endete.` : `${who(event)} nahm ${network(event)} von der ${list}.`;
+      return event.of('cause') === 'expired'
+        ? `Der Eintrag ${network(event)} auf der ${list} endete.`
+        : `${who(event)} nahm ${network(event)} von der ${list}.`;
     },
     FeedSubscribed: (event) => `${who(event)} abonnierte den Feed „${event.of('feed')}“.`,
     FeedUnsubscribed: (event) => `${who(event)} bestellte den Feed „${event.of('feed')}“ ab.`,
-    FeedRefreshed: ({ of }) => `Der Feed „${of('feed')}“ hat jetzt ${many(Number(of('entries')), 'Eintrag', 'Einträge')}.`,
+    FeedRefreshed: ({ of }) =>
+      `Der Feed „${of('feed')}“ hat jetzt ${many(Number(of('entries')), 'Eintrag', 'Einträge')}.`,
     FeedFailed: ({ of }) => `Der Feed „${of('feed')}“ ließ sich nicht abrufen: ${of('reason')}.`,
     HostEnrolled: ({ of }) => `Der Host ${of('name')} gehört als Nummer ${of('host')} zum Cluster.`,
     HostActive: ({ of, host }) => `${host(of('host'))} antwortet wieder.`,
-    HostInactive: ({ of, host }) => `${host(of('host'))} antwortet nicht; zuletzt gehört am ${moment.format(Date.parse(of('last_heard')))}.`,
+    HostInactive: ({ of, host }) =>
+      `${host(of('host'))} antwortet nicht; zuletzt gehört am ${moment.format(Date.parse(of('last_heard')))}.`,
     HostRemoved: (event) => `${who(event)} entfernte ${event.host(event.of('host'))} aus dem Cluster.`,
-    HostKeyAnnounced: ({ of, host }) => `${host(of('host'))} gab den Schlüssel bekannt, mit dem er das Log siegelt.`,
-    HostSwitched: (event) => `${who(event)} ließ ${event.host(event.of('host'))} ${event.of('mode') === 'watch' ? 'nicht mehr' : 'wieder'} sperren${note(event)}.`,
-    ProtectionTested: ({ of, host }) => `${host(of('tester'))} prüfte, ob ${host(of('host'))} die Anlage ${of('system')} schützt: ${OUTCOMES[of('outcome')] ?? of('outcome')}.`,
-    JoinTokenIssued: (event) => `${who(event)} gab ein Beitritts-Token aus, gültig bis ${moment.format(Date.parse(event.of('expires')))}.`,
+    HostKeyAnnounced: ({ of, host }) =>
+      `${host(of('host'))} gab den Schlüssel bekannt, mit dem er das Log siegelt.`,
+    HostSwitched: (event) =>
+      `${who(event)} ließ ${event.host(event.of('host'))} ${event.of('mode') === 'watch' ? 'nicht mehr' : 'wieder'} sperren${note(event)}.`,
+    ProtectionTested: ({ of, host }) =>
+      `${host(of('tester'))} prüfte, ob ${host(of('host'))} die Anlage ${of('system')} schützt: ${OUTCOMES[of('outcome')] ?? of('outcome')}.`,
+    JoinTokenIssued: (event) =>
+      `${who(event)} gab ein Beitritts-Token aus, gültig bis ${moment.format(Date.parse(event.of('expires')))}.`,
     JoinTokenRevoked: (event) => `${who(event)} widerrief ein Beitritts-Token.`,
     AuthorityAdded: (event) => `${who(event)} fügte eine Zertifizierungsstelle hinzu.`,
     AuthorityRetired: (event) => `${who(event)} löste eine Zertifizierungsstelle ab.`,
@@ -157,132 +230,193 @@ export const events: Words['events'] = {
       `${who(event)} spielte die Lizenz ${event.of('license')} von „${event.of('customer')}“ ein: ${many(Number(event.of('host_limit')), 'Host', 'Hosts')} bis ${moment.format(Date.parse(event.of('expires_at')))}${event.of('forced') === 'true' ? ', anstelle einer neueren' : ''}.`,
     LicenseRemoved: (event) => `${who(event)} entfernte die Lizenz ${event.of('license')}.`,
     ChapterCut: ({ of }) => `Kapitel ${of('chapter')} des Logs endet mit Eintrag ${of('last')}.`,
-    ChapterSealed: ({ of }) => `Kapitel ${of('chapter')} des Logs ist gesiegelt: Spätere Änderungen fielen auf.`,
-    SealWitnessed: ({ of, host }) => `${host(of('host'))} unterschrieb das Siegel von Kapitel ${of('chapter')}.`,
-    MailServerSet: ({ of }) => (of('server') === '' ? 'Der Cluster hat keinen Mailserver mehr.' : `E-Mails gehen über ${of('server')}, Port ${of('port')}.`),
+    ChapterSealed: ({ of }) =>
+      `Kapitel ${of('chapter')} des Logs ist gesiegelt: Spätere Änderungen fielen auf.`,
+    SealWitnessed: ({ of, host }) =>
+      `${host(of('host'))} unterschrieb das Siegel von Kapitel ${of('chapter')}.`,
+    MailServerSet: ({ of }) =>
+      of('server') === ''
+        ? 'Der Cluster hat keinen Mailserver mehr.'
+        : `E-Mails gehen über ${of('server')}, Port ${of('port')}.`,
     NotificationsSet: () => 'Die Mitteilungen wurden geändert.',
     MailChosen: ({ of }) => `Die Auswahl der Mitteilungen für ${of('email')} wurde geändert.`,
     LoginMailOrdered: ({ of }) => `${of('email')} erhält Zugangsdaten per E-Mail.`,
-    MessagesQueued: ({ of }) => `Der Postausgang hat neue ${of('to') === 'webhook' ? 'Nachrichten für den Webhook' : 'E-Mails'}.`,
+    MessagesQueued: ({ of }) =>
+      `Der Postausgang hat neue ${of('to') === 'webhook' ? 'Nachrichten für den Webhook' : 'E-Mails'}.`,
     MessageClaimed: ({ of, host }) => `${host(of('host'))} sendet Nachricht ${of('message')}.`,
     MessageSent: ({ of, host }) => `${host(of('host'))} hat Nachricht ${of('message')} gesendet.`,
     MessageFailed: ({ of }) => `Nachricht ${of('message')} wurde nicht gesendet: „${of('reason')}“.`,
     AlertsRaised: (event) => `Alarm: ${alerts(event)}.`,
     AlertsEnded: (event) => `Entwarnung: ${alerts(event)}.`,
-    AlertSilenced: ({ of }) => (of('seconds') === '0' ? `Der Alarm ${of('kind')} wird wieder gemeldet.` : `Der Alarm ${of('kind')} ist für ${seconds(of('seconds'))} stumm.`),
+    AlertSilenced: ({ of }) =>
+      of('seconds') === '0'
+        ? `Der Alarm ${of('kind')} wird wieder gemeldet.`
+        : `Der Alarm ${of('kind')} ist für ${seconds(of('seconds'))} stumm.`,
     SipAnswered: ({ of }) => `${of('vps')} antwortete zum ersten Mal auf SIP, auf Port ${of('port')}.`,
-    FailoverSet: ({ of }) => `Der Failover des Auftrags „${of('schedule')}“ ist ${FAILOVERS[of('failover')] ?? of('failover')}.`,
+    FailoverSet: ({ of }) =>
+      `Der Failover des Auftrags „${of('schedule')}“ ist ${FAILOVERS[of('failover')] ?? of('failover')}.`,
     LeaseTermsSet: ({ of, host }) =>
       ({
         running: `${host(of('host'))} erneuert seine Leases.`,
         stopped: `Palisade endet auf ${host(of('host'))}, dessen Server noch ${seconds(of('long_lease_seconds'))} weiterlaufen dürfen.`,
         shut_down: `${host(of('host'))} hat seine Server gestoppt und fährt herunter.`,
       })[of('state')] ?? null,
-    LeasesWaived: ({ of }) => `Die Lease von ${many(of('servers').split(', ').length, 'Server', 'Servern')} ${of('waived') === 'true' ? 'ist vorerst nicht nötig' : 'gilt wieder'}.`,
-    JobDeadlineSet: ({ of }) => `Eine Aufgabe wartet bis zu ${seconds(of('seconds'))} auf einen Moment ohne Gespräch.`,
-    DrainSet: ({ of, host }) => `${host(of('host'))} ${of('draining') === 'true' ? 'wird geräumt und nimmt keine neuen Server an' : 'erhält seine Server zurück'}.`,
-    RepositoryDefined: ({ of }) => `Die Sicherungen des Datasets „${of('name')}“ liegen in ${of('repository')}.`,
+    LeasesWaived: ({ of }) =>
+      `Die Lease von ${many(of('servers').split(', ').length, 'Server', 'Servern')} ${of('waived') === 'true' ? 'ist vorerst nicht nötig' : 'gilt wieder'}.`,
+    JobDeadlineSet: ({ of }) =>
+      `Eine Aufgabe wartet bis zu ${seconds(of('seconds'))} auf einen Moment ohne Gespräch.`,
+    DrainSet: ({ of, host }) =>
+      `${host(of('host'))} ${of('draining') === 'true' ? 'wird geräumt und nimmt keine neuen Server an' : 'erhält seine Server zurück'}.`,
+    RepositoryDefined: ({ of }) =>
+      `Die Sicherungen des Datasets „${of('name')}“ liegen in ${of('repository')}.`,
     StateBackedUp: ({ of }) => `Der Zustand des Clusters ist in „${of('name')}“ gesichert.`,
-    StateRestored: ({ of }) => `Der Cluster hat die Benutzer, Einstellungen, Listen und Jobs des Clusters ${of('previous')}.`,
+    StateRestored: ({ of }) =>
+      `Der Cluster hat die Benutzer, Einstellungen, Listen und Jobs des Clusters ${of('previous')}.`,
     VpsAdopted: ({ of }) => `${of('vps')} wurde mit seinen Daten aufgenommen.`,
     SiteDefined: ({ of }) => `Der Cluster „${of('site')}“ ${pairing(of)}.`,
     SiteRemoved: ({ of }) => `Der Standort „${of('site')}“ wurde entfernt.`,
-    SiteJudged: ({ of }) => `Der Standort „${of('site')}“ antwortet ${of('answers') === 'true' ? 'wieder' : 'nicht'}.`,
+    SiteJudged: ({ of }) =>
+      `Der Standort „${of('site')}“ antwortet ${of('answers') === 'true' ? 'wieder' : 'nicht'}.`,
     SitePointExpected: ({ of }) => `„${of('site')}“ sendet ein Replikat.`,
     SitePointReceived: ({ of }) => `Das Replikat ${of('point').slice(0, 8)} ist angekommen.`,
-    SiteAllowlistSet: ({ of }) => `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
-    WhereaboutsSet: ({ of }) => `${of('vps')} ${WHEREABOUTS[of('is')] ?? of('is')}, in der Kopplung mit „${of('site')}“.`,
-    PartitionListed: ({ of }) => `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
-    PartitionDelisted: ({ of }) => `${of('network')} steht nicht mehr auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
-    PartitionUnblocked: ({ of }) => `${of('source')} ist für die Anlagen der Partition ${of('partition')} entsperrt.`,
-    UnblockEnded: ({ of }) => `${of('source')} ist für ${of('partition') === '' ? 'keine Partition' : `die Partition ${of('partition')} nicht`} mehr entsperrt.`,
+    SiteAllowlistSet: ({ of }) =>
+      `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
+    WhereaboutsSet: ({ of }) =>
+      `${of('vps')} ${WHEREABOUTS[of('is')] ?? of('is')}, in der Kopplung mit „${of('site')}“.`,
+    PartitionListed: ({ of }) =>
+      `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+    PartitionDelisted: ({ of }) =>
+      `${of('network')} steht nicht mehr auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
+    PartitionUnblocked: ({ of }) =>
+      `${of('source')} ist für die Anlagen der Partition ${of('partition')} entsperrt.`,
+    UnblockEnded: ({ of }) =>
+      `${of('source')} ist für ${of('partition') === '' ? 'keine Partition' : `die Partition ${of('partition')} nicht`} mehr entsperrt.`,
     PartitionCountriesSet: ({ of }) => `Die Partition ${of('partition')} hat ihre Länder gewählt.`,
-    NetworkOffered: ({ of }) => `Das Netz „${of('network')}“ ist ${of('partition') === '' ? 'allen Partitionen' : `der Partition ${of('partition')}`} ${of('offered') === 'true' ? '' : 'nicht mehr '}angeboten.`,
-    UsageRecorded: ({ of, host }) => `Ein Tag der Nutzung auf ${host(of('host'))} ist für ${of('month')} gebucht.`,
-    MessageDeferred: ({ of }) => `Nachricht ${of('message')} wartet auf Wunsch des Empfängers ${seconds(of('seconds'))}: „${of('reason')}“.`,
+    NetworkOffered: ({ of }) =>
+      `Das Netz „${of('network')}“ ist ${of('partition') === '' ? 'allen Partitionen' : `der Partition ${of('partition')}`} ${of('offered') === 'true' ? '' : 'nicht mehr '}angeboten.`,
+    UsageRecorded: ({ of, host }) =>
+      `Ein Tag der Nutzung auf ${host(of('host'))} ist für ${of('month')} gebucht.`,
+    MessageDeferred: ({ of }) =>
+      `Nachricht ${of('message')} wartet auf Wunsch des Empfängers ${seconds(of('seconds'))}: „${of('reason')}“.`,
 
     StrikesCounted: () => 'Ein Sensor meldete Fehlversuche, die allein noch kein Angriff sind.',
-    AttackRolledUp: ({ of }) => `Die Angriffe aus Kapitel ${of('chapter')} sind nach Tag, Host und Art gezählt.`,
+    AttackRolledUp: ({ of }) =>
+      `Die Angriffe aus Kapitel ${of('chapter')} sind nach Tag, Host und Art gezählt.`,
     RetentionCut: ({ of }) => `Die Daten der Angriffe bis Kapitel ${of('chapter')} sind gelöscht.`,
     SettingsChanged: (event) => `${who(event)} änderte die Einstellungen der Firewall.`,
-    GeoDatabaseChosen: (event) => `${who(event)} wählte die Länderdatenbank vom ${moment.format(Date.parse(event.of('built_at')))}.`,
-    EndpointNamed: (event) => `${who(event)} nannte die Telefonanlage ${network(event)} „${event.of('name')}“.`,
+    GeoDatabaseChosen: (event) =>
+      `${who(event)} wählte die Länderdatenbank vom ${moment.format(Date.parse(event.of('built_at')))}.`,
+    EndpointNamed: (event) =>
+      `${who(event)} nannte die Telefonanlage ${network(event)} „${event.of('name')}“.`,
     EndpointUnnamed: (event) => `${who(event)} entfernte den Namen der Telefonanlage ${network(event)}.`,
-    HostModeSet: (event) => `${who(event)} ${event.of('mode') === 'watch' ? `nahm ${event.host(event.of('host'))} vom Schutz aus` : `nahm ${event.host(event.of('host'))} wieder in den Schutz auf`}${note(event)}.`,
-    HostVersionsReported: ({ of, host }) => `${host(of('host'))} läuft mit Palisade ${of('version')} auf Linux ${of('kernel')}.`,
-    SpoolDropped: ({ of, host }) => `${host(of('host'))} verwarf ${many(Number(of('count')), 'Beobachtung', 'Beobachtungen')}, weil sein Zwischenspeicher voll war.`,
-    ClusterForced: (event) => `${who(event)} ließ ${event.host(event.of('host'))} allein als neuen Cluster weiterlaufen.`,
-    TailLossAccepted: (event) => `${who(event)} schnitt auf ${event.host(event.of('host'))} das beschädigte Ende des Logs nach Eintrag ${event.of('last')} ab.`,
+    HostModeSet: (event) =>
+      `${who(event)} ${event.of('mode') === 'watch' ? `nahm ${event.host(event.of('host'))} vom Schutz aus` : `nahm ${event.host(event.of('host'))} wieder in den Schutz auf`}${note(event)}.`,
+    HostVersionsReported: ({ of, host }) =>
+      `${host(of('host'))} läuft mit Palisade ${of('version')} auf Linux ${of('kernel')}.`,
+    SpoolDropped: ({ of, host }) =>
+      `${host(of('host'))} verwarf ${many(Number(of('count')), 'Beobachtung', 'Beobachtungen')}, weil sein Zwischenspeicher voll war.`,
+    ClusterForced: (event) =>
+      `${who(event)} ließ ${event.host(event.of('host'))} allein als neuen Cluster weiterlaufen.`,
+    TailLossAccepted: (event) =>
+      `${who(event)} schnitt auf ${event.host(event.of('host'))} das beschädigte Ende des Logs nach Eintrag ${event.of('last')} ab.`,
     LevelRaised: ({ of }) => `Alle Hosts lesen jetzt die Ereignisse der Stufe ${of('level')}.`,
-    LogRanAhead: ({ of }) => `Das Log geht der Uhr des Leaders voraus, die ${moment.format(Date.parse(of('clock')))} zeigt.`,
+    LogRanAhead: ({ of }) =>
+      `Das Log geht der Uhr des Leaders voraus, die ${moment.format(Date.parse(of('clock')))} zeigt.`,
 
     PartitionCreated: ({ of }) => `Die Partition ${of('partition')} wurde angelegt.`,
     PartitionRemoved: ({ of }) => `Die Partition ${of('partition')} wurde entfernt.`,
-    PartitionSuspended: ({ of }) => `Die Partition ${of('partition')} ${of('removing') === 'true' ? 'wird entfernt' : 'ist ausgesetzt'}${of('reason') === '' ? '' : ` („${of('reason')}“)`}.`,
+    PartitionSuspended: ({ of }) =>
+      `Die Partition ${of('partition')} ${of('removing') === 'true' ? 'wird entfernt' : 'ist ausgesetzt'}${of('reason') === '' ? '' : ` („${of('reason')}“)`}.`,
     PartitionResumed: ({ of }) => `Die Partition ${of('partition')} ist wieder aktiv.`,
     RoleDefined: ({ of }) => `Die Rolle ${of('role')} wurde festgelegt.`,
     RoleRemoved: ({ of }) => `Die Rolle ${of('role')} wurde entfernt.`,
     UserCreated: ({ of }) => `Der Benutzer ${of('email')} wurde mit der Rolle ${of('role')} angelegt.`,
     UserChanged: ({ of }) => `Der Benutzer ${of('email')} wurde geändert.`,
     UserRemoved: ({ of }) => `Der Benutzer ${of('email')} wurde entfernt.`,
-    UserSignedIn: ({ of, host }) => `${of('email')} meldete sich von ${of('address')} aus an ${host(of('host'))} an.`,
-    PasswordLinkIssued: (event) => `${event.of('email')} erhielt einen Link für ein neues Passwort, gültig ${until(event)}.`,
+    UserSignedIn: ({ of, host }) =>
+      `${of('email')} meldete sich von ${of('address')} aus an ${host(of('host'))} an.`,
+    PasswordLinkIssued: (event) =>
+      `${event.of('email')} erhielt einen Link für ein neues Passwort, gültig ${until(event)}.`,
     PasswordSet: ({ of }) => `${of('email')} hat ein neues Passwort.`,
     TotpEnrolled: ({ of }) => `${of('email')} richtete einen zweiten Faktor ein.`,
     TotpRemoved: ({ of }) => `Der zweite Faktor von ${of('email')} wurde entfernt.`,
     TotpFailed: ({ of }) => `Für ${of('email')} wurde ein falscher Code eingegeben.`,
     SessionsUsed: ({ of }) => `Ein Host nahm ${many(items(of('sessions')), 'Sitzung', 'Sitzungen')} an.`,
     ApiTokenCreated: ({ of }) => `Das API-Token „${of('token_name')}“ von ${of('email')} wurde angelegt.`,
-    ApiTokensRevoked: ({ of }) => `${of('email')} verlor ${many(items(of('tokens')), 'API-Token', 'API-Token')} durch Widerruf.`,
+    ApiTokensRevoked: ({ of }) =>
+      `${of('email')} verlor ${many(items(of('tokens')), 'API-Token', 'API-Token')} durch Widerruf.`,
     ApiTokensUsed: () => 'Ein Host nahm API-Token an.',
-    CallerIdentified: ({ of }) => `Die Anfrage ${[of('method'), of('path')].join(' ').trim()} kam von ${of('email') || 'einem Administrator des Hosts'}.`.replace('  ', ' '),
-    RequestNoted: ({ of }) => `Die Anfrage ${of('method')} ${of('path')} von ${of('email') || of('from')} erhielt die Antwort ${of('status')}.`,
-    AuditRetentionSet: ({ of }) => `Das Audit-Log wird ${/^\d+$/.test(of('days')) ? `${count.format(Number(of('days')))} Tage` : 'unbegrenzt'} aufbewahrt.`,
+    CallerIdentified: ({ of }) =>
+      `Die Anfrage ${[of('method'), of('path')].join(' ').trim()} kam von ${of('email') || 'einem Administrator des Hosts'}.`.replace(
+        '  ',
+        ' ',
+      ),
+    RequestNoted: ({ of }) =>
+      `Die Anfrage ${of('method')} ${of('path')} von ${of('email') || of('from')} erhielt die Antwort ${of('status')}.`,
+    AuditRetentionSet: ({ of }) =>
+      `Das Audit-Log wird ${/^\d+$/.test(of('days')) ? `${count.format(Number(of('days')))} Tage` : 'unbegrenzt'} aufbewahrt.`,
 
-    HostSurveyed: ({ of, host }) => `Der Engine-Dienst von ${host(of('host'))} ${of('answers') === 'true' ? 'meldete, was er kann' : 'antwortet nicht'}.`,
-    CapacityMeasured: ({ of, host }) => `${host(of('host'))} hat ${gibibytes(of('memory_bytes'))} Arbeitsspeicher und ${many(Number(of('processors')), 'Prozessor', 'Prozessoren')}.`,
-    OverbookingSet: ({ of }) => `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
+    HostSurveyed: ({ of, host }) =>
+      `Der Engine-Dienst von ${host(of('host'))} ${of('answers') === 'true' ? 'meldete, was er kann' : 'antwortet nicht'}.`,
+    CapacityMeasured: ({ of, host }) =>
+      `${host(of('host'))} hat ${gibibytes(of('memory_bytes'))} Arbeitsspeicher und ${many(Number(of('processors')), 'Prozessor', 'Prozessoren')}.`,
+    OverbookingSet: ({ of }) =>
+      `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
     QuotasSet: ({ of }) => `Die Partition ${of('partition')} hat neue Kontingente.`,
-    PoolJudged: (event) => `Der Pool ${pool(event)} ${event.of('nearly_full') === 'true' ? 'ist fast voll' : 'hat wieder Platz'}.`,
+    PoolJudged: (event) =>
+      `Der Pool ${pool(event)} ${event.of('nearly_full') === 'true' ? 'ist fast voll' : 'hat wieder Platz'}.`,
     NetworkDefined: ({ of }) => `Das Netz „${of('name')}“ hat ${of('range')} an der Bridge ${of('bridge')}.`,
     NetworkRemoved: ({ of }) => `Das Netz „${of('name')}“ wurde entfernt.`,
-    NetworkClassified: ({ of }) => `Die Bridge des Netzes „${of('name')}“ ${of('own') === 'true' ? 'legt Palisade selbst an' : 'gehört den Hosts'}.`,
+    NetworkClassified: ({ of }) =>
+      `Die Bridge des Netzes „${of('name')}“ ${of('own') === 'true' ? 'legt Palisade selbst an' : 'gehört den Hosts'}.`,
     NetworkServicesSet: ({ of }) => `Nameserver und NAT des Netzes „${of('name')}“ wurden geändert.`,
-    NetworkPolicySet: ({ of }) => `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
-    BridgeObserved: ({ of, host }) => `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
+    NetworkPolicySet: ({ of }) =>
+      `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
+    BridgeObserved: ({ of, host }) =>
+      `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
     ImageDefined: ({ of }) => `Das Image „${of('image')}“ steht bereit.`,
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,
     ImageRemoved: ({ of }) => `Das Image „${of('image')}“ wurde entfernt.`,
-    VpsAdded: ({ of, host }) => `Der Server ${of('vps')} der Partition ${of('partition')} wurde auf ${host(of('host'))} angelegt.`,
+    VpsAdded: ({ of, host }) =>
+      `Der Server ${of('vps')} der Partition ${of('partition')} wurde auf ${host(of('host'))} angelegt.`,
     VpsChanged: ({ of }) => `Der Server ${of('vps')} wurde geändert.`,
     VpsPowerSet: ({ of }) => `Der Server ${of('vps')} soll ${of('on') === 'true' ? 'laufen' : 'stoppen'}.`,
-    VpsObserved: (event) => `Der Server ${event.of('vps')} ${CONDITIONS[event.of('condition')] ?? event.of('condition')}${problem(event)}.`,
+    VpsObserved: (event) =>
+      `Der Server ${event.of('vps')} ${CONDITIONS[event.of('condition')] ?? event.of('condition')}${problem(event)}.`,
     VpsMoved: (event) => `Der Server ${event.of('vps')} liegt jetzt im Pool ${pool(event)}.`,
     VpsRemoved: ({ of }) => `Der Server ${of('vps')} wurde entfernt.`,
     VpsEntered: ({ of }) => `${ACCESSES[of('access')] ?? of('access')}, im Server ${of('vps')}.`,
-    PacketsFiltered: ({ of }) => `Der Adressfilter des Servers ${of('vps')} meldete: ${of('packets') || 'nichts mehr'}.`,
+    PacketsFiltered: ({ of }) =>
+      `Der Adressfilter des Servers ${of('vps')} meldete: ${of('packets') || 'nichts mehr'}.`,
     GuestSetupSealed: (event) => `${task(event)} hat die versiegelten Zugangsdaten eines neuen Servers.`,
     JobStarted: (event) => `${task(event)} begann: ${WORKS[event.of('work')] ?? event.of('work')}.`,
     JobPlanned: (event) => `${task(event)} hat die Schritte ${event.of('steps')}.`,
     JobStepDone: (event) => `${task(event)} beendete den Schritt ${event.of('step')}.`,
     JobStepFailed: (event) => `${task(event)} scheiterte im Schritt ${event.of('step')}${problem(event)}.`,
     JobHandedOver: (event) => `${task(event)} geht im Pool ${pool(event)} weiter.`,
-    JobEnded: (event) => `${task(event)} ${ENDINGS[event.of('ending')] ?? event.of('ending')}${problem(event)}.`,
+    JobEnded: (event) =>
+      `${task(event)} ${ENDINGS[event.of('ending')] ?? event.of('ending')}${problem(event)}.`,
     LeftoversNoted: () => 'Daten, die nicht mehr gebraucht werden, sind zum Löschen vorgemerkt.',
     LeftoverRemoved: (event) => `Vorgemerkte Daten im Pool ${pool(event)} wurden gelöscht.`,
     PointKept: (event) => `${point(event)} liegt im Pool ${pool(event)}.`,
     PointLost: (event) => `${point(event)} fehlt im Pool ${pool(event)}.`,
     PointMeasured: ({ of }) => `Der Snapshot ${of('point').slice(0, 8)} hat ${gibibytes(of('bytes'))}.`,
-    PointChecked: (event) => `${point(event)} bestand die Prüfung${event.of('passed') === 'true' ? '' : ' nicht'}${problem(event)}.`,
+    PointChecked: (event) =>
+      `${point(event)} bestand die Prüfung${event.of('passed') === 'true' ? '' : ' nicht'}${problem(event)}.`,
     SnapshotRemoved: ({ of }) => `Der Snapshot „${of('label')}“ von ${of('vps')} wurde entfernt.`,
     DatasetDefined: (event) => `Das Dataset „${event.of('name')}“ liegt im Pool ${pool(event)}.`,
     DatasetRemoved: ({ of }) => `Das Dataset „${of('name')}“ wurde entfernt.`,
-    ScheduleDefined: ({ of }) => `Der Auftrag „${of('schedule')}“ ${of('enabled') === 'true' ? `läuft alle ${seconds(String(Number(of('cycle_minutes')) * 60))}` : 'ist ausgeschaltet'}.`,
+    ScheduleDefined: ({ of }) =>
+      `Der Auftrag „${of('schedule')}“ ${of('enabled') === 'true' ? `läuft alle ${seconds(String(Number(of('cycle_minutes')) * 60))}` : 'ist ausgeschaltet'}.`,
     ScheduleRemoved: ({ of }) => `Der Auftrag „${of('schedule')}“ wurde entfernt.`,
-    SlotsReset: ({ of }) => `Die Termine des Auftrags „${of('schedule')}“ zählen ab ${moment.format(Date.parse(of('after')))} neu.`,
-    RunClaimed: ({ of }) => `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
-    LinkJudged: ({ of }) => `Die Leitung des Auftrags „${of('schedule')}“ zu ${of('target')} ist ${of('slow') === 'true' ? 'langsam' : 'wieder schnell genug'}.`,
-    MessagesRetried: ({ of }) => `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
+    SlotsReset: ({ of }) =>
+      `Die Termine des Auftrags „${of('schedule')}“ zählen ab ${moment.format(Date.parse(of('after')))} neu.`,
+    RunClaimed: ({ of }) =>
+      `Ein Lauf des Auftrags „${of('schedule')}“ ${of('skipped') === '' ? `begann, mit ${many(Number(of('servers')), 'Server', 'Servern')}` : 'fiel aus'}.`,
+    LinkJudged: ({ of }) =>
+      `Die Leitung des Auftrags „${of('schedule')}“ zu ${of('target')} ist ${of('slow') === 'true' ? 'langsam' : 'wieder schnell genug'}.`,
+    MessagesRetried: ({ of }) =>
+      `Der Postausgang versucht ${many(Number(of('messages')), 'Nachricht', 'Nachrichten')} erneut.`,
   },
 
   older: 'Ältere',

@@ -5,25 +5,34 @@ import { count, many } from './counts';
 export const failover: Words['failover'] = {
   takeOver: 'Übernehmen',
   takeOverOn: (name, host) => `${name} auf ${host} übernehmen`,
-  takeOverMore: (host, time) => `Der Server verlässt ${host} und macht mit dem Stand von ${time} weiter. Spätere Änderungen kommen nicht mit; ein Umzug behält sie, falls jener Host noch antwortet.`,
-  takeOverSeveralMore: 'Jeder Server verlässt seinen Host und macht mit seinem neuesten Replikat weiter. Spätere Änderungen kommen nicht mit.',
+  takeOverMore: (host, time) =>
+    `Der Server verlässt ${host} und macht mit dem Stand von ${time} weiter. Spätere Änderungen kommen nicht mit; ein Umzug behält sie, falls jener Host noch antwortet.`,
+  takeOverSeveralMore:
+    'Jeder Server verlässt seinen Host und macht mit seinem neuesten Replikat weiter. Spätere Änderungen kommen nicht mit.',
   goesOn: (host, time) => `auf ${host}, mit dem Stand von ${time}`,
   noPoint: 'bleibt: Kein anderer Host hat ein Replikat',
   switchedOff: 'bleibt: Er ist ausgeschaltet',
-  noPoints: 'Kein anderer Host hat ein Replikat eines Servers, der dort laufen soll. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
+  noPoints:
+    'Kein anderer Host hat ein Replikat eines Servers, der dort laufen soll. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
   macKept: 'Eine Übernahme behält die MAC-Adresse, außer ein anderer Server nutzt sie.',
   reason: 'Grund',
   reasonHint: 'Für das Audit-Protokoll. Darf leer bleiben.',
   sourceIsOff: (host) => `Ich weiß, dass ${host} aus ist: nicht warten`,
-  sourceIsOffMore: 'Betreibt jener Host einen Server noch, ist dieser zweimal mit denselben Adressen im Netz.',
+  sourceIsOffMore:
+    'Betreibt jener Host einen Server noch, ist dieser zweimal mit denselben Adressen im Netz.',
   waits: {
-    answers: (host) => `${host} antwortet und erledigt den Stopp selbst; die Übernahme wartet auf keine Lease.`,
-    shutDown: (host) => `${host} hat seine Server vor dem Herunterfahren gestoppt; die Übernahme wartet nicht.`,
+    answers: (host) =>
+      `${host} antwortet und erledigt den Stopp selbst; die Übernahme wartet auf keine Lease.`,
+    shutDown: (host) =>
+      `${host} hat seine Server vor dem Herunterfahren gestoppt; die Übernahme wartet nicht.`,
     long: (host, time, left) =>
       `Palisade wurde auf ${host} geordnet beendet; seine Server laufen also vielleicht noch und führen Gespräche. Die Übernahme wartet, bis ihre lange Lease endet (${time}, in ${left}) oder der Host zurück ist.`,
-    none: (host) => `Keine Lease nimmt den Server auf ${host} vom Netz. Bringen Sie jenen Host zurück, oder schalten Sie ihn aus und erzwingen Sie die Übernahme.`,
-    unplugs: (host, time) => `Die Übernahme wartet höchstens etwa ${time}. Dann ist die Lease abgelaufen, und ${host} hat seine Server vom Netz getrennt, falls er noch läuft.`,
-    stops: (host, time) => `Die Übernahme wartet etwa ${time}: ${host} kann einen Server am Ende der Lease nicht vom Netz trennen und braucht die Zeit, um ihn zu stoppen.`,
+    none: (host) =>
+      `Keine Lease nimmt den Server auf ${host} vom Netz. Bringen Sie jenen Host zurück, oder schalten Sie ihn aus und erzwingen Sie die Übernahme.`,
+    unplugs: (host, time) =>
+      `Die Übernahme wartet höchstens etwa ${time}. Dann ist die Lease abgelaufen, und ${host} hat seine Server vom Netz getrennt, falls er noch läuft.`,
+    stops: (host, time) =>
+      `Die Übernahme wartet etwa ${time}: ${host} kann einen Server am Ende der Lease nicht vom Netz trennen und braucht die Zeit, um ihn zu stoppen.`,
     unknown: (host) => `Antwortet ${host} nicht, wartet die Übernahme, bis seine Lease abgelaufen ist.`,
   },
 
@@ -31,7 +40,8 @@ export const failover: Words['failover'] = {
   here: (n) => (n === 0 ? 'Auf diesem Host ist kein Server.' : `${count.format(n)} Server auf diesem Host.`),
   movedAway: (n) => `${many(n, 'Server ist', 'Server sind')} von hier weggezogen.`,
   seeThem: 'Zur Liste',
-  stopped: (time) => `Palisade wurde geordnet beendet. Seine Server dürfen bis ${time} weiterlaufen; so lange wartet eine Übernahme.`,
+  stopped: (time) =>
+    `Palisade wurde geordnet beendet. Seine Server dürfen bis ${time} weiterlaufen; so lange wartet eine Übernahme.`,
   shutDown: 'Die Maschine hat ihre Server gestoppt und ist heruntergefahren. Eine Übernahme wartet nicht.',
   draining: 'Er wird geräumt und nimmt keine neuen Server an.',
   drained: 'Er ist zur Wartung geräumt und nimmt keine neuen Server an.',
@@ -52,13 +62,23 @@ export const failover: Words['failover'] = {
   drain: 'Räumen',
   drainAgain: 'Erneut räumen',
   undrain: 'Räumung aufheben',
-  drainMore: 'Jeder Server zieht in einem Moment ohne Gespräch auf einen anderen Host um. Der Host nimmt keine neuen Server an, bis die Räumung aufgehoben ist.',
-  drainAgainMore: 'Für die Server, die noch hier sind, gilt die neue Frist; fehlgeschlagene Umzüge werden wiederholt.',
-  undrainMore: 'Der Host nimmt wieder Server an. Die durch die Räumung umgezogenen kommen zurück, jeder in einem Moment ohne Gespräch.',
+  drainMore:
+    'Jeder Server zieht in einem Moment ohne Gespräch auf einen anderen Host um. Der Host nimmt keine neuen Server an, bis die Räumung aufgehoben ist.',
+  drainAgainMore:
+    'Für die Server, die noch hier sind, gilt die neue Frist; fehlgeschlagene Umzüge werden wiederholt.',
+  undrainMore:
+    'Der Host nimmt wieder Server an. Die durch die Räumung umgezogenen kommen zurück, jeder in einem Moment ohne Gespräch.',
   drains: (host) => `${host} wird geräumt.`,
   undrains: (host) => `${host} nimmt wieder Server an.`,
   progress: { drain: 'Fortschritt der Räumung', undrain: 'Rückkehr nach der Räumung' },
   moved: (done, all) => `${done} von ${many(all, 'Server', 'Servern')} umgezogen`,
-  states: { queued: 'Eingereiht', no_room: 'Vorerst ausgelassen', moving: 'Zieht um', waiting_for_calls: 'Wartet auf das Ende der Gespräche', failed: 'Nicht umgezogen', done: 'Umgezogen' },
+  states: {
+    queued: 'Eingereiht',
+    no_room: 'Vorerst ausgelassen',
+    moving: 'Zieht um',
+    waiting_for_calls: 'Wartet auf das Ende der Gespräche',
+    failed: 'Nicht umgezogen',
+    done: 'Umgezogen',
+  },
   calls: (n) => (n === null ? 'Gespräche unbekannt' : many(n, 'Gespräch', 'Gespräche')),
 };

@@ -37,7 +37,8 @@ export const feeds: Words['feeds'] = {
   subscribed: (name) => `${name} ist abonniert und wird geholt.`,
 
   none: 'Der Cluster folgt keiner Sperrliste anderer.',
-  noneMore: 'Ein Feed ist eine Liste von Angreifern, die jemand veröffentlicht. Feeds entscheiden zuletzt: Sie betreffen nie, was Sie erlauben, Ihre Hosts oder angemeldete Personen.',
+  noneMore:
+    'Ein Feed ist eine Liste von Angreifern, die jemand veröffentlicht. Feeds entscheiden zuletzt: Sie betreffen nie, was Sie erlauben, Ihre Hosts oder angemeldete Personen.',
 
   form: {
     title: 'Feed abonnieren',
@@ -45,10 +46,12 @@ export const feeds: Words['feeds'] = {
     nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche, zum Beispiel spamhaus-drop',
     nameWrong: 'Der Name darf nur kleine Buchstaben, Ziffern und Bindestriche haben',
     url: 'Adresse der Liste',
-    urlHint: 'Beginnt mit https://. Jeder Host kann sie im Log lesen: Schreiben Sie {key} für einen Schlüssel, und tragen Sie ihn auf jedem Host in outside.feed_keys ein.',
+    urlHint:
+      'Beginnt mit https://. Jeder Host kann sie im Log lesen: Schreiben Sie {key} für einen Schlüssel, und tragen Sie ihn auf jedem Host in outside.feed_keys ein.',
     urlWrong: 'Geben Sie zuerst die Adresse der Liste ein',
     lasts: 'Eine Datei gilt für',
-    lastsHint: 'Wenn keine neue kommt. In dieser Zeit wird 24-mal nach einer neuen gesehen, höchstens einmal je Stunde.',
+    lastsHint:
+      'Wenn keine neue kommt. In dieser Zeit wird 24-mal nach einer neuen gesehen, höchstens einmal je Stunde.',
     lengths: { 21600: '6 Stunden', 86400: '1 Tag', 604800: '7 Tage', 2592000: '30 Tage' },
     seconds: (n) => many(n, 'Sekunde', 'Sekunden'),
     save: 'Speichern',
@@ -61,6 +64,7 @@ export const feeds: Words['feeds'] = {
     open: 'Liste öffnen',
     copy: 'Link kopieren',
     copied: 'Die Adresse der Liste ist kopiert.',
-    subscribers: 'Programme, die sich nicht anmelden können, dürfen sie aus den Netzen lesen, die in der Konfiguration jedes Hosts stehen:',
+    subscribers:
+      'Programme, die sich nicht anmelden können, dürfen sie aus den Netzen lesen, die in der Konfiguration jedes Hosts stehen:',
   },
 };

@@ -29,14 +29,18 @@ export const firewall: Words['firewall'] = {
 
   about: {
     mode: 'Angriffe werden in beiden Betriebsarten erkannt und angezeigt.',
-    preset: 'Stellt Ports, Grenzen, Sperrzeiten, User-Agents und Regeln zusammen ein. Bis Sie speichern, ändert sich nichts.',
+    preset:
+      'Stellt Ports, Grenzen, Sperrzeiten, User-Agents und Regeln zusammen ein. Bis Sie speichern, ändert sich nichts.',
     sipPorts: 'Wo Ihre Telefonanlagen SIP erwarten, über UDP und TCP.',
-    badRegistrations: 'So viele abgelehnte Passwörter einer Adresse innerhalb einer Minute gelten als Angriff.',
+    badRegistrations:
+      'So viele abgelehnte Passwörter einer Adresse innerhalb einer Minute gelten als Angriff.',
     blockTime: 'Wie lange ein Angreifer gesperrt wird: beim ersten Mal, beim zweiten und so weiter.',
     threshold: 'Wer innerhalb von 30 Tagen öfter gesperrt wird, kommt auf die Sperrliste. 0: nie.',
     scope: 'Für Adressen, deren Angriff bewiesen ist. Andere verlieren nur für einige Minuten die SIP-Ports.',
-    userAgents: 'Namen, die Angriffswerkzeuge senden. Verglichen werden ganze Wörter am Anfang des Namens, mit Groß- und Kleinschreibung.',
-    quorum: 'Auf wie vielen der abonnierten Feeds eine Adresse stehen muss, bevor ihre Pakete verworfen werden.',
+    userAgents:
+      'Namen, die Angriffswerkzeuge senden. Verglichen werden ganze Wörter am Anfang des Namens, mit Groß- und Kleinschreibung.',
+    quorum:
+      'Auf wie vielen der abonnierten Feeds eine Adresse stehen muss, bevor ihre Pakete verworfen werden.',
     webhook: 'An diese URL werden Vorfälle sofort gesendet. Leer lassen für keine.',
     countries: 'Schließt die Signalisierungsports für ganze Länder, auf jedem Host.',
   },
@@ -57,21 +61,34 @@ export const firewall: Words['firewall'] = {
   },
 
   presets: {
-    standard: { name: 'Standard', about: 'Alle Regeln, und längere Sperren für Angreifer, die wiederkommen.' },
-    'sipprot-compat': { name: 'Wie sipPROT', about: 'Dessen vier Regeln; Sperren von einer Stunde, die alles schließen, die vierte dauerhaft.' },
+    standard: {
+      name: 'Standard',
+      about: 'Alle Regeln, und längere Sperren für Angreifer, die wiederkommen.',
+    },
+    'sipprot-compat': {
+      name: 'Wie sipPROT',
+      about: 'Dessen vier Regeln; Sperren von einer Stunde, die alles schließen, die vierte dauerhaft.',
+    },
   },
   ownPreset: 'Ihre Einstellungen entsprechen keiner von beiden.',
 
   scopes: {
-    signalling: { name: 'Signalisierung', about: 'Die Ports von SIP, DNS, TFTP und HTTP. Gespräche anderer hinter derselben Adresse gehen weiter.' },
+    signalling: {
+      name: 'Signalisierung',
+      about:
+        'Die Ports von SIP, DNS, TFTP und HTTP. Gespräche anderer hinter derselben Adresse gehen weiter.',
+    },
     everything: { name: 'Alles', about: 'Alle Ports.' },
   },
 
   steps: (steps) => {
     const last = steps.at(-1) ?? '';
-    return steps.length === 1 ? `Immer ${last}.` : `Zuerst ${steps.slice(0, -1).join(', dann ')}; danach jedes Mal ${last}.`;
+    return steps.length === 1
+      ? `Immer ${last}.`
+      : `Zuerst ${steps.slice(0, -1).join(', dann ')}; danach jedes Mal ${last}.`;
   },
-  permanentAfter: (n) => (n === 0 ? 'Keine Sperre wird von selbst dauerhaft.' : `Die ${count.format(n + 1)}. Sperre ist dauerhaft.`),
+  permanentAfter: (n) =>
+    n === 0 ? 'Keine Sperre wird von selbst dauerhaft.' : `Die ${count.format(n + 1)}. Sperre ist dauerhaft.`,
 
   agents: {
     hint: 'sipvicious',
@@ -80,7 +97,8 @@ export const firewall: Words['firewall'] = {
     full: (n) => `Mehr als ${count.format(n)} Namen gehen nicht. Entfernen Sie zuerst einen.`,
   },
 
-  rulesAbout: 'Eine beobachtete Regel zeichnet Angriffe auf und sperrt niemanden. Sperrt eine Regel jemanden zu Unrecht, lassen Sie sie nur beobachten, oder setzen Sie die Adresse auf die Erlaubnisliste.',
+  rulesAbout:
+    'Eine beobachtete Regel zeichnet Angriffe auf und sperrt niemanden. Sperrt eine Regel jemanden zu Unrecht, lassen Sie sie nur beobachten, oder setzen Sie die Adresse auf die Erlaubnisliste.',
   ruleAttacks: 'Angriffe, die diese Regel gefunden hat',
   ruleNamed: (rule) => `Regel „${rule}“`,
   ruleCount: (n) => many(n, 'Regel', 'Regeln'),
@@ -94,7 +112,8 @@ export const firewall: Words['firewall'] = {
     services: 'TFTP und DNS',
   },
   finds: {
-    'bad-registrations': 'Viele abgelehnte Passwörter innerhalb einer Minute. Wie viele, bestimmen Sie unter „Sperren“.',
+    'bad-registrations':
+      'Viele abgelehnte Passwörter innerhalb einer Minute. Wie viele, bestimmen Sie unter „Sperren“.',
     'slow-guessing': '30 abgelehnte Passwörter innerhalb einer Stunde.',
     'very-slow-guessing': '60 abgelehnte Passwörter innerhalb eines Tages.',
     'account-under-attack': 'Viele Adressen, die ein Konto versuchen.',
@@ -102,7 +121,8 @@ export const firewall: Words['firewall'] = {
     volume: 'Viele Registrierungen, die keine Antwort bekommen.',
     'digest-leak': 'Anrufer, die einer Telefonanlage den Hash ihres Passworts entlocken.',
     'blocked-user-agent': 'Ein Name aus der Liste gesperrter User-Agents.',
-    'tool-fingerprint': 'Nachrichten in einer Form, die nur Angriffswerkzeuge schreiben, wie auch immer sie sich nennen.',
+    'tool-fingerprint':
+      'Nachrichten in einer Form, die nur Angriffswerkzeuge schreiben, wie auch immer sie sich nennen.',
     decoy: 'Pakete an Adressen oder Nebenstellen, die nur als Köder da sind.',
     'uri-injection': 'Datenbank- oder Shell-Befehle in einem Benutzernamen.',
     enumeration: 'Anfragen nach vielen Nebenstellen, um zu erfahren, welche es gibt.',
@@ -123,7 +143,10 @@ export const firewall: Words['firewall'] = {
   policies: {
     off: { name: 'Alle kommen durch', about: 'Kein Land ist gesperrt.' },
     deny: { name: 'Einige sperren', about: 'Die Länder, die Sie wählen, sind gesperrt.' },
-    allow: { name: 'Nur einige durchlassen', about: 'Alle Länder sind gesperrt, außer denen, die Sie wählen.' },
+    allow: {
+      name: 'Nur einige durchlassen',
+      about: 'Alle Länder sind gesperrt, außer denen, die Sie wählen.',
+    },
   },
   countriesAre: {
     deny: (names) => `${names} gesperrt`,
@@ -131,8 +154,17 @@ export const firewall: Words['firewall'] = {
   },
   noCountry: 'noch keine gewählt',
   picker: {
-    deny: { name: 'Länder sperren', about: 'Geben Sie einen Namen ein und drücken Sie Enter, oder haken Sie Länder an.', chosen: 'Gesperrt' },
-    allow: { name: 'Länder durchlassen', about: 'Geben Sie einen Namen ein und drücken Sie Enter, oder haken Sie Länder an. Vergessen Sie Ihr eigenes nicht.', chosen: 'Erlaubt' },
+    deny: {
+      name: 'Länder sperren',
+      about: 'Geben Sie einen Namen ein und drücken Sie Enter, oder haken Sie Länder an.',
+      chosen: 'Gesperrt',
+    },
+    allow: {
+      name: 'Länder durchlassen',
+      about:
+        'Geben Sie einen Namen ein und drücken Sie Enter, oder haken Sie Länder an. Vergessen Sie Ihr eigenes nicht.',
+      chosen: 'Erlaubt',
+    },
     hint: 'Name oder zwei Buchstaben',
     busiest: 'Die meisten Angriffe kommen aus:',
     found: (n) => (n === 0 ? 'Kein Land heißt so.' : many(n, 'Land', 'Länder')),
@@ -140,7 +172,8 @@ export const firewall: Words['firewall'] = {
   },
   carriers: {
     name: 'Provider und Kunden im Ausland',
-    about: 'Erlaubte Adressen kommen aus jedem Land durch. Ebenso Telefone und Provider der letzten 24 Stunden, und alle, die hier angemeldet sind.',
+    about:
+      'Erlaubte Adressen kommen aus jedem Land durch. Ebenso Telefone und Provider der letzten 24 Stunden, und alle, die hier angemeldet sind.',
     note: 'kommt aus jedem Land durch',
     wrong: 'Schreiben Sie eine Adresse wie 203.0.113.9 oder ein Netz wie 203.0.113.0/24.',
     open: 'Erlaubnisliste öffnen',
@@ -148,7 +181,8 @@ export const firewall: Words['firewall'] = {
   },
   database: {
     name: 'Länderdatenbank',
-    about: 'Kennt das Land jeder Adresse. Alle Hosts benutzen dieselbe. Von selbst wird nichts aktualisiert; DB-IP gibt jeden Monat eine neue heraus.',
+    about:
+      'Kennt das Land jeder Adresse. Alle Hosts benutzen dieselbe. Von selbst wird nichts aktualisiert; DB-IP gibt jeden Monat eine neue heraus.',
     built: (day) => `Herausgegeben am ${day}`,
     by: (name) => `(gewählt von ${name})`,
     old: 'Sie ist alt: Manche Adressen gehören inzwischen zu einem anderen Land.',
@@ -164,10 +198,12 @@ export const firewall: Words['firewall'] = {
   },
   trial: {
     title: 'Das könnte Sie aussperren',
-    text: (affected) => `Damit wären abgeschnitten: ${affected}. Sie können es zwei Minuten lang ausprobieren: Behalten Sie die Länder nicht, gelten danach von selbst wieder die früheren.`,
+    text: (affected) =>
+      `Damit wären abgeschnitten: ${affected}. Sie können es zwei Minuten lang ausprobieren: Behalten Sie die Länder nicht, gelten danach von selbst wieder die früheren.`,
     self: (address, country) => `Ihre eigene Adresse ${address} (${country})`,
     sessions: (n) => many(n, 'weiterer Angemeldeter', 'weitere Angemeldete'),
-    phones: (n) => many(n, 'Telefon oder Provider der letzten 24 Stunden', 'Telefone und Provider der letzten 24 Stunden'),
+    phones: (n) =>
+      many(n, 'Telefon oder Provider der letzten 24 Stunden', 'Telefone und Provider der letzten 24 Stunden'),
     yes: 'Zwei Minuten ausprobieren',
     label: 'Diese Länder gelten auf Probe.',
     left: (time) => `Die früheren gelten wieder in ${time}.`,
@@ -198,7 +234,8 @@ export const firewall: Words['firewall'] = {
   previewed: {
     back: 'Rückblick',
     busy: 'Wird berechnet…',
-    unchanged: 'Sie haben noch nichts geändert. Ändern Sie eine Einstellung und sehen Sie hier, wen sie gesperrt hätte.',
+    unchanged:
+      'Sie haben noch nichts geändert. Ändern Sie eine Einstellung und sehen Sie hier, wen sie gesperrt hätte.',
     lead: (range) => `${range} mit diesen Einstellungen:`,
     counts: {
       blocked: (n) => `${many(n, 'Adresse', 'Adressen')} mehr gesperrt`,
@@ -218,7 +255,12 @@ export const firewall: Words['firewall'] = {
     would: 'Mit den Änderungen',
     notBlocked: 'nicht gesperrt',
     phone: 'als Telefon registriert',
-    changes: { blocked: 'gesperrt', spared: 'nicht mehr gesperrt', harder: 'länger gesperrt', milder: 'kürzer gesperrt' },
+    changes: {
+      blocked: 'gesperrt',
+      spared: 'nicht mehr gesperrt',
+      harder: 'länger gesperrt',
+      milder: 'kürzer gesperrt',
+    },
     first: (n, all) => `Die ersten ${count.format(n)} von ${count.format(all)} Adressen.`,
   },
 };

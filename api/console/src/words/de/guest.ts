@@ -6,7 +6,8 @@ export const guest: Words['guest'] = {
     idle: (name) => `Das Terminal öffnet sich, sobald ${name} läuft.`,
     connecting: (name) => `Verbindung zu ${name} wird aufgebaut…`,
     open: (name) => `Als root mit ${name} verbunden.`,
-    refused: (name) => `Keine Verbindung zu ${name}: Der Host antwortete nicht oder lehnte sie ab. Ein Proxy vor dem Host muss WebSockets durchlassen.`,
+    refused: (name) =>
+      `Keine Verbindung zu ${name}: Der Host antwortete nicht oder lehnte sie ab. Ein Proxy vor dem Host muss WebSockets durchlassen.`,
     cut: (name) => `Die Verbindung zu ${name} ist abgerissen.`,
   },
   exited: (code) => `Die Shell endete mit dem Exit-Code ${code}.`,
@@ -34,8 +35,10 @@ export const guest: Words['guest'] = {
   },
   needsAgent: 'Eine virtuelle Maschine braucht dafür das Paket qemu-guest-agent.',
   live: 'Im Betrieb umziehen, sodass die Gespräche weiterlaufen',
-  nowhereToMove: 'Kein anderer Host kann diesen Server jetzt aufnehmen. Nötig ist einer, der antwortet, nicht geräumt wird, den Server betreiben kann und einen Pool derselben Art hat.',
-  liveMore: 'Platte und Arbeitsspeicher werden kopiert, während die Maschine läuft. Sie steht einen Augenblick still und macht auf dem anderen Host weiter.',
+  nowhereToMove:
+    'Kein anderer Host kann diesen Server jetzt aufnehmen. Nötig ist einer, der antwortet, nicht geräumt wird, den Server betreiben kann und einen Pool derselben Art hat.',
+  liveMore:
+    'Platte und Arbeitsspeicher werden kopiert, während die Maschine läuft. Sie steht einen Augenblick still und macht auf dem anderen Host weiter.',
   machine: {
     ownDisk: 'Eine virtuelle Maschine von einer Platte',
     disk: 'Platte',
@@ -55,7 +58,8 @@ export const guest: Words['guest'] = {
   noOutputMore: 'Hier steht, was der Server auf seine Konsole schreibt, auch vor seinen letzten Neustarts.',
 
   files: 'Dateien',
-  filesMore: 'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Replikat oder einer Sicherung.',
+  filesMore:
+    'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Replikat oder einer Sicherung.',
   path: 'Pfad im Server',
   pathHint: 'Etwa /etc/asterisk/pjsip.conf.',
   notPath: (text) => `„${text}“ ist kein vollständiger Pfad wie /etc/hosts.`,
@@ -68,22 +72,26 @@ export const guest: Words['guest'] = {
   uploadTo: (name) => `Auf ${name} hochladen`,
   file: 'Datei',
   noFile: 'Wählen Sie zuerst eine Datei.',
-  targetHint: 'Mit / am Ende behält die Datei in diesem Ordner ihren Namen. Eine vorhandene Datei wird ersetzt.',
+  targetHint:
+    'Mit / am Ende behält die Datei in diesem Ordner ihren Namen. Eine vorhandene Datei wird ersetzt.',
   upload: 'Hochladen',
   uploading: 'Lädt hoch…',
   uploaded: (path, name) => `${path} ist in ${name} gespeichert.`,
 
   snapshots: 'Snapshots',
   noSnapshots: 'Dieser Server hat keinen Snapshot.',
-  noSnapshotsMore: 'Erstellen Sie vor einem Upgrade einen, dann können Sie den Server darauf zurücksetzen. Ein Snapshot bleibt im Pool des Servers und ist daher keine Sicherung.',
+  noSnapshotsMore:
+    'Erstellen Sie vor einem Upgrade einen, dann können Sie den Server darauf zurücksetzen. Ein Snapshot bleibt im Pool des Servers und ist daher keine Sicherung.',
   take: 'Snapshot erstellen',
   snapshotOf: (name) => `Snapshot von ${name}`,
   label: 'Bezeichnung',
   rollBack: 'Zurücksetzen',
   rollBackTo: (label) => `Zurücksetzen auf ${label}`,
 
-  restoreAbout: (time, host) => `Startet auf ${host} einen neuen Server mit dem Stand von ${time}. Kein anderer Server ändert sich.`,
-  restoreAddress: 'Leer: seine alte Adresse, wenn sie frei ist, sonst die nächste freie. Hatte er mehrere, ist dies die erste; die übrigen folgen immer dieser Regel.',
+  restoreAbout: (time, host) =>
+    `Startet auf ${host} einen neuen Server mit dem Stand von ${time}. Kein anderer Server ändert sich.`,
+  restoreAddress:
+    'Leer: seine alte Adresse, wenn sie frei ist, sonst die nächste freie. Hatte er mehrere, ist dies die erste; die übrigen folgen immer dieser Regel.',
   onlyOwnNetworks: 'Wählen können Sie nur in Ihren eigenen Netzen.',
   restoredAddress: 'Er erhält seine alte Adresse, wenn sie frei ist, sonst die nächste freie.',
   isolated: 'Ohne Netz, um seine Dateien anzusehen',

@@ -2,7 +2,21 @@
 import type { Words } from '../en';
 import { count, many } from './counts';
 
-const NUMBERS = ['kein', 'ein', 'zwei', 'drei', 'vier', 'fünf', 'sechs', 'sieben', 'acht', 'neun', 'zehn', 'elf', 'zwölf'];
+const NUMBERS = [
+  'kein',
+  'ein',
+  'zwei',
+  'drei',
+  'vier',
+  'fünf',
+  'sechs',
+  'sieben',
+  'acht',
+  'neun',
+  'zehn',
+  'elf',
+  'zwölf',
+];
 const spelled = (n: number) => NUMBERS[n] ?? count.format(n);
 const capital = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 const hosts = (n: number) => `${capital(spelled(n))} ${n === 1 ? 'Host' : 'Hosts'}`;
@@ -12,16 +26,20 @@ export const health: Words['health'] = {
   loading: 'Der Host wird gefragt…',
 
   alone: 'Ein Host, und keiner zum Einspringen.',
-  aloneMore: 'Fällt er aus, schützt nichts seine Telefonanlagen. Mit zwei weiteren Hosts übersteht der Cluster den Ausfall von einem.',
+  aloneMore:
+    'Fällt er aus, schützt nichts seine Telefonanlagen. Mit zwei weiteren Hosts übersteht der Cluster den Ausfall von einem.',
   inStep: (n) => `${hosts(n)}, alle auf demselben Stand.`,
   silent: (n, names, silent) => `${hosts(n)}; ${names} ${silent === 1 ? 'antwortet' : 'antworten'} nicht.`,
   behind: (n, names, behind) => `${hosts(n)}; ${names} ${behind === 1 ? 'holt' : 'holen'} noch auf.`,
-  survives: (spare) => `Der Cluster übersteht den Ausfall von ${spare === 1 ? 'einem weiteren' : `${spelled(spare)} weiteren`}.`,
-  survivesNone: 'Fällt noch einer aus, lässt sich nichts ändern, bis er zurück ist. Sperren bleiben in Kraft.',
+  survives: (spare) =>
+    `Der Cluster übersteht den Ausfall von ${spare === 1 ? 'einem weiteren' : `${spelled(spare)} weiteren`}.`,
+  survivesNone:
+    'Fällt noch einer aus, lässt sich nichts ändern, bis er zurück ist. Sperren bleiben in Kraft.',
   electing: 'Die Hosts wählen einen Leader.',
   electingMore: 'Das dauert meist einige Sekunden.',
   halted: (names) => `Kein Leader: ${names} nicht erreichbar.`,
-  haltedMore: 'Mehr als die Hälfte der Hosts muss antworten, bevor sich etwas ändern lässt. Starten Sie die fehlenden, oder prüfen Sie das Netz zwischen ihnen.',
+  haltedMore:
+    'Mehr als die Hälfte der Hosts muss antworten, bevor sich etwas ändern lässt. Starten Sie die fehlenden, oder prüfen Sie das Netz zwischen ihnen.',
   stillWorks: 'Was weiter funktioniert',
   works: [
     'Jeder Host behält alle Sperren und Listen, die er hat.',
@@ -29,7 +47,10 @@ export const health: Words['health'] = {
     'Sie können diese Konsole lesen; sie ist vielleicht nicht auf dem neuesten Stand.',
   ],
   waits: 'Was auf einen Leader wartet',
-  waiting: ['Einstellungen, Listen und das Aufheben von Sperren', 'Sperren von Angreifern, die andere Hosts gesehen haben'],
+  waiting: [
+    'Einstellungen, Listen und das Aufheben von Sperren',
+    'Sperren von Angreifern, die andere Hosts gesehen haben',
+  ],
 
   members: 'Mitglieder',
   member: 'Host',
@@ -60,7 +81,8 @@ export const health: Words['health'] = {
   termTitle: 'Mit jeder Wahl beginnt eine neue Amtszeit',
 
   authorities: 'Zertifizierungsstelle',
-  authoritiesMore: 'Sie signiert die Zertifikate, an denen die Hosts einander erkennen. Ersetzen Sie sie alle paar Jahre, und wenn jemand anders ihren Schlüssel haben könnte.',
+  authoritiesMore:
+    'Sie signiert die Zertifikate, an denen die Hosts einander erkennen. Ersetzen Sie sie alle paar Jahre, und wenn jemand anders ihren Schlüssel haben könnte.',
   authority: 'Schlüssel',
   part: 'Aufgabe',
   certificates: 'Zertifikate',
@@ -69,18 +91,21 @@ export const health: Words['health'] = {
   noCertificates: 'keine',
   rotate: 'Ersetzen…',
   rotateTitle: 'Die Zertifizierungsstelle ersetzen?',
-  rotateText: 'Die Hosts bekommen sofort und ohne Unterbrechung neue Zertifikate. Browser und Programme, die der alten vertrauen, brauchen die neue ca.pem. Lösen Sie die alte hier ab, sobald kein Host mehr ein Zertifikat von ihr hat.',
+  rotateText:
+    'Die Hosts bekommen sofort und ohne Unterbrechung neue Zertifikate. Browser und Programme, die der alten vertrauen, brauchen die neue ca.pem. Lösen Sie die alte hier ab, sobald kein Host mehr ein Zertifikat von ihr hat.',
   rotateYes: 'Ersetzen',
   rotated: 'Ab jetzt signiert eine neue Zertifizierungsstelle.',
   retire: 'Ablösen…',
   retireTitle: 'Dieser Zertifizierungsstelle nicht mehr vertrauen?',
-  retireText: 'Ihre Zertifikate und offenen Beitritts-Token gelten dann nicht mehr. Das lässt sich nicht rückgängig machen.',
+  retireText:
+    'Ihre Zertifikate und offenen Beitritts-Token gelten dann nicht mehr. Das lässt sich nicht rückgängig machen.',
   retireYes: 'Ablösen',
   retireInUse: (names) => `Noch in Gebrauch bei ${names}`,
   retired: 'Die alte Zertifizierungsstelle ist abgelöst.',
 
   projections: 'Was dieser Host aus dem Log ableitet',
-  projectionsMore: 'Ein Neuaufbau liest das ganze Log im Hintergrund noch einmal. Das Ergebnis ersetzt den jetzigen Stand, wenn sie sich unterscheiden.',
+  projectionsMore:
+    'Ein Neuaufbau liest das ganze Log im Hintergrund noch einmal. Das Ergebnis ersetzt den jetzigen Stand, wenn sie sich unterscheiden.',
   projection: 'Stand',
   projectionNames: { decisions: 'Wonach die Regeln entscheiden', views: 'Was diese Konsole zeigt' },
   progress: 'Fortschritt',

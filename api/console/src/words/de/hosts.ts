@@ -6,7 +6,8 @@ export const hosts: Words['hosts'] = {
   title: 'Hosts',
   searchHint: 'Name, Adresse oder Version',
   found: (n) => `${many(n, 'Host', 'Hosts')} gefunden`,
-  pastNote: 'Das Log enthält die Hosts von damals, und ob sie antworteten, aber keine Firewalls, Versionen oder Zähler.',
+  pastNote:
+    'Das Log enthält die Hosts von damals, und ob sie antworteten, aber keine Firewalls, Versionen oder Zähler.',
 
   host: 'Host',
   state: 'Zustand',
@@ -31,8 +32,10 @@ export const hosts: Words['hosts'] = {
   lostTitle: 'Pakete, die schneller kamen, als der Sensor sie lesen konnte',
   noDelay: 'noch keine',
   noDelayTitle: 'Seit seinem Start hat er noch keinen Angreifer selbst gesperrt',
-  delayTitle: 'Vom Paket, das einen Angreifer verriet, bis zur Sperre im Kernel: Die Hälfte aller Sperren ist so schnell wie die erste Zahl, 99 von 100 so schnell wie die zweite',
-  milliseconds: (us) => `${new Intl.NumberFormat('de', { maximumSignificantDigits: 2 }).format(us / 1000)} ms`,
+  delayTitle:
+    'Vom Paket, das einen Angreifer verriet, bis zur Sperre im Kernel: Die Hälfte aller Sperren ist so schnell wie die erste Zahl, 99 von 100 so schnell wie die zweite',
+  milliseconds: (us) =>
+    `${new Intl.NumberFormat('de', { maximumSignificantDigits: 2 }).format(us / 1000)} ms`,
   atMost: (time) => `99 %: ${time}`,
   noCountries: 'keine Datenbank',
   days: (n) => (n === 0 ? 'von heute' : `${many(n, 'Tag', 'Tage')} alt`),
@@ -41,7 +44,8 @@ export const hosts: Words['hosts'] = {
   address: 'Adresse',
   kernel: 'Kernel',
   fastPath: 'Schneller Pfad',
-  fastPathDrops: (n) => `hat ${many(n, 'Paket', 'Pakete')} verworfen; was die Firewall dahinter verwirft, ist hier nicht gezählt`,
+  fastPathDrops: (n) =>
+    `hat ${many(n, 'Paket', 'Pakete')} verworfen; was die Firewall dahinter verwirft, ist hier nicht gezählt`,
   sensorOn: 'Lauscht auf',
   messages: 'SIP-Nachrichten',
   malformed: 'Davon fehlerhaft',
@@ -54,7 +58,8 @@ export const hosts: Words['hosts'] = {
   attacks: 'Angriffe',
   attacksOf: (name) => `Angriffe, die ${name} gesehen hat`,
   events: 'Seine Ereignisse',
-  silentMore: 'Was er jetzt tut, ist unbekannt. Falls er noch läuft, behält er seine Sperren und schützt sich selbst.',
+  silentMore:
+    'Was er jetzt tut, ist unbekannt. Falls er noch läuft, behält er seine Sperren und schützt sich selbst.',
 
   exclude: 'Ausnehmen',
   excludeNamed: (name) => `${name} vom Schutz ausnehmen`,
@@ -68,12 +73,14 @@ export const hosts: Words['hosts'] = {
   remove: 'Aus dem Cluster entfernen…',
   removeRefused: 'Er antwortet. Stoppen Sie ihn zuerst',
   removeTitle: (name) => `${name} aus dem Cluster entfernen?`,
-  removeText: 'Die anderen Hosts lehnen seine Verbindungen dann ab, und seine Nummer wird nie wieder vergeben. Soll die Maschine wieder mitmachen, lassen Sie sie als neuen Host beitreten.',
+  removeText:
+    'Die anderen Hosts lehnen seine Verbindungen dann ab, und seine Nummer wird nie wieder vergeben. Soll die Maschine wieder mitmachen, lassen Sie sie als neuen Host beitreten.',
   removeYes: 'Entfernen',
   removed: (name) => `${name} ist aus dem Cluster entfernt.`,
 
   tests: 'Sind seine Telefonanlagen geschützt?',
-  testsMore: 'Ein anderer Host fragt jede mit SIP OPTIONS, während dieser die Frage sperrt. Dann müssen sie schweigen.',
+  testsMore:
+    'Ein anderer Host fragt jede mit SIP OPTIONS, während dieser die Frage sperrt. Dann müssen sie schweigen.',
   testNow: 'Jetzt testen',
   testing: 'Wird getestet…',
   testingBy: (host) => `${host} fragt.`,
@@ -87,7 +94,8 @@ export const hosts: Words['hosts'] = {
   notRenewed: 'Der Lizenzserver hat keine neuere Lizenz.',
 
   add: 'Host hinzufügen',
-  addText: 'Auf der neuen Maschine muss Palisade installiert sein, und sie muss Port 7100 der anderen Hosts erreichen.',
+  addText:
+    'Auf der neuen Maschine muss Palisade installiert sein, und sie muss Port 7100 der anderen Hosts erreichen.',
   name: 'Name',
   nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche, etwa proc4',
   nameTaken: 'Ein Host heißt schon so',
@@ -110,7 +118,8 @@ export const hosts: Words['hosts'] = {
   waiting: (name) => `Warten auf ${name}…`,
   joined: (name) => `${name} ist dem Cluster beigetreten.`,
   done: 'Schließen',
-  byCommand: 'Dieser Browser erzeugt Geheimnisse nur über HTTPS. Geben Sie das Token auf einem Host des Clusters aus; es gilt dort 15 Minuten:',
+  byCommand:
+    'Dieser Browser erzeugt Geheimnisse nur über HTTPS. Geben Sie das Token auf einem Host des Clusters aus; es gilt dort 15 Minuten:',
   issue: 'palisade cluster token issue',
   byCommandThen: (name) => `Führen Sie dann das auf ${name} als root aus. Der Befehl fragt nach dem Token:`,
 

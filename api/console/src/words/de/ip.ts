@@ -8,11 +8,21 @@ import { count, many } from './counts';
 
 const noted = (note: string | null) => (note ? ` („${visible(note)}“)` : '');
 
-function whyFree({ blocks, attacks: [last], notes, notes_total: noteCount, server }: Explanation): string | null {
-  const forged = notes.some(({ kind }) => kind === 'spoof-suspected') ? ' Andere Absender scheinen Pakete mit dieser Adresse zu fälschen.' : '';
+function whyFree({
+  blocks,
+  attacks: [last],
+  notes,
+  notes_total: noteCount,
+  server,
+}: Explanation): string | null {
+  const forged = notes.some(({ kind }) => kind === 'spoof-suspected')
+    ? ' Andere Absender scheinen Pakete mit dieser Adresse zu fälschen.'
+    : '';
   const ports = [...new Set(blocks.flatMap(({ port }) => port ?? []))];
-  if (ports.length > 0) return `Gesperrt ${ports.length === 1 ? 'ist nur ihr Port' : 'sind nur ihre Ports'} ${ports.join(', ')}.${forged}`;
-  if (last === undefined) return `Keine Sperre gilt, und kein Angriff ist bekannt${noteCount > 0 ? ', nur Vermerke von Sensoren' : ''}.${forged}`;
+  if (ports.length > 0)
+    return `Gesperrt ${ports.length === 1 ? 'ist nur ihr Port' : 'sind nur ihre Ports'} ${ports.join(', ')}.${forged}`;
+  if (last === undefined)
+    return `Keine Sperre gilt, und kein Angriff ist bekannt${noteCount > 0 ? ', nur Vermerke von Sensoren' : ''}.${forged}`;
   // The API says why such an attack has led to no block.
   if (server !== null || last.sanction === 'observe') return null;
   return `Keine Sperre gilt. Ihr letzter Angriff: ${common.rules[last.rule]}, ${count.format(last.count)}-mal gezählt.${forged}`;
@@ -20,25 +30,29 @@ function whyFree({ blocks, attacks: [last], notes, notes_total: noteCount, serve
 
 /** Only plain cases: everything else keeps the sentence of the API. */
 function reason(told: Explanation): string | null {
-  if (told.decision === 'never-block') return 'Die Adresse gehört einem Host oder ist eine besondere, etwa Loopback oder Multicast.';
+  if (told.decision === 'never-block')
+    return 'Die Adresse gehört einem Host oder ist eine besondere, etwa Loopback oder Multicast.';
   if (told.decision === 'free') return whyFree(told);
   if (told.mode === 'watch' || told.opened !== null) return null;
   if (told.step === 'feeds') return 'Gesperrt, weil Feeds die Adresse enthalten.';
-  if (told.step === 'countries') return `Gesperrt wegen ihres Landes${told.country === null ? '' : ` (${told.country})`}.`;
+  if (told.step === 'countries')
+    return `Gesperrt wegen ihres Landes${told.country === null ? '' : ` (${told.country})`}.`;
   if (told.allowed !== null && told.decision === 'allowed') {
     return `${visible(told.allowed.by)} hat ${told.allowed.network} erlaubt${noted(told.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
   }
   const block = decisive(told);
   if (block === null) return null;
   const network = block.address.includes('/') ? ` mit ihrem Netz ${block.address}` : '';
-  if (block.rule === null) return block.by === null ? null : `Von ${visible(block.by)}${network} gesperrt${noted(block.note)}.`;
+  if (block.rule === null)
+    return block.by === null ? null : `Von ${visible(block.by)}${network} gesperrt${noted(block.note)}.`;
   const victim = block.victim === null ? '' : ` auf ${block.victim}`;
   return `Gesperrt${network} wegen: ${common.rules[block.rule]}${victim}, ${count.format(block.count)}-mal gezählt.`;
 }
 
 export const ip: Words['ip'] = {
   wrong: (text) => `„${text}“ ist keine IP-Adresse`,
-  wrongMore: 'Eine sieht aus wie 203.0.113.9 oder 2001:db8::1. Ein Netz hat keine eigene Seite; das Angriffsprotokoll findet seine Angriffe.',
+  wrongMore:
+    'Eine sieht aus wie 203.0.113.9 oder 2001:db8::1. Ein Netz hat keine eigene Seite; das Angriffsprotokoll findet seine Angriffe.',
   searchInstead: (text) => `„${text}“ im Angriffsprotokoll suchen`,
   port: (port) => `Port ${port}`,
   server: (name) => `virtueller Server ${name} dieses Clusters`,
@@ -60,7 +74,8 @@ export const ip: Words['ip'] = {
   ending: (verdict) => `${verdict}, endet gleich`,
   reason,
   passed: {
-    'it is neither the address of a host nor a special one': 'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
+    'it is neither the address of a host nor a special one':
+      'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
     'it is on neither list': 'sie steht auf keiner der beiden Listen',
     'none of its ports is blocked': 'keiner ihrer Ports ist gesperrt',
     'one of its ports is blocked, the others are not': 'einer ihrer Ports ist gesperrt, die anderen nicht',
@@ -121,7 +136,8 @@ export const ip: Words['ip'] = {
   noteKinds: {
     'stale-credential': 'Ein Telefon versucht ein altes Passwort',
     'spoof-suspected': 'Andere Absender scheinen Pakete mit dieser Adresse zu fälschen',
-    'rule-observed': 'Eine Regel wurde ohne Sperre ausgelöst: Sie beobachtet nur, oder dies ist eine geschützte Telefonanlage oder ein Partner',
+    'rule-observed':
+      'Eine Regel wurde ohne Sperre ausgelöst: Sie beobachtet nur, oder dies ist eine geschützte Telefonanlage oder ein Partner',
     'victim-silent': 'Die Telefonanlage antwortet ihr nicht',
     'account-under-attack': 'Viele Quellen versuchen das Passwort eines Kontos',
     'call-from-unknown': 'Ein Anruf einer unbekannten Quelle wurde angenommen',
@@ -137,7 +153,8 @@ export const ip: Words['ip'] = {
   storyDecisions: 'Ohne Angriffe',
   storyNone: 'Noch nichts.',
   storyMore: 'Alle ihre Ereignisse',
-  attacksInRow: (n, isCut) => (isCut ? `${count.format(n)} Angriffe und mehr` : many(n, 'Angriff', 'Angriffe')),
+  attacksInRow: (n, isCut) =>
+    isCut ? `${count.format(n)} Angriffe und mehr` : many(n, 'Angriff', 'Angriffe'),
   then: 'Die Konsole damals',
   events: {
     AttackObserved: 'Angriff',

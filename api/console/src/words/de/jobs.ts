@@ -8,11 +8,19 @@ export const jobs: Words['jobs'] = {
   add: { replication: 'Replikationsauftrag anlegen', backup: 'Sicherungsauftrag anlegen' },
   none: 'Es gibt noch keinen Auftrag.',
   noneMore: {
-    replication: 'Ein Auftrag kopiert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
+    replication:
+      'Ein Auftrag kopiert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
     backup: 'Ein Auftrag kopiert Server zu festen Zeiten in ein Dataset.',
   },
   cycle: 'Zyklus',
-  every: (minutes) => (minutes === 1 ? 'Jede Minute' : minutes === 60 ? 'Jede Stunde' : minutes < 60 ? `Alle ${minutes} Minuten` : `Alle ${minutes / 60} Stunden`),
+  every: (minutes) =>
+    minutes === 1
+      ? 'Jede Minute'
+      : minutes === 60
+        ? 'Jede Stunde'
+        : minutes < 60
+          ? `Alle ${minutes} Minuten`
+          : `Alle ${minutes / 60} Stunden`,
   from: (time) => `ab ${time}`,
   keeps: (n) => `behält ${many(n, 'Replikat', 'Replikate')}`,
   next: 'Nächster Lauf',
@@ -25,9 +33,13 @@ export const jobs: Words['jobs'] = {
   pause: 'Pausieren',
   resume: 'Fortsetzen',
   removeToSite: 'Der Standort behält die Replikate, die er hat.',
-  removeMore: { replication: 'Seine Replikate werden mit entfernt. Um sie zu behalten, pausieren Sie den Auftrag.', backup: 'Seine Sicherungen bleiben in ihrem Dataset.' },
+  removeMore: {
+    replication: 'Seine Replikate werden mit entfernt. Um sie zu behalten, pausieren Sie den Auftrag.',
+    backup: 'Seine Sicherungen bleiben in ihrem Dataset.',
+  },
 
-  noneToSite: (site) => `Ein Auftrag kopiert Server zu festen Zeiten nach ${site}, damit der Standort übernehmen kann, wenn dieser Cluster verloren ist.`,
+  noneToSite: (site) =>
+    `Ein Auftrag kopiert Server zu festen Zeiten nach ${site}, damit der Standort übernehmen kann, wenn dieser Cluster verloren ist.`,
   toHostOrSite: 'Ziel-Host oder Standort',
   site: (name) => `Standort ${name}`,
   atSite: 'Am Standort',
@@ -50,15 +62,21 @@ export const jobs: Words['jobs'] = {
   failoversMore: {
     automatic: 'Fällt ein Host aus, übernimmt der Cluster seine Server von selbst.',
     manual: 'Sie starten die Übernahme; diese wartet, bis die Lease des ausgefallenen Hosts abgelaufen ist.',
-    forced: 'Keine Lease: Ein abgeschnittener Host lässt seine Server im Netz. Sie schalten ihn aus und erzwingen die Übernahme.',
+    forced:
+      'Keine Lease: Ein abgeschnittener Host lässt seine Server im Netz. Sie schalten ihn aus und erzwingen die Übernahme.',
   },
-  canLose: (minutes) => `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren, und die laufenden Gespräche.`,
+  canLose: (minutes) =>
+    `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren, und die laufenden Gespräche.`,
   canLoseMore: 'Sind Läufe langsam oder schlagen sie fehl, ist es mehr.',
   maxAge: 'Höchstalter des Replikats',
-  maxAgeHint: 'Bei einem älteren wartet der Failover auf Sie. Etwa 30m oder 2h. Leer: zwei Zyklen und eine Stunde.',
+  maxAgeHint:
+    'Bei einem älteren wartet der Failover auf Sie. Etwa 30m oder 2h. Leer: zwei Zyklen und eine Stunde.',
   upToAge: (time) => `Replikat höchstens ${time} alt`,
   nameMissing: 'Geben Sie zuerst einen Namen ein.',
-  targetMissing: { replication: 'Wählen Sie den Host oder Standort, der die Kopien bekommt.', backup: 'Wählen Sie das Dataset, das die Sicherungen bekommt.' },
+  targetMissing: {
+    replication: 'Wählen Sie den Host oder Standort, der die Kopien bekommt.',
+    backup: 'Wählen Sie das Dataset, das die Sicherungen bekommt.',
+  },
   serversMissing: 'Wählen Sie mindestens einen Server.',
   notTime: (text) => `„${text}“ ist keine Uhrzeit wie 23:15.`,
   measure: 'Leitung messen',
@@ -66,18 +84,32 @@ export const jobs: Words['jobs'] = {
   notMeasured: 'Die Leitung ist nicht gemessen. Sie können den Auftrag trotzdem anlegen.',
   carries: (from, to, rate) => `Die Leitung von ${from} zu ${to} schafft ${rate}.`,
   underLow: 'Das ist unter 25 Mbps: Läufe werden vor einer niedrigen Rate warnen.',
-  firstCopy: (data, time) => `Die erste Kopie hat ${data} und dauert etwa ${time}. Spätere übertragen nur Änderungen.`,
+  firstCopy: (data, time) =>
+    `Die erste Kopie hat ${data} und dauert etwa ${time}. Spätere übertragen nur Änderungen.`,
   longerThanCycle: 'Das ist länger als der Zyklus; bis sie fertig ist, fallen Läufe aus.',
 
   nextDay: 'Die nächsten 24 Stunden',
-  overlaps: (job, others, n, first) => `${job} überschneidet sich mit ${others}: ${many(n, 'Lauf', 'Läufe')}, zuerst um ${first}.`,
+  overlaps: (job, others, n, first) =>
+    `${job} überschneidet sich mit ${others}: ${many(n, 'Lauf', 'Läufe')}, zuerst um ${first}.`,
   overlapsMore: 'Verschiedene Startzeiten verteilen die Last auf Hosts und Leitungen.',
 
   runsOf: (job) => `Läufe von ${job}`,
   noRuns: 'Dieser Auftrag lief noch nicht.',
-  tally: (completed, failed, waiting) => [`${completed} fertig`, failed > 0 && `${failed} fehlgeschlagen`, waiting > 0 && `${waiting} wartend`].filter(Boolean).join(', '),
-  skips: { previous_still_running: 'Der vorige Lauf arbeitete noch.', too_late: 'Seine Zeit war zu lange vorbei.' },
-  limiters: { link: 'niedrig: langsame Leitung', source: 'niedrig: Quelle', target: 'niedrig: Ziel', limit: 'niedrig: eigene Grenze', too_little_data: 'niedrig: wenig Daten' },
+  tally: (completed, failed, waiting) =>
+    [`${completed} fertig`, failed > 0 && `${failed} fehlgeschlagen`, waiting > 0 && `${waiting} wartend`]
+      .filter(Boolean)
+      .join(', '),
+  skips: {
+    previous_still_running: 'Der vorige Lauf arbeitete noch.',
+    too_late: 'Seine Zeit war zu lange vorbei.',
+  },
+  limiters: {
+    link: 'niedrig: langsame Leitung',
+    source: 'niedrig: Quelle',
+    target: 'niedrig: Ziel',
+    limit: 'niedrig: eigene Grenze',
+    too_little_data: 'niedrig: wenig Daten',
+  },
   causes: {
     link: (link) => `Die Leitung schafft ${link}.`,
     source: () => 'Die Quelle liest langsam; die Leitung wartet auf sie.',
@@ -91,7 +123,10 @@ export const jobs: Words['jobs'] = {
   rate: 'Übertragungsrate',
   cycleId: 'Zyklus-ID',
   missed: 'Zuvor verpasste Läufe',
-  low: { replication: 'Übertragungsrate der Replikation niedrig.', backup: 'Übertragungsrate der Sicherung niedrig.' },
+  low: {
+    replication: 'Übertragungsrate der Replikation niedrig.',
+    backup: 'Übertragungsrate der Sicherung niedrig.',
+  },
   lowTask: 'Niedrige Übertragungsrate.',
   syncs: { full: 'Eine volle Kopie', incremental: 'Nur die Änderungen' },
   resumed: 'Fortgesetzt nach',

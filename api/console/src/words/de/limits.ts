@@ -5,10 +5,17 @@ export const limits: Words['limits'] = {
   limits: 'Grenzen',
   limitsOf: (name) => `Grenzen von ${name}`,
   changeLimits: 'Grenzen ändern',
-  names: { disk_bytes: 'Plattenplatz', processes: 'Prozesse', swap_bytes: 'Swap', io_mbps: 'Platten-I/O', bandwidth_mbps: 'Bandbreite' },
+  names: {
+    disk_bytes: 'Plattenplatz',
+    processes: 'Prozesse',
+    swap_bytes: 'Swap',
+    io_mbps: 'Platten-I/O',
+    bandwidth_mbps: 'Bandbreite',
+  },
   units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
-    disk_bytes: 'Etwa 10G. Leer: was sein Pool übrig hat. Bei einem Kunden mit Plattenkontingent braucht er eine Grenze, anfangs 10G.',
+    disk_bytes:
+      'Etwa 10G. Leer: was sein Pool übrig hat. Bei einem Kunden mit Plattenkontingent braucht er eine Grenze, anfangs 10G.',
     processes: 'Threads zählen mit. Leer: 4096.',
     swap_bytes: 'Etwa 512M oder 0. Leer: die Hälfte seines Arbeitsspeichers.',
     io_mbps: 'Je für Lesen und Schreiben. Leer: keine Grenze.',
@@ -16,9 +23,11 @@ export const limits: Words['limits'] = {
   },
   none: 'Keine Grenze',
   asItsImage: 'Wie sein Image',
-  diskOfMachine: 'Etwa 20G. Die Platte wächst beim nächsten Start und kann nicht schrumpfen. Leer: wie sein Image.',
+  diskOfMachine:
+    'Etwa 20G. Die Platte wächst beim nächsten Start und kann nicht schrumpfen. Leer: wie sein Image.',
   poolsRoom: 'Was der Pool übrig hat',
-  onlyProvider: 'Den Plattenplatz wählen Sie selbst. Die übrigen Grenzen können Sie senken; anheben kann sie nur der Anbieter.',
+  onlyProvider:
+    'Den Plattenplatz wählen Sie selbst. Die übrigen Grenzen können Sie senken; anheben kann sie nur der Anbieter.',
   onlyLower: (name, most) => `${name}: Mehr als ${most} kann nur der Anbieter erlauben.`,
 
   filter: 'Adressfilter',
@@ -33,8 +42,10 @@ export const limits: Words['limits'] = {
   staysOn: 'Ist der Filter an, kann nur der Anbieter das ändern.',
   willDrop: 'Der Filter hat Pakete gesehen, die er dann verwirft. Erlauben Sie zuerst die gewollten.',
   allowed: 'Erlaubte Adressen',
-  allowedHint: 'Weitere Adressen, Bereiche oder MAC-Adressen, mit denen er senden darf, etwa eine Floating-IP. Eine pro Zeile.',
-  allowedOwnHint: 'Eine pro Zeile. Sie können jede entfernen und Adressen oder Bereiche Ihrer eigenen Netze hinzufügen.',
+  allowedHint:
+    'Weitere Adressen, Bereiche oder MAC-Adressen, mit denen er senden darf, etwa eine Floating-IP. Eine pro Zeile.',
+  allowedOwnHint:
+    'Eine pro Zeile. Sie können jede entfernen und Adressen oder Bereiche Ihrer eigenen Netze hinzufügen.',
 
   met: 'In der letzten Stunde gefiltert',
   nothingMet: 'Es ist kein Paket gemeldet.',
@@ -55,9 +66,24 @@ export const limits: Words['limits'] = {
   never: 'Nie erlaubt',
   askProvider: 'Nur der Anbieter kann sie erlauben',
   remedies: {
-    allow: { button: 'Erlauben', effect: (address) => `Der Server kann dann als ${address} senden und die Pakete dafür empfangen. Erlauben Sie das nur, wenn kein anderes Gerät auf diese Adresse angewiesen ist.` },
-    filter_off: { button: 'Filter ausschalten', effect: (name) => `${name} kann dann mit jeder Adresse senden und die Pakete seiner Nachbarn empfangen.` },
-    reach_console: { button: 'Zugriff erlauben', effect: (network) => `Alle Server des Netzes ${network} erreichen dann die Konsole und die API der Hosts.` },
-    open: { button: 'Netz öffnen', effect: (network, partition) => `Alle Server von ${partition} erreichen dann das Netz ${network}.` },
+    allow: {
+      button: 'Erlauben',
+      effect: (address) =>
+        `Der Server kann dann als ${address} senden und die Pakete dafür empfangen. Erlauben Sie das nur, wenn kein anderes Gerät auf diese Adresse angewiesen ist.`,
+    },
+    filter_off: {
+      button: 'Filter ausschalten',
+      effect: (name) =>
+        `${name} kann dann mit jeder Adresse senden und die Pakete seiner Nachbarn empfangen.`,
+    },
+    reach_console: {
+      button: 'Zugriff erlauben',
+      effect: (network) =>
+        `Alle Server des Netzes ${network} erreichen dann die Konsole und die API der Hosts.`,
+    },
+    open: {
+      button: 'Netz öffnen',
+      effect: (network, partition) => `Alle Server von ${partition} erreichen dann das Netz ${network}.`,
+    },
   },
 };

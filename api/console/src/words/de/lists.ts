@@ -28,8 +28,14 @@ export const lists: Words['lists'] = {
   afterBlocks: 'nach zu vielen Sperren',
   attacksFrom: (network) => `Angriffe aus ${network}`,
   overruled: {
-    deny: { whole: 'Ohne Wirkung: Auf der Erlaubnisliste steht', part: 'Nicht für alle Adressen: Auf der Erlaubnisliste steht' },
-    allow: { whole: 'Ohne Wirkung: Auf der Sperrliste steht', part: 'Nicht für alle Adressen: Auf der Sperrliste steht' },
+    deny: {
+      whole: 'Ohne Wirkung: Auf der Erlaubnisliste steht',
+      part: 'Nicht für alle Adressen: Auf der Erlaubnisliste steht',
+    },
+    allow: {
+      whole: 'Ohne Wirkung: Auf der Sperrliste steht',
+      part: 'Nicht für alle Adressen: Auf der Sperrliste steht',
+    },
   },
   edit: 'Ändern',
   editNamed: (network) => `${network} ändern`,
@@ -44,7 +50,8 @@ export const lists: Words['lists'] = {
   },
   emptyMore: {
     deny: 'Jeder Host verwirft alle Pakete aus den Netzen dieser Liste, für immer oder bis zu einer Zeit, die Sie wählen.',
-    allow: 'Kein Host sperrt die Netze dieser Liste, was immer sie tun: Ihre Leitungen, Büros und Ihre Überwachung.',
+    allow:
+      'Kein Host sperrt die Netze dieser Liste, was immer sie tun: Ihre Leitungen, Büros und Ihre Überwachung.',
   },
   order: 'Was über eine Adresse entscheidet, das Erste, das passt:',
   orders: [
@@ -98,7 +105,8 @@ export const lists: Words['lists'] = {
     leftOut: (n) => `${count.format(n)} ausgelassen`,
     line: (n) => `Zeile ${count.format(n)}`,
     first: (n) => `Die ersten ${count.format(n)}:`,
-    server: (name) => `Die Adresse des virtuellen Servers ${name} ist darunter. Sie werden noch einmal gefragt.`,
+    server: (name) =>
+      `Die Adresse des virtuellen Servers ${name} ist darunter. Sie werden noch einmal gefragt.`,
     lockOut: 'Die Adresse, von der aus Sie verbunden sind, ist darunter. Sie werden noch einmal gefragt.',
   },
 
@@ -118,9 +126,11 @@ export const lists: Words['lists'] = {
     countryChoice: (name, n) => `${name} (${count.format(n)})`,
     networkRefused: 'Die Regeln haben dieses Netz gesperrt: freigeben lassen sich nur einzelne Adressen',
     none: 'Zurzeit ist keine Adresse gesperrt.',
-    noneMore: 'Ein Angreifer erscheint hier eine Sekunde nach seiner Sperre und verschwindet, wenn sie abläuft.',
+    noneMore:
+      'Ein Angreifer erscheint hier eine Sekunde nach seiner Sperre und verschwindet, wenn sie abläuft.',
     strikesOf: (n, threshold) => `${count.format(n)} von ${count.format(threshold)}`,
-    strikesTitle: (n, threshold) => `Sperre Nummer ${count.format(n)} dieser Adresse; nach ${count.format(threshold)} wird sie dauerhaft gesperrt`,
+    strikesTitle: (n, threshold) =>
+      `Sperre Nummer ${count.format(n)} dieser Adresse; nach ${count.format(threshold)} wird sie dauerhaft gesperrt`,
     strikesNone: 'zählt nicht',
     notApplicable: 'trifft nicht zu',
     caption: 'Zurzeit gesperrte Adressen, die neuesten zuerst',
@@ -140,7 +150,8 @@ export const lists: Words['lists'] = {
     busy: 'Wird gesperrt…',
     cancel: 'Abbrechen',
     lockOut: 'Trotzdem sperren',
-    lockOutWarning: (address) => `Von ${address} aus sind Sie verbunden. Die Sperre kann Sie von dieser Konsole aussperren.`,
+    lockOutWarning: (address) =>
+      `Von ${address} aus sind Sie verbunden. Die Sperre kann Sie von dieser Konsole aussperren.`,
     durations: [
       { seconds: 600, text: '10 Minuten' },
       { seconds: 3600, text: '1 Stunde' },

@@ -3,7 +3,13 @@ import type { Words } from '../en';
 import { count, many } from './counts';
 
 export const notifications: Words['notifications'] = {
-  parts: { server: 'Mailserver', reports: 'Berichte', webhook: 'Webhook', preview: 'Vorschau', outbox: 'Postausgang' },
+  parts: {
+    server: 'Mailserver',
+    reports: 'Berichte',
+    webhook: 'Webhook',
+    preview: 'Vorschau',
+    outbox: 'Postausgang',
+  },
   noServer: 'Ohne Mailserver wird keine E-Mail gesendet.',
   through: (host) => `E-Mails gehen über ${host}.`,
   off: 'Mitteilungen sind aus.',
@@ -13,17 +19,21 @@ export const notifications: Words['notifications'] = {
   needs: (privilege) => `Zum Ändern ist das Recht ${privilege} nötig.`,
 
   server: 'SMTP-Server',
-  serverMore: 'Jeder Host muss ihn erreichen. Eine private Adresse muss in der Konfigurationsdatei jedes Hosts unter outside.allow stehen.',
+  serverMore:
+    'Jeder Host muss ihn erreichen. Eine private Adresse muss in der Konfigurationsdatei jedes Hosts unter outside.allow stehen.',
   encryption: 'Verschlüsselung',
   encryptions: { tls: 'TLS', starttls: 'STARTTLS', none: 'Keine' },
-  plain: 'Andere im Netz können das Passwort und die E-Mails mitlesen, auch Links zum Festlegen von Passwörtern.',
+  plain:
+    'Andere im Netz können das Passwort und die E-Mails mitlesen, auch Links zum Festlegen von Passwörtern.',
   host: 'Host',
   port: 'Port',
   account: 'Konto',
   accountMore: {
     password: 'Das Passwort wird nie wieder angezeigt.',
-    microsoft: 'Registrieren Sie in Microsoft Entra eine Anwendung, geben Sie ihr die Berechtigung SMTP.SendAsApp und Zugriff auf das Postfach. Ihr Geheimnis wird nie wieder angezeigt.',
-    google: 'Nutzen Sie ein Dienstkonto, das mit dem Bereich https://mail.google.com/ für Ihre Domain handeln darf, oder die Datei eines autorisierten Benutzers. Der Schlüssel wird nie wieder angezeigt.',
+    microsoft:
+      'Registrieren Sie in Microsoft Entra eine Anwendung, geben Sie ihr die Berechtigung SMTP.SendAsApp und Zugriff auf das Postfach. Ihr Geheimnis wird nie wieder angezeigt.',
+    google:
+      'Nutzen Sie ein Dienstkonto, das mit dem Bereich https://mail.google.com/ für Ihre Domain handeln darf, oder die Datei eines autorisierten Benutzers. Der Schlüssel wird nie wieder angezeigt.',
     none: 'Für ein Relay, das E-Mails Ihrer Hosts ohne Anmeldung annimmt.',
   },
   signIn: 'Anmeldung',
@@ -52,20 +62,31 @@ export const notifications: Words['notifications'] = {
     host: 'Geben Sie einen Namen oder eine Adresse ein, etwa mail.example.net.',
     port: 'Geben Sie einen Port von 1 bis 65535 ein, etwa 465.',
     user: 'Geben Sie den Benutzer zu diesem Passwort ein.',
-    password: 'Geben Sie das Passwort ein. Ein gespeichertes gilt nicht für einen anderen Host, Port oder Benutzer und nicht nach dem Abschalten der Verschlüsselung.',
+    password:
+      'Geben Sie das Passwort ein. Ein gespeichertes gilt nicht für einen anderen Host, Port oder Benutzer und nicht nach dem Abschalten der Verschlüsselung.',
     from: 'Geben Sie eine E-Mail-Adresse ein, etwa palisade@example.net.',
     tenant: 'Geben Sie die ID oder Domain des Mandanten ein, etwa example.onmicrosoft.com.',
     client_id: 'Geben Sie die ID der registrierten Anwendung ein.',
   },
   mistakesOf: {
-    microsoft: { user: 'Geben Sie die Adresse des Postfachs ein.', password: 'Geben Sie den Clientschlüssel ein. Ein gespeicherter gilt nicht nach einer Änderung von Server oder Anmeldung.' },
-    google: { user: 'Geben Sie die Adresse des Postfachs ein.', password: 'Wählen Sie die Schlüsseldatei. Ein gespeicherter Schlüssel gilt nicht nach einer Änderung von Server oder Anmeldung.' },
+    microsoft: {
+      user: 'Geben Sie die Adresse des Postfachs ein.',
+      password:
+        'Geben Sie den Clientschlüssel ein. Ein gespeicherter gilt nicht nach einer Änderung von Server oder Anmeldung.',
+    },
+    google: {
+      user: 'Geben Sie die Adresse des Postfachs ein.',
+      password:
+        'Wählen Sie die Schlüsseldatei. Ein gespeicherter Schlüssel gilt nicht nach einer Änderung von Server oder Anmeldung.',
+    },
   },
   remove: 'Server entfernen',
-  removeMore: 'Es wird keine E-Mail mehr gesendet, auch nicht zu neuen Tokens oder geänderten Passwörtern. Das gespeicherte Passwort oder der Schlüssel wird gelöscht.',
+  removeMore:
+    'Es wird keine E-Mail mehr gesendet, auch nicht zu neuen Tokens oder geänderten Passwörtern. Das gespeicherte Passwort oder der Schlüssel wird gelöscht.',
 
   test: 'Test',
-  testMore: 'Dieser Host sendet sofort eine E-Mail und zeigt die Antworten des Servers. Ohne Adresse geht sie an Sie, sonst an den ersten Empfänger oder den Absender.',
+  testMore:
+    'Dieser Host sendet sofort eine E-Mail und zeigt die Antworten des Servers. Ohne Adresse geht sie an Sie, sonst an den ersten Empfänger oder den Absender.',
   sendTo: 'Senden an',
   sendTest: 'Test-E-Mail senden',
   saveFirst: 'Speichern Sie zuerst den Server.',
@@ -76,22 +97,26 @@ export const notifications: Words['notifications'] = {
   dialogueMore: '> gesendet, < empfangen, * Anmerkung',
 
   enabled: 'Mitteilungen senden',
-  enabledMore: 'E-Mails zum eigenen Konto, etwa zu einem neuen API-Token, werden auch gesendet, wenn das aus ist.',
+  enabledMore:
+    'E-Mails zum eigenen Konto, etwa zu einem neuen API-Token, werden auch gesendet, wenn das aus ist.',
   recipients: 'Empfänger',
-  recipientsMore: 'Sie erhalten jeden eingeschalteten Bericht. Benutzer können Berichte auch in ihrem Konto wählen.',
+  recipientsMore:
+    'Sie erhalten jeden eingeschalteten Bericht. Benutzer können Berichte auch in ihrem Konto wählen.',
   addresses: 'E-Mail-Adressen',
   addressesHint: 'Durch Kommas getrennt, höchstens 32.',
   attacks: 'Angriffe',
   attacksMore: 'Eine E-Mail pro Stunde und Angreifer; insgesamt höchstens 10 in zehn Minuten und 100 am Tag.',
   eachAttack: 'Zu jedem Angriff eine E-Mail senden',
   summary: 'Tagesbericht',
-  dailyMore: 'Die Angriffe des Vortags, oder die Nachricht, dass es keine gab. Die Zeitzone gilt für alle E-Mails.',
+  dailyMore:
+    'Die Angriffe des Vortags, oder die Nachricht, dass es keine gab. Die Zeitzone gilt für alle E-Mails.',
   daily: 'Tagesbericht senden',
   dailyAt: 'Senden um',
   timeZone: 'Zeitzone',
   use: (value) => `${value} verwenden`,
   links: 'Links in E-Mails',
-  linksMore: 'Die Adresse, unter der Empfänger die Konsole öffnen. Leer: die des Hosts, der die E-Mail sendet.',
+  linksMore:
+    'Die Adresse, unter der Empfänger die Konsole öffnen. Leer: die des Hosts, der die E-Mail sendet.',
   consoleUrl: 'Adresse der Konsole',
 
   url: 'URL',

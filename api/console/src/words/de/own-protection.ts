@@ -9,8 +9,10 @@ export const ownProtection: Words['ownProtection'] = {
   youAreBlocked: (address) => `Ihre Adresse ${address} ist gesperrt.`,
   phonesHere: 'Telefone an dieser Adresse erreichen Ihre Telefonanlagen nicht.',
   askProvider: 'Das kann nur Ihr Anbieter ändern.',
-  unblocked: (address) => `${address} ist entsperrt. Sendet dort ein Telefon weiter ein falsches Passwort, wird sie erneut gesperrt.`,
-  wrongPasswords: (n, system) => `Die Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
+  unblocked: (address) =>
+    `${address} ist entsperrt. Sendet dort ein Telefon weiter ein falsches Passwort, wird sie erneut gesperrt.`,
+  wrongPasswords: (n, system) =>
+    `Die Registrierung an ${system} schlug ${n}-mal fehl: Prüfen Sie die Passwörter der Telefone dort.`,
   attack: (rule, system) => `Sie hat ${system} angegriffen: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'Sie hat falsche Passwörter an eine fremde Anlage gesendet.',
@@ -27,12 +29,19 @@ export const ownProtection: Words['ownProtection'] = {
 
   blocks: 'Gesperrte Adressen',
   noBlocks: 'Keine Ihrer Adressen ist gesperrt.',
-  noBlocksMore: 'Hier stehen Adressen, die Ihre Anlagen angegriffen haben, und gesperrte Adressen, von denen Ihre Telefone gearbeitet haben.',
+  noBlocksMore:
+    'Hier stehen Adressen, die Ihre Anlagen angegriffen haben, und gesperrte Adressen, von denen Ihre Telefone gearbeitet haben.',
   address: 'Adresse',
   reason: 'Grund',
   hasPhones: 'Von hier haben Ihre Telefone gearbeitet',
-  blocked: (port, until) => `${port === null ? 'Gesperrt' : `Port ${port} ist gesperrt`}${until === null ? '' : ` bis ${until}`}`,
-  states: { unblocked: 'Für Ihre Anlagen entsperrt', allowed: 'Auf der Erlaubnisliste', denied: 'Auf Ihrer Sperrliste', 'provider-denied': 'Auf der Sperrliste des Anbieters' },
+  blocked: (port, until) =>
+    `${port === null ? 'Gesperrt' : `Port ${port} ist gesperrt`}${until === null ? '' : ` bis ${until}`}`,
+  states: {
+    unblocked: 'Für Ihre Anlagen entsperrt',
+    allowed: 'Auf der Erlaubnisliste',
+    denied: 'Auf Ihrer Sperrliste',
+    'provider-denied': 'Auf der Sperrliste des Anbieters',
+  },
 
   attacks: 'Angriffe',
   noAttacks: 'Es wurde kein Angriff gesehen.',
@@ -43,7 +52,11 @@ export const ownProtection: Words['ownProtection'] = {
   time: 'Zeit',
 
   lists: {
-    allow: { add: 'Adressen erlauben', about: 'Eine erlaubte Adresse erreicht Ihre Anlagen auch mit falschen Passwörtern. Die Sperrliste Ihres Anbieters gilt weiter.' },
+    allow: {
+      add: 'Adressen erlauben',
+      about:
+        'Eine erlaubte Adresse erreicht Ihre Anlagen auch mit falschen Passwörtern. Die Sperrliste Ihres Anbieters gilt weiter.',
+    },
     deny: { add: 'Adressen sperren', about: 'Eine gesperrte Adresse erreicht keinen Port Ihrer Anlagen.' },
   },
   empty: 'Die Liste ist leer.',

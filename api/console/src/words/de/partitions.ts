@@ -11,7 +11,8 @@ export const partitions: Words['partitions'] = {
   note: 'Jeder Kunde hat eine Partition, deren Benutzer nichts außerhalb sehen. Benutzer mit Zugang zu allen Kunden zählen hier nicht mit.',
 
   firstUser: 'E-Mail des ersten Benutzers',
-  firstUserHint: 'Dieser Benutzer verwaltet Server, Schutz und Benutzer des Kunden. Leer: noch kein Benutzer.',
+  firstUserHint:
+    'Dieser Benutzer verwaltet Server, Schutz und Benutzer des Kunden. Leer: noch kein Benutzer.',
   firstServer: 'Telefonanlage',
   noServer: 'Noch keine',
   networkHint: 'Der Kunde kann darin weitere Server anlegen.',
@@ -23,7 +24,8 @@ export const partitions: Words['partitions'] = {
   linkNotMailed: 'Der Link gilt 24 Stunden. Er wurde nicht per E-Mail gesendet: Geben Sie ihn selbst weiter.',
   copiedBy: (jobs) => `Diese Aufträge kopieren den Server: ${jobs}.`,
   notes: {
-    'the server has no address': 'Der Server hat keine Adresse. Legen Sie ein Netz an, und geben Sie ihm dann in seinem Reiter Netz eine.',
+    'the server has no address':
+      'Der Server hat keine Adresse. Legen Sie ein Netz an, und geben Sie ihm dann in seinem Reiter Netz eine.',
     'the link was not mailed': 'Der Link wurde nicht per E-Mail gesendet.',
     'no offer of the network': 'Das Netz wird dem Kunden nicht angeboten.',
     'no replication job': 'Es wurde kein Replikationsauftrag angelegt.',
@@ -40,7 +42,8 @@ export const partitions: Words['partitions'] = {
 
   states: { suspended: 'Ausgesetzt', removing: 'Wird entfernt' },
   suspend: 'Aussetzen',
-  suspendMore: 'Die Server des Kunden stoppen; das beendet alle Gespräche. Benutzer und API-Tokens funktionieren nicht mehr. Keine Daten werden gelöscht.',
+  suspendMore:
+    'Die Server des Kunden stoppen; das beendet alle Gespräche. Benutzer und API-Tokens funktionieren nicht mehr. Keine Daten werden gelöscht.',
   reason: 'Grund',
   reasonHint: 'Der Kunde sieht ihn nicht.',
   suspended: (name) => `${name} ist ausgesetzt.`,
@@ -50,7 +53,15 @@ export const partitions: Words['partitions'] = {
   resumed: (name) => `${name} ist fortgesetzt.`,
   onlyListsGo: 'Der Kunde wird mit seinen Kontingenten und eigenen Listen entfernt.',
   allGoes: 'Das lässt sich nicht rückgängig machen. All dies wird gelöscht.',
-  contents: { servers: 'Server', copies: 'Snapshots, Replikate und Sicherungen', jobs: 'Aufträge', networks: 'Netze', users: 'Benutzer', roles: 'Rollen', tokens: 'API-Tokens' },
+  contents: {
+    servers: 'Server',
+    copies: 'Snapshots, Replikate und Sicherungen',
+    jobs: 'Aufträge',
+    networks: 'Netze',
+    users: 'Benutzer',
+    roles: 'Rollen',
+    tokens: 'API-Tokens',
+  },
   usageStays: 'Die Nutzung bleibt für die letzte Rechnung erhalten.',
   beingRemoved: (name) => `${name} wird entfernt.`,
 
@@ -59,15 +70,34 @@ export const partitions: Words['partitions'] = {
   closed: 'abgeschlossen',
   incomplete: 'Ein Host antwortet nicht; seine letzten Stunden fehlen.',
   noUsage: 'In diesem Monat wurde nichts genutzt.',
-  columns: ['Stunden in Betrieb', 'Prozessorstunden', 'Arbeitsspeicher, GiB-Stunden', 'Platte, GiB-Stunden', 'Sicherungen, GiB-Stunden', 'Empfangen', 'Gesendet', 'Meiste Telefone', 'Meiste Gespräche'],
+  columns: [
+    'Stunden in Betrieb',
+    'Prozessorstunden',
+    'Arbeitsspeicher, GiB-Stunden',
+    'Platte, GiB-Stunden',
+    'Sicherungen, GiB-Stunden',
+    'Empfangen',
+    'Gesendet',
+    'Meiste Telefone',
+    'Meiste Gespräche',
+  ],
   notCounted: 'unbekannt',
   sum: 'Summe',
   usageMore: 'Die Monate sind die von UTC. Eine GiB-Stunde ist ein GiB, das eine Stunde lang belegt ist.',
 
   quotas: 'Kontingente',
   quotasOf: (name) => `Kontingente von ${name}`,
-  quotasMore: 'Ein leeres Feld bedeutet den Standard. Schreiben Sie Größen wie 16G. Ein Kontingent unter der jetzigen Nutzung entfernt nichts; es verhindert nur Wachstum.',
-  amounts: { servers: 'Server', memory_bytes: 'Arbeitsspeicher', cpus: 'Prozessoren', disk_bytes: 'Plattenplatz', addresses: 'IP-Adressen', users: 'Benutzer', roles: 'Rollen' },
+  quotasMore:
+    'Ein leeres Feld bedeutet den Standard. Schreiben Sie Größen wie 16G. Ein Kontingent unter der jetzigen Nutzung entfernt nichts; es verhindert nur Wachstum.',
+  amounts: {
+    servers: 'Server',
+    memory_bytes: 'Arbeitsspeicher',
+    cpus: 'Prozessoren',
+    disk_bytes: 'Plattenplatz',
+    addresses: 'IP-Adressen',
+    users: 'Benutzer',
+    roles: 'Rollen',
+  },
   default: 'Standard',
   uses: (amount) => `Genutzt: ${amount}`,
   notCpus: (text) => `„${text}“ ist keine Zahl von Prozessoren wie 8 oder 1,5.`,

@@ -4,10 +4,18 @@ import { many } from './counts';
 
 export const repositories: Words['repositories'] = {
   keptIn: 'Ablage der Sicherungen',
-  kinds: { pool: 'Ein Pool dieses Clusters', folder: 'Ein restic-Repository: Ordner', s3: 'Ein restic-Repository: S3', sftp: 'Ein restic-Repository: SFTP', rest: 'Ein restic-Repository: REST-Server' },
-  about: 'Ein Repository ist verschlüsselt und überlebt den Cluster. restic allein kann daraus wiederherstellen.',
+  kinds: {
+    pool: 'Ein Pool dieses Clusters',
+    folder: 'Ein restic-Repository: Ordner',
+    s3: 'Ein restic-Repository: S3',
+    sftp: 'Ein restic-Repository: SFTP',
+    rest: 'Ein restic-Repository: REST-Server',
+  },
+  about:
+    'Ein Repository ist verschlüsselt und überlebt den Cluster. restic allein kann daraus wiederherstellen.',
   location: 'Repository',
-  locationHint: 'Ein vorhandenes Repository wird mit seinen Sicherungen geöffnet; sonst wird ein neues angelegt.',
+  locationHint:
+    'Ein vorhandenes Repository wird mit seinen Sicherungen geöffnet; sonst wird ein neues angelegt.',
   notLocation: (text, example) => `„${text}“ ist keine Adresse wie ${example}.`,
   variables: {
     AWS_ACCESS_KEY_ID: 'Zugriffsschlüssel',
@@ -30,12 +38,14 @@ export const repositories: Words['repositories'] = {
   password: 'Passwort des Repositorys',
   passwordHint: 'Leer bei einem neuen Repository: Der Cluster erzeugt eines und zeigt es einmal.',
   passwordKept: 'Leer: Es bleibt. Das Passwort des Repositorys selbst ändert sich hierdurch nicht.',
-  poolHint: 'Wiederherstellungen und Prüfungen nutzen diesen Pool, und sein Host entfernt abgelaufene Sicherungen.',
+  poolHint:
+    'Wiederherstellungen und Prüfungen nutzen diesen Pool, und sein Host entfernt abgelaufene Sicherungen.',
   poolMissing: 'Wählen Sie den Pool für Wiederherstellungen und Prüfungen.',
   withState: 'Auch Benutzer, Einstellungen, Listen und Aufträge sichern',
   opening: 'Öffnet das Repository…',
   opened: (name, n) => `Das Repository von ${name} ist geöffnet, mit ${many(n, 'Sicherung', 'Sicherungen')}.`,
   passwordOf: (name) => `Passwort des Repositorys von ${name}`,
   keepElsewhere: 'Bewahren Sie dieses Passwort außerhalb des Clusters auf, etwa in einem Passwort-Manager.',
-  keepElsewhereMore: 'Geht der Cluster verloren, lassen sich seine Sicherungen ohne das Passwort nicht lesen.',
+  keepElsewhereMore:
+    'Geht der Cluster verloren, lassen sich seine Sicherungen ohne das Passwort nicht lesen.',
 };

@@ -7,7 +7,8 @@ export const serverForms: Words['serverForms'] = {
   image: 'Pfad des Images',
   imageHint: 'Ein Ordner, ein Archiv oder ein OCI-Layout, etwa /srv/images/pbx:1.2.',
   passwordHint: 'Darf leer bleiben.',
-  passwordNeeded: 'Mindestens 8 Zeichen; darf mit einem SSH-Schlüssel leer bleiben. Das Passwort des Images gilt nie.',
+  passwordNeeded:
+    'Mindestens 8 Zeichen; darf mit einem SSH-Schlüssel leer bleiben. Das Passwort des Images gilt nie.',
   emulate: 'Emulation ohne Hardware-Virtualisierung erlauben (langsam)',
   anyHost: 'Automatisch',
   startNow: 'Gleich starten',
@@ -18,17 +19,23 @@ export const serverForms: Words['serverForms'] = {
   variablesHint: 'Ein NAME=Wert pro Zeile. Darf leer bleiben.',
   timeZoneHint: 'Etwa Europe/Berlin. Leer: Der Server behält seine eigene.',
   accountsOf: (name) => `SIP-Konten von ${name}`,
-  accountsMore: 'Sobald der Server läuft, registrieren Sie ein Telefon mit einem dieser Konten. Unter der Echo-Nummer hören Sie sich selbst.',
+  accountsMore:
+    'Sobald der Server läuft, registrieren Sie ein Telefon mit einem dieser Konten. Unter der Echo-Nummer hören Sie sich selbst.',
 
-  cpusHint: { lxc: 'So viele darf er höchstens nutzen, etwa 2 oder 0,5. Leer: keine Grenze.', qemu: 'Eine ganze Zahl bis 255. Leer: einer.' },
+  cpusHint: {
+    lxc: 'So viele darf er höchstens nutzen, etwa 2 oder 0,5. Leer: keine Grenze.',
+    qemu: 'Eine ganze Zahl bis 255. Leer: einer.',
+  },
   notCpus: {
     lxc: (text) => `„${text}“ ist keine Zahl von 0,01 bis 1024 mit höchstens zwei Nachkommastellen.`,
     qemu: (text) => `„${text}“ passt nicht zu einer virtuellen Maschine. Nehmen Sie eine ganze Zahl bis 255.`,
   },
 
   stops: (name) => `${name} stoppt.`,
-  stopMore: 'Seine Gespräche enden, und seine Telefone können sich bis zum nächsten Start nicht registrieren.',
-  stopIdleMore: 'Er stoppt, sobald er kein Gespräch hat. Seine Telefone können sich dann bis zum nächsten Start nicht registrieren.',
+  stopMore:
+    'Seine Gespräche enden, und seine Telefone können sich bis zum nächsten Start nicht registrieren.',
+  stopIdleMore:
+    'Er stoppt, sobald er kein Gespräch hat. Seine Telefone können sich dann bis zum nächsten Start nicht registrieren.',
   graceHint: 'Läuft der Server danach noch, wird er hart beendet. 0 bis 600.',
   newOwner: 'Die Benutzer dieses Kunden erreichen dann den Server, seine Daten und seine Kopien.',
   priorityHint: 'Bei einem Failover oder einer Räumung kommen Server mit höherer Zahl zuerst. 0 bis 1000.',
@@ -36,11 +43,14 @@ export const serverForms: Words['serverForms'] = {
   atNextStart: 'Eine Änderung gilt ab dem nächsten Start.',
   atOnce: 'Eine Änderung gilt sofort.',
   memoryAtOnce: 'Eine Änderung gilt sofort; weniger, als er gerade nutzt, erst ab dem nächsten Start.',
-  moveMore: 'Der Server wird im Betrieb kopiert, stoppt für die letzten Änderungen und macht auf dem anderen Host weiter. Nichts geht verloren, seine Adressen bleiben.',
+  moveMore:
+    'Der Server wird im Betrieb kopiert, stoppt für die letzten Änderungen und macht auf dem anderen Host weiter. Nichts geht verloren, seine Adressen bleiben.',
 
   basedOn: 'Einen Klon anlegen von:',
-  cloneAddresses: 'Dies ist die erste Adresse des Klons. Für jede weitere Adresse des Originals erhält er die nächste freie im selben Netz.',
-  cloneElsewhere: 'Dieses Netz liegt an einer anderen Bridge oder in einem anderen VLAN, daher erhält die erste Karte des Klons nur diese Adresse. Weitere Karten erhalten die nächsten freien Adressen ihrer Netze.',
+  cloneAddresses:
+    'Dies ist die erste Adresse des Klons. Für jede weitere Adresse des Originals erhält er die nächste freie im selben Netz.',
+  cloneElsewhere:
+    'Dieses Netz liegt an einer anderen Bridge oder in einem anderen VLAN, daher erhält die erste Karte des Klons nur diese Adresse. Weitere Karten erhalten die nächsten freien Adressen ihrer Netze.',
   include: 'In die Georedundanz aufnehmen',
   notIncluded: 'Nein',
   noFurtherJob: 'Kein weiterer Auftrag',
@@ -53,14 +63,16 @@ export const serverForms: Words['serverForms'] = {
   onNewCard: 'Der Server erhält für dieses Netz eine neue Karte.',
   cardsFull: (most) => `Dieses Netz braucht eine neue Karte, und ein Server hat höchstens ${most}.`,
   anyMac: 'Für die neue Karte. Leer: Es wird eine erzeugt.',
-  unusableMac: (text) => `„${text}“ ist keine MAC-Adresse für eine Karte. Nehmen Sie eine wie 02:00:5e:10:00:01, oder lassen Sie das Feld leer.`,
+  unusableMac: (text) =>
+    `„${text}“ ist keine MAC-Adresse für eine Karte. Nehmen Sie eine wie 02:00:5e:10:00:01, oder lassen Sie das Feld leer.`,
   addressAdded: (name) => `Die Adresse ist zu ${name} hinzugefügt.`,
   addressChanged: (name) => `Die Adresse von ${name} ist geändert.`,
 
   macOf: (name) => `MAC-Adresse von ${name}`,
   generate: 'Eine erzeugen',
   live: 'Sofort anwenden, nicht erst beim nächsten Start',
-  licence: 'Lizenzen von Telefonanlagen sind oft an die MAC-Adresse gebunden und gelten mit einer anderen vielleicht nicht mehr. Auch DHCP-Leases können sich ändern.',
+  licence:
+    'Lizenzen von Telefonanlagen sind oft an die MAC-Adresse gebunden und gelten mit einer anderen vielleicht nicht mehr. Auch DHCP-Leases können sich ändern.',
   macLive: 'Die MAC-Adresse ist gespeichert und gilt sofort.',
   macSaved: 'Die MAC-Adresse ist gespeichert und gilt ab dem nächsten Start.',
   flaws: {

@@ -21,7 +21,8 @@ export const service: Words['service'] = {
     unasked: 'Wahrscheinlich hat er noch kein SIP gesprochen. Bis dahin wird er nicht geprüft.',
     off: 'Seine Prüfung ist aus; er wird nicht gefragt, ob er antwortet.',
     noReply: 'Sein Host konnte ihn noch nicht fragen.',
-    unseen: 'Wahrscheinlich nutzen seine Telefone TLS und er sendet keine Meldungen, oder sein Host hört erst seit Kurzem zu.',
+    unseen:
+      'Wahrscheinlich nutzen seine Telefone TLS und er sendet keine Meldungen, oder sein Host hört erst seit Kurzem zu.',
   },
   copy: (age) => `Replikat ${age} alt`,
   lateCopy: (age) => `Replikat ${age} alt und überfällig`,
@@ -41,19 +42,28 @@ export const service: Words['service'] = {
   restartsItself: 'Er ist so eingestellt, dass er von selbst neu startet.',
   keepsEnding: (n, time) => `Er hat sich ${count.format(n)}-mal von selbst beendet, zuletzt: ${time}.`,
   cause: (cause) => `Ursache: ${cause}.`,
-  causes: [[/^killed for lack of memory$/, 'aus Speichermangel beendet'], [/^exit code /, 'Exit-Code '], [/^(killed by )?signal /, 'Signal '], [/^.*unknown.*$/, 'unbekannt']],
+  causes: [
+    [/^killed for lack of memory$/, 'aus Speichermangel beendet'],
+    [/^exit code /, 'Exit-Code '],
+    [/^(killed by )?signal /, 'Signal '],
+    [/^.*unknown.*$/, 'unbekannt'],
+  ],
   lastOutput: 'Seine letzte Ausgabe',
   allOutput: 'Die ganze Ausgabe',
   moreMemory: 'Mehr Arbeitsspeicher geben',
   paused: 'Seine Maschine ist pausiert.',
-  pausedMore: (pool) => `Das geschieht, wenn sein Pool (${pool}) voll ist. Sobald dort Platz ist, läuft sie von selbst weiter.`,
+  pausedMore: (pool) =>
+    `Das geschieht, wenn sein Pool (${pool}) voll ist. Sobald dort Platz ist, läuft sie von selbst weiter.`,
   toPool: 'Zum Pool',
   hostDown: (host) => `Sein Host ${host} ist ausgefallen.`,
   hostSilent: (host) => `Sein Host ${host} oder dessen Engine-Dienst antwortet nicht.`,
   canGoOn: (host, time) => `Der Server kann auf ${host} weiterlaufen, mit dem Stand von ${time}.`,
-  siteCanGoOn: (site) => `Der Standort ${site} hat ein Replikat. Bringen Sie den Host zurück, oder übernehmen Sie den Server in der Konsole dieses Standorts.`,
-  cannotGoOn: 'Kein anderer Host hat ein Replikat. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
-  failsOver: (time) => `Sein Failover beginnt von selbst, sobald seine Lease abgelaufen ist${time === null ? '' : `, frühestens ${time}`}.`,
+  siteCanGoOn: (site) =>
+    `Der Standort ${site} hat ein Replikat. Bringen Sie den Host zurück, oder übernehmen Sie den Server in der Konsole dieses Standorts.`,
+  cannotGoOn:
+    'Kein anderer Host hat ein Replikat. Bringen Sie den Host zurück, oder stellen Sie eine Sicherung wieder her.',
+  failsOver: (time) =>
+    `Sein Failover beginnt von selbst, sobald seine Lease abgelaufen ist${time === null ? '' : `, frühestens ${time}`}.`,
   failoverHeld: 'Sein Failover wartet auf Sie.',
   holds: {
     no_lease: 'Er hat keine Lease, ist also vielleicht noch im Netz.',
@@ -64,13 +74,21 @@ export const service: Words['service'] = {
     no_room: 'Die Hosts mit seinen Replikaten haben keinen Platz für ihn.',
   },
   toBackups: 'Zu seinen Sicherungen',
-  trunkRefused: (registrar, status) => `Der Netzbetreiber ${registrar} lehnt den Trunk ab${status === null ? '' : ` (SIP ${status})`}.`,
-  trunkRefusedMore: 'Anrufe von außen kommen nicht an. Prüfen Sie Konto und Passwort des Trunks, oder fragen Sie den Netzbetreiber.',
+  trunkRefused: (registrar, status) =>
+    `Der Netzbetreiber ${registrar} lehnt den Trunk ab${status === null ? '' : ` (SIP ${status})`}.`,
+  trunkRefusedMore:
+    'Anrufe von außen kommen nicht an. Prüfen Sie Konto und Passwort des Trunks, oder fragen Sie den Netzbetreiber.',
   trunkUnanswered: (registrar) => `Der Netzbetreiber ${registrar} antwortet dem Trunk nicht.`,
-  trunkUnansweredMore: 'Anrufe von außen kommen nicht an. Vielleicht ist der Netzbetreiber gestört, oder seine Adresse ist falsch oder gesperrt.',
+  trunkUnansweredMore:
+    'Anrufe von außen kommen nicht an. Vielleicht ist der Netzbetreiber gestört, oder seine Adresse ist falsch oder gesperrt.',
 
   check: 'Prüfung',
-  checks: { auto: 'SIP, sobald er SIP gesprochen hat', sip: 'SIP auf einem Port', command: 'Ein Befehl im Server', off: 'Aus' },
+  checks: {
+    auto: 'SIP, sobald er SIP gesprochen hat',
+    sip: 'SIP auf einem Port',
+    command: 'Ein Befehl im Server',
+    off: 'Aus',
+  },
   checkOf: (name) => `Prüfung von ${name}`,
   changeCheck: 'Prüfung ändern',
   checkHint: 'So findet sein Host alle paar Sekunden heraus, ob er antwortet.',
@@ -87,12 +105,22 @@ export const service: Words['service'] = {
 
   history: 'Verlauf',
   steps: { minute: 'Tag', hour: '90 Tage' },
-  graphs: { processor: 'Prozessor', memory: 'Arbeitsspeicher', disk: 'Platte', traffic: 'Verkehr', phones: 'Telefone', calls: 'Gespräche' },
+  graphs: {
+    processor: 'Prozessor',
+    memory: 'Arbeitsspeicher',
+    disk: 'Platte',
+    traffic: 'Verkehr',
+    phones: 'Telefone',
+    calls: 'Gespräche',
+  },
   received: 'ein',
   sent: 'aus',
   historyUnknown: 'Sein Host führt den Verlauf und liefert ihn gerade nicht.',
   noHistory: 'Noch ist nichts gemessen.',
-  noHistoryMore: { minute: 'Der erste Punkt kommt eine Minute nach seinem Start.', hour: 'Der erste Punkt kommt binnen einer Stunde nach seinem Start.' },
+  noHistoryMore: {
+    minute: 'Der erste Punkt kommt eine Minute nach seinem Start.',
+    hour: 'Der erste Punkt kommt binnen einer Stunde nach seinem Start.',
+  },
   graphAbout: (title, most) => `${title}: höchstens ${most}`,
 
   phones: 'Telefone',

@@ -16,7 +16,17 @@ export const setup: Words['setup'] = {
   isDone: 'erledigt',
   isOpen: 'noch nicht eingerichtet',
 
-  names: { phones: 'Telefonanlagen', devices: 'Netz', own: 'Ihre Adressen', mode: 'Betriebsart', summary: 'Übersicht', storage: 'Speicher', mail: 'E-Mail', backups: 'Sicherungen', done: 'Fertig' },
+  names: {
+    phones: 'Telefonanlagen',
+    devices: 'Netz',
+    own: 'Ihre Adressen',
+    mode: 'Betriebsart',
+    summary: 'Übersicht',
+    storage: 'Speicher',
+    mail: 'E-Mail',
+    backups: 'Sicherungen',
+    done: 'Fertig',
+  },
   questions: {
     phones: 'Welche Telefonanlagen sollen geschützt werden?',
     devices: 'Sieht Palisade den ganzen Verkehr?',
@@ -39,26 +49,39 @@ export const setup: Words['setup'] = {
 
   devices: {
     all: 'Alle Netzwerkgeräte dieses Hosts werden überwacht.',
-    some: (n) => `${many(n, 'Netzwerkgerät wird', 'Netzwerkgeräte werden')} nicht überwacht. Angriffe, die dort ankommen, bleiben unbemerkt.`,
+    some: (n) =>
+      `${many(n, 'Netzwerkgerät wird', 'Netzwerkgeräte werden')} nicht überwacht. Angriffe, die dort ankommen, bleiben unbemerkt.`,
     watched: 'überwacht',
     unwatched: 'nicht überwacht',
     how: 'Um alle zu überwachen, schreiben Sie diese Zeile auf diesem Host in palisade.toml unter [sensor] und starten ihn neu:',
-    leaveOut: 'Lassen Sie Geräte weg, hinter denen keine Telefonanlage steht. Hier können Sie inzwischen weitermachen.',
+    leaveOut:
+      'Lassen Sie Geräte weg, hinter denen keine Telefonanlage steht. Hier können Sie inzwischen weitermachen.',
   },
 
   own: {
     self: (address) => `Ihre Adresse ist ${address}. Immer erlauben?`,
     yes: { name: 'Ja', about: 'Von dort aus können Sie nicht ausgesperrt werden.' },
-    no: { name: 'Nein', about: 'Wenn auch andere diese Adresse benutzen oder Sie jeden Tag eine neue bekommen.' },
+    no: {
+      name: 'Nein',
+      about: 'Wenn auch andere diese Adresse benutzen oder Sie jeden Tag eine neue bekommen.',
+    },
     spared: (address) => `Ihre Adresse ${address} wird schon jetzt nie gesperrt.`,
     networks: 'Eigene Netze, Provider und Kunden',
     about: 'Eine Adresse oder ein Netz pro Zeile. Sie werden nie gesperrt. Darf leer sein.',
-    wrong: (text) => `„${text}“ ist keine Adresse und kein Netz. Schreiben Sie 203.0.113.9 oder 203.0.113.0/24.`,
+    wrong: (text) =>
+      `„${text}“ ist keine Adresse und kein Netz. Schreiben Sie 203.0.113.9 oder 203.0.113.0/24.`,
   },
 
   modes: {
-    watch: { name: 'Erst beobachten', about: 'Angriffe werden angezeigt, mit dem, was geschehen wäre; gesperrt wird nichts. Sehen Sie die Liste nach einem Tag an und schalten Sie dann um.' },
-    block: { name: 'Gleich sperren', about: 'Angreifer sind innerhalb einer Sekunde auf allen Hosts gesperrt.' },
+    watch: {
+      name: 'Erst beobachten',
+      about:
+        'Angriffe werden angezeigt, mit dem, was geschehen wäre; gesperrt wird nichts. Sehen Sie die Liste nach einem Tag an und schalten Sie dann um.',
+    },
+    block: {
+      name: 'Gleich sperren',
+      about: 'Angreifer sind innerhalb einer Sekunde auf allen Hosts gesperrt.',
+    },
     later: 'Das können Sie in den Firewall-Einstellungen jederzeit ändern.',
   },
 
@@ -71,22 +94,33 @@ export const setup: Words['setup'] = {
     rest: 'Alles andere bleibt, wie es ist:',
     apply: 'Anwenden',
     applying: 'Wird angewendet…',
-    stale: 'Jemand anderes hat die Einstellungen inzwischen geändert. Sehen Sie die Übersicht noch einmal an und wenden Sie sie dann an.',
+    stale:
+      'Jemand anderes hat die Einstellungen inzwischen geändert. Sehen Sie die Übersicht noch einmal an und wenden Sie sie dann an.',
   },
 
-  storage: { about: 'Ein Host, der Server betreibt, braucht einen Pool für ihre Daten, und die Server brauchen ein Netz. Soll Palisade nur schützen, überspringen Sie diesen Schritt.' },
-  mail: { about: 'E-Mails bringen Alarme, Angriffe, den Tagesbericht und die Links, mit denen Benutzer ihr Passwort setzen.', recipients: 'Empfänger wählen' },
+  storage: {
+    about:
+      'Ein Host, der Server betreibt, braucht einen Pool für ihre Daten, und die Server brauchen ein Netz. Soll Palisade nur schützen, überspringen Sie diesen Schritt.',
+  },
+  mail: {
+    about:
+      'E-Mails bringen Alarme, Angriffe, den Tagesbericht und die Links, mit denen Benutzer ihr Passwort setzen.',
+    recipients: 'Empfänger wählen',
+  },
   backups: {
-    about: 'Ein Auftrag kann alle Server sichern, auch künftige. Legen Sie die Sicherungen auf einen anderen Host oder in ein Repository außerhalb des Clusters.',
+    about:
+      'Ein Auftrag kann alle Server sichern, auch künftige. Legen Sie die Sicherungen auf einen anderen Host oder in ein Repository außerhalb des Clusters.',
     poolFirst: 'Sicherungen brauchen einen Host mit einem Pool.',
     job: 'Sicherungsauftrag',
   },
 
   done: {
     block: 'Palisade schützt Ihre Telefonanlagen auf allen Hosts.',
-    watch: 'Palisade beobachtet Ihre Telefonanlagen auf allen Hosts und sperrt niemanden. Haben Sie genug gesehen, schalten Sie in den Firewall-Einstellungen um.',
+    watch:
+      'Palisade beobachtet Ihre Telefonanlagen auf allen Hosts und sperrt niemanden. Haben Sie genug gesehen, schalten Sie in den Firewall-Einstellungen um.',
     dashboard: 'Zum Dashboard',
     test: 'Schutz testen',
-    testAbout: 'Der Test schickt von einem anderen Host eine harmlose Anfrage und prüft, ob dieser sie sperren kann.',
+    testAbout:
+      'Der Test schickt von einem anderen Host eine harmlose Anfrage und prüft, ob dieser sie sperren kann.',
   },
 };

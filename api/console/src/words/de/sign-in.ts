@@ -29,7 +29,8 @@ export const signIn: Words['signIn'] = {
   set: {
     title: 'Passwort festlegen',
     submit: 'Passwort festlegen',
-    codeHint: 'Ihr Konto hat einen zweiten Faktor. Geben Sie dessen sechs Ziffern oder einen Wiederherstellungscode ein.',
+    codeHint:
+      'Ihr Konto hat einen zweiten Faktor. Geben Sie dessen sechs Ziffern oder einen Wiederherstellungscode ein.',
     void: 'Dieser Link ist unvollständig, benutzt oder abgelaufen. Bitten Sie einen Administrator um einen neuen.',
     done: (email) => `Das Passwort von ${email} ist festgelegt.`,
   },

@@ -7,14 +7,21 @@ export const sites: Words['sites'] = {
   source: 'Quelle',
   targets: 'Standorte mit Kopien dieses Clusters',
   noTarget: 'Kein Standort hat Kopien dieses Clusters.',
-  noTargetMore: 'Ein Standort ist ein anderer Palisade-Cluster, der Ihre Server übernehmen kann, wenn dieser verloren ist. Erstellen Sie dort eine Einladung, und fügen Sie den Standort dann hier hinzu.',
+  noTargetMore:
+    'Ein Standort ist ein anderer Palisade-Cluster, der Ihre Server übernehmen kann, wenn dieser verloren ist. Erstellen Sie dort eine Einladung, und fügen Sie den Standort dann hier hinzu.',
   sources: 'Quellen, die ihre Kopien hierher senden',
   noSource: 'Kein anderer Cluster sendet seine Kopien hierher.',
   noSourceMore: 'Laden Sie einen ein, damit dieser Cluster sein Standort wird.',
   onlyAllPartitions: 'Die Standorte sehen nur Benutzer mit Zugang zu allen Kunden.',
   trail: 'Pfad dieser Seite',
   roles: { target: 'Hat Kopien dieses Clusters', source: 'Sendet ihre Kopien hierher' },
-  states: { connected: 'Verbunden', unreachable: 'Antwortet nicht', invited: 'Eingeladen', paired: 'Gekoppelt', unpaired: 'Nicht gekoppelt' },
+  states: {
+    connected: 'Verbunden',
+    unreachable: 'Antwortet nicht',
+    invited: 'Eingeladen',
+    paired: 'Gekoppelt',
+    unpaired: 'Nicht gekoppelt',
+  },
   parts: { overview: 'Übersicht', replication: 'Replikationsaufträge', points: 'Replikate' },
   address: 'Adresse',
   newest: 'Neuestes Replikat',
@@ -23,7 +30,8 @@ export const sites: Words['sites'] = {
   noQuota: (used) => `${used}, ohne Kontingent`,
   takenOver: (n) => `${many(n, 'Server', 'Server')} übernommen`,
   silentSince: (site, time) => `${site} antwortet seit ${time} nicht.`,
-  waitsUntil: (time) => `Die Einladung gilt bis ${time}. Fügen Sie mit ihr im anderen Cluster diesen Standort hinzu.`,
+  waitsUntil: (time) =>
+    `Die Einladung gilt bis ${time}. Fügen Sie mit ihr im anderen Cluster diesen Standort hinzu.`,
   unpaired: 'Diese Quelle kann keine Kopien senden. Laden Sie sie dafür erneut ein.',
 
   add: 'Standort hinzufügen',
@@ -34,33 +42,49 @@ export const sites: Words['sites'] = {
   invitationMissing: 'Fügen Sie die Einladung ein, die der Standort erstellt hat.',
   pairing: 'Koppelt…',
   pairAgain: 'Erneut koppeln',
-  paired: (name) => `${name} ist gekoppelt. Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.`,
+  paired: (name) =>
+    `${name} ist gekoppelt. Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.`,
 
   invite: 'Quelle einladen',
   inviteAgain: 'Erneut einladen',
-  inviteMore: 'Mit der Einladung kann ein anderer Cluster Kopien seiner Server hierher senden. Mehr kann er in diesem Cluster nicht tun.',
-  inviteAgainMore: (name) => `Der jetzige Schlüssel von ${name} gilt nicht mehr, bis die Quelle erneut gekoppelt ist. Ihre Replikate bleiben.`,
-  known: (name) => `${name} gibt es schon. Wählen Sie einen anderen Namen, oder koppeln Sie auf der Seite von ${name} erneut.`,
+  inviteMore:
+    'Mit der Einladung kann ein anderer Cluster Kopien seiner Server hierher senden. Mehr kann er in diesem Cluster nicht tun.',
+  inviteAgainMore: (name) =>
+    `Der jetzige Schlüssel von ${name} gilt nicht mehr, bis die Quelle erneut gekoppelt ist. Ihre Replikate bleiben.`,
+  known: (name) =>
+    `${name} gibt es schon. Wählen Sie einen anderen Namen, oder koppeln Sie auf der Seite von ${name} erneut.`,
   makeInvitation: 'Einladung erstellen',
   sourceName: 'Der Name des anderen Clusters in diesem. Kleinbuchstaben, Ziffern und Bindestriche.',
   quota: 'Kontingent',
   quotaHint: 'Der größte Platz für seine Kopien, etwa 500G. Leer: kein Kontingent.',
   keepDays: 'Aufbewahrung in Tagen',
-  keepDaysHint: 'So lange bleibt das erste Replikat jedes Tages, auch wenn ein Eindringling in der Quelle es entfernen will.',
+  keepDaysHint:
+    'So lange bleibt das erste Replikat jedes Tages, auch wenn ein Eindringling in der Quelle es entfernen will.',
   receiver: 'Empfangender Host',
   usualHost: 'Dieser Host',
   reachedAt: 'Adresse für die Quelle',
-  reachedAtHint: 'HOST:PORT, wenn die Quelle den Cluster-Port des Hosts über NAT erreicht. Leer: die Cluster-Adresse des Hosts.',
+  reachedAtHint:
+    'HOST:PORT, wenn die Quelle den Cluster-Port des Hosts über NAT erreicht. Leer: die Cluster-Adresse des Hosts.',
   invitationFor: (name) => `Einladung für ${name}`,
-  invitationMore: (time) => `Öffnen Sie im anderen Cluster Standorte, wählen Sie Standort hinzufügen, und fügen Sie diesen Text ein. Er gilt einmal, bis ${time}. Behandeln Sie ihn wie ein Passwort.`,
+  invitationMore: (time) =>
+    `Öffnen Sie im anderen Cluster Standorte, wählen Sie Standort hinzufügen, und fügen Sie diesen Text ein. Er gilt einmal, bis ${time}. Behandeln Sie ihn wie ein Passwort.`,
 
-  removeTarget: 'Die Kopplung endet, und dieser Cluster sendet keine Kopien mehr. Der Standort behält die Replikate, die er hat.',
-  removeSource: 'Die Kopplung endet, und die Quelle kann keine Kopien mehr senden. Übernommene Server bleiben hier.',
+  removeTarget:
+    'Die Kopplung endet, und dieser Cluster sendet keine Kopien mehr. Der Standort behält die Replikate, die er hat.',
+  removeSource:
+    'Die Kopplung endet, und die Quelle kann keine Kopien mehr senden. Übernommene Server bleiben hier.',
   withPoints: (n) => `Auch ${many(n, 'Replikat', 'Replikate')} endgültig entfernen`,
-  pointsKept: (name, n) => `${name} ist nicht mehr gekoppelt und bleibt mit ${many(n, 'Replikat', 'Replikaten')} in der Liste.`,
+  pointsKept: (name, n) =>
+    `${name} ist nicht mehr gekoppelt und bleibt mit ${many(n, 'Replikat', 'Replikaten')} in der Liste.`,
 
-  noServers: { target: 'Kein Auftrag kopiert einen Server zu diesem Standort.', source: 'Noch ist kein Replikat angekommen.' },
-  noServersMore: { target: 'Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.', source: 'Ihre Server erscheinen hier nach dem ersten Lauf eines Replikationsauftrags der Quelle.' },
+  noServers: {
+    target: 'Kein Auftrag kopiert einen Server zu diesem Standort.',
+    source: 'Noch ist kein Replikat angekommen.',
+  },
+  noServersMore: {
+    target: 'Legen Sie einen Replikationsauftrag an, um Kopien dorthin zu senden.',
+    source: 'Ihre Server erscheinen hier nach dem ersten Lauf eines Replikationsauftrags der Quelle.',
+  },
   runs: 'Läuft',
   runsHere: 'In diesem Cluster',
   runsAt: (cluster) => `In ${cluster}`,
@@ -70,8 +94,10 @@ export const sites: Words['sites'] = {
   lastDrill: 'Letzte Probe',
   drill: 'Probe',
   drillAll: 'Probe für alle',
-  drillMore: 'Eine Probe startet das neueste Replikat ohne Netz, sieht nach, ob es antwortet, und entfernt es wieder. Die Quelle bleibt unberührt.',
-  takeOverThere: 'Proben und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',
+  drillMore:
+    'Eine Probe startet das neueste Replikat ohne Netz, sieht nach, ob es antwortet, und entfernt es wieder. Die Quelle bleibt unberührt.',
+  takeOverThere:
+    'Proben und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',
   failBackThere: 'Um Server zurückzugeben, öffnen Sie in der Quelle Standorte und wählen Zurückschalten.',
 
   takeOver: 'Übernehmen',
@@ -79,23 +105,28 @@ export const sites: Words['sites'] = {
   takeOverFrom: (source) => `Von ${source} übernehmen`,
   startsFrom: (time) => `startet mit dem Stand von ${time}`,
   mustBeOff: (source) => `Die Server müssen in ${source} ausgeschaltet sein.`,
-  mustBeOffMore: 'Dieser Cluster kann das nicht prüfen. Laufen sie dort noch, läuft jeder zweimal: Telefone und Netzbetreiber erreichen den einen oder den anderen, und beide Datenstände lassen sich nicht zusammenführen.',
-  loses: 'Was danach geschrieben wurde, fehlt hier. Die Sperren und die Erlaubnisliste der Quelle gelten ab jetzt auch hier.',
+  mustBeOffMore:
+    'Dieser Cluster kann das nicht prüfen. Laufen sie dort noch, läuft jeder zweimal: Telefone und Netzbetreiber erreichen den einen oder den anderen, und beide Datenstände lassen sich nicht zusammenführen.',
+  loses:
+    'Was danach geschrieben wurde, fehlt hier. Die Sperren und die Erlaubnisliste der Quelle gelten ab jetzt auch hier.',
   isOff: (source) => `Ich weiß, dass sie in ${source} aus sind`,
   confirmOff: 'Bestätigen Sie, dass die Server in der Quelle ausgeschaltet sind.',
-  mapFirst: (networks) => `Server in diesen Netzen lassen sich erst übernehmen, wenn Sie die Netze zuordnen: ${networks}.`,
+  mapFirst: (networks) =>
+    `Server in diesen Netzen lassen sich erst übernehmen, wenn Sie die Netze zuordnen: ${networks}.`,
 
   failBack: 'Zurückschalten',
   failBackAll: 'Alle zurückschalten',
   failBackFrom: (site) => `Von ${site} zurückschalten`,
-  failBackMore: (site) => `Jeder Server läuft in ${site} weiter, während seine Änderungen geholt werden. Dann stoppt er dort, was seine Gespräche beendet, und startet hier mit allem, was am Standort geschrieben wurde.`,
+  failBackMore: (site) =>
+    `Jeder Server läuft in ${site} weiter, während seine Änderungen geholt werden. Dann stoppt er dort, was seine Gespräche beendet, und startet hier mit allem, was am Standort geschrieben wurde.`,
   leftBehind: 'Die Daten, die er hier hatte, bleiben als Snapshot „left-behind-…“ erhalten.',
   runsServers: (site, n) => `${site} hat ${many(n, 'Server', 'Server')} dieses Clusters übernommen.`,
   runsServersMore: 'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
 
   begun: (n) => `${many(n, 'Aufgabe', 'Aufgaben')} begonnen.`,
   skipped: 'Diese Server wurden ausgelassen:',
-  changed: 'Diese Server weichen von der Quelle ab. Teilen Sie ihren Telefonen und Netzbetreibern eine neue Adresse mit.',
+  changed:
+    'Diese Server weichen von der Quelle ab. Teilen Sie ihren Telefonen und Netzbetreibern eine neue Adresse mit.',
   formerName: (name) => `Dort heißt er ${name}.`,
   formerMac: (mac) => `Er hat eine neue MAC-Adresse, weil ${mac} hier belegt ist.`,
   formerAddresses: (addresses) => `Er hat ${addresses} nicht mehr.`,
@@ -103,7 +134,8 @@ export const sites: Words['sites'] = {
   notAllowed: 'Ein Teil der Erlaubnisliste der Quelle fehlt hier:',
 
   networks: 'Netze',
-  networksMore: 'Bei einer Übernahme kommt ein Server in das zugeordnete Netz. In einem anderen Bereich behält er den hinteren Teil seiner Adresse, wenn der frei ist.',
+  networksMore:
+    'Bei einer Übernahme kommt ein Server in das zugeordnete Netz. In einem anderen Bereich behält er den hinteren Teil seiner Adresse, wenn der frei ist.',
   noNetworks: 'Noch ist kein Netz bekannt.',
   atSource: 'In der Quelle',
   here: 'In diesem Cluster',
@@ -120,5 +152,6 @@ export const sites: Words['sites'] = {
 
   noPoints: 'Es gibt noch kein Replikat.',
   heldUntil: 'Geschützt bis',
-  heldMore: 'Bis dahin kann die Quelle ein Replikat weder entfernen noch verdrängen. Die neuesten bleiben länger, so viele, wie der Auftrag behält.',
+  heldMore:
+    'Bis dahin kann die Quelle ein Replikat weder entfernen noch verdrängen. Die neuesten bleiben länger, so viele, wie der Auftrag behält.',
 };

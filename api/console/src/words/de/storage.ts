@@ -16,7 +16,11 @@ export const storage: Words['storage'] = {
   hostSilent: 'Der Host antwortet nicht',
   making: 'Legt den Pool an…',
   location: 'Ort',
-  sites: { usual: 'Der Ordner des Engine-Dienstes', loop: 'Eine neue Datei mit fester Größe', existing: 'Vorhandener Speicher' },
+  sites: {
+    usual: 'Der Ordner des Engine-Dienstes',
+    loop: 'Eine neue Datei mit fester Größe',
+    existing: 'Vorhandener Speicher',
+  },
   size: 'Größe',
   path: 'Pfad',
   zfsDataset: 'ZFS-Dataset',
@@ -30,13 +34,17 @@ export const storage: Words['storage'] = {
   refusals: {
     noPath: 'Geben Sie an, wo der Speicher liegt.',
     notSize: 'Eine Datei kann 128M bis 64T haben.',
-    notBtrfs: 'Dieser Ordner liegt nicht auf btrfs. Wählen Sie als Ort eine neue Datei oder einen Ordner auf btrfs.',
+    notBtrfs:
+      'Dieser Ordner liegt nicht auf btrfs. Wählen Sie als Ort eine neue Datei oder einen Ordner auf btrfs.',
     holdsPool: 'In diesem Ordner liegt ein Pool. „Pool aufnehmen“ übernimmt ihn mit seinen Servern.',
     notEmpty: 'Dieser Ordner ist nicht leer.',
-    notFolder: 'Der Host hat keinen solchen Ordner. Geben Sie einen vollständigen Pfad ein, der durch keinen Link führt.',
-    unsafe: 'Dieser Ort gehört dem System oder einem Pool, oder andere Benutzer können ihn ändern. Wählen Sie einen anderen.',
+    notFolder:
+      'Der Host hat keinen solchen Ordner. Geben Sie einen vollständigen Pfad ein, der durch keinen Link führt.',
+    unsafe:
+      'Dieser Ort gehört dem System oder einem Pool, oder andere Benutzer können ihn ändern. Wählen Sie einen anderen.',
     notDataset: 'Der Host hat kein solches ZFS-Dataset.',
-    remains: 'Der Host hat die Daten eines früheren Pools dieses Namens. Wählen Sie einen anderen Namen, oder übernehmen Sie ihn mit „Pool aufnehmen“.',
+    remains:
+      'Der Host hat die Daten eines früheren Pools dieses Namens. Wählen Sie einen anderen Namen, oder übernehmen Sie ihn mit „Pool aufnehmen“.',
     nameTaken: 'Der Host hat schon einen Pool dieses Namens.',
     notName: 'Ein Name hat bis zu 31 Kleinbuchstaben, Ziffern und Bindestriche.',
   },
@@ -52,7 +60,8 @@ export const storage: Words['storage'] = {
   newSize: 'Neue Größe',
   newSizeHint: 'Etwa 16G.',
   notLarger: (text, size) => `„${text}“ ist nicht mehr als die ${size}, die der Pool fasst.`,
-  removePoolMore: 'Der Host entfernt einen Pool nur, wenn darin kein Server, kein Snapshot, keine Sicherung und kein Image liegt.',
+  removePoolMore:
+    'Der Host entfernt einen Pool nur, wenn darin kein Server, kein Snapshot, keine Sicherung und kein Image liegt.',
 
   memory: 'Arbeitsspeicher der Hosts',
   bookable: (percent) => `Server dürfen ${percent}\u00a0% davon buchen`,
@@ -100,15 +109,18 @@ export const storage: Words['storage'] = {
   decoys: 'Köder',
   decoysOn: 'Köder einschalten',
   decoysOff: 'Köder ausschalten',
-  decoysMore: 'SIP an eine ungenutzte Adresse des Bereichs gilt dann als Angriff. Nur sinnvoll, wenn der Bereich keine anderen Telefonanlagen hat.',
+  decoysMore:
+    'SIP an eine ungenutzte Adresse des Bereichs gilt dann als Angriff. Nur sinnvoll, wenn der Bereich keine anderen Telefonanlagen hat.',
 
   images: 'Images',
   image: 'Image',
   addImage: 'Image hinzufügen',
   noImages: 'Es gibt noch kein Image.',
-  noImagesMore: 'Fügen Sie Ihre eigene Telefonanlage einmal hinzu, und legen Sie daraus beliebig viele Container an.',
+  noImagesMore:
+    'Fügen Sie Ihre eigene Telefonanlage einmal hinzu, und legen Sie daraus beliebig viele Container an.',
   source: 'Quelle',
-  sourceHint: 'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag. Für virtuelle Maschinen ein Installationsmedium, das auf .iso endet.',
+  sourceHint:
+    'Der Pfad eines Ordners, Archivs oder OCI-Layouts, etwa /srv/pbx.tar.zst oder /srv/pbx:1.2; oder docker://registry/name:tag. Für virtuelle Maschinen ein Installationsmedium, das auf .iso endet.',
   sourceHost: 'Der gewählte Host liest die Quelle. Andere Hosts holen das Image, wenn sie es brauchen.',
   automatic: 'Automatisch',
   thisHost: 'Der Host dieser Konsole',
@@ -120,5 +132,6 @@ export const storage: Words['storage'] = {
   offerOf: (name) => `${name} anbieten`,
   offerToAll: 'Allen Kunden anbieten, auch künftigen',
   offerHint: 'Sie als Anbieter können es immer nutzen.',
-  removeImageMore: 'Aus diesem Image lässt sich kein neuer Server mehr anlegen. Vorhandene Server bleiben unberührt.',
+  removeImageMore:
+    'Aus diesem Image lässt sich kein neuer Server mehr anlegen. Vorhandene Server bleiben unberührt.',
 };

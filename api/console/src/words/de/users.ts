@@ -6,7 +6,10 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
   [/^(\S+) is active\.$/, '$1 ist aktiv.'],
   [/^(\S+) is suspended\.$/, '$1 ist gesperrt.'],
   [/^The partition (\S+) is suspended\.$/, 'Die Partition $1 ist ausgesetzt.'],
-  [/^The role (\S+) needs a second factor, which is not set up\.$/, 'Die Rolle $1 verlangt einen zweiten Faktor, der nicht eingerichtet ist.'],
+  [
+    /^The role (\S+) needs a second factor, which is not set up\.$/,
+    'Die Rolle $1 verlangt einen zweiten Faktor, der nicht eingerichtet ist.',
+  ],
   [/^(\S+) applies only in the partition (\S+)\.$/, '$1 gilt nur in der Partition $2.'],
   [/^(\S+) is in the partition (\S+)\.$/, '$1 gehört zur Partition $2.'],
   [/^(\S+) is not in the partition (\S+)\.$/, '$1 gehört nicht zur Partition $2.'],
@@ -49,7 +52,8 @@ export const users: Words['users'] = {
   byPassword: 'Passwort jetzt festlegen',
   firstSignIn: 'Erste Anmeldung',
   link: (email) => `Link für ${email}`,
-  linkMore: (time) => `Senden Sie ihn dem Benutzer, der damit ein Passwort festlegt. Er gilt einmal, bis ${time}.`,
+  linkMore: (time) =>
+    `Senden Sie ihn dem Benutzer, der damit ein Passwort festlegt. Er gilt einmal, bis ${time}.`,
   newLink: 'Neuer Passwort-Link',
   mail: {
     wanted: 'E-Mail mit Zugangsdaten senden',
@@ -59,11 +63,14 @@ export const users: Words['users'] = {
     failed: (reason) => `Die Zugangsdaten wurden nicht gesendet: ${reason}`,
   },
   suspend: 'Sperren',
-  suspendMore: (email) => `Alle Sitzungen und API-Tokens von ${email} enden sofort. Sie können das Konto später wieder aktivieren.`,
+  suspendMore: (email) =>
+    `Alle Sitzungen und API-Tokens von ${email} enden sofort. Sie können das Konto später wieder aktivieren.`,
   activate: 'Aktivieren',
-  removeMore: 'Konto, Sitzungen, API-Tokens und zweiter Faktor werden endgültig entfernt. Die Audit-Einträge bleiben.',
+  removeMore:
+    'Konto, Sitzungen, API-Tokens und zweiter Faktor werden endgültig entfernt. Die Audit-Einträge bleiben.',
   reset: 'Zweiten Faktor zurücksetzen',
-  resetMore: (email) => `${email} kann sich dann allein mit dem Passwort anmelden. Prüfen Sie, ob die Bitte von dieser Person kam.`,
+  resetMore: (email) =>
+    `${email} kann sich dann allein mit dem Passwort anmelden. Prüfen Sie, ob die Bitte von dieser Person kam.`,
   audit: 'Was dieser Benutzer getan hat',
   explain: 'Darf dieser Benutzer das, und warum?',
   action: 'Aktion',

@@ -9,17 +9,32 @@ export const vps: Words['vps'] = {
   allHosts: 'Alle Hosts',
   phones: 'Telefone',
   calls: 'Gespräche',
-  marks: { blocked: 'Adresse gesperrt', trunk: 'Trunk gestört', gone: 'Telefone weg', pool: 'Pool voll oder gestört' },
+  marks: {
+    blocked: 'Adresse gesperrt',
+    trunk: 'Trunk gestört',
+    gone: 'Telefone weg',
+    pool: 'Pool voll oder gestört',
+  },
   failsOver: 'Failover nach Ablauf der Lease',
   failoverHeld: (why) => `Failover angehalten: ${why}`,
-  holds: { no_lease: 'keine Lease', many_hosts: 'viele Hosts schweigen', repeated: 'zu viele Failover', no_target: 'kein Ziel', too_old: 'Replikat zu alt', no_room: 'kein Platz' },
+  holds: {
+    no_lease: 'keine Lease',
+    many_hosts: 'viele Hosts schweigen',
+    repeated: 'zu viele Failover',
+    no_target: 'kein Ziel',
+    too_old: 'Replikat zu alt',
+    no_room: 'kein Platz',
+  },
   runsAt: (site) => `läuft in ${site}`,
-  takenOverBy: (site) => `Der Standort ${site} hat diesen Server übernommen. Hier startet er erst wieder nach dem Zurückschalten.`,
-  takenFrom: (source) => `Dieser Server wurde von ${source} übernommen und kann von dort zurückgeholt werden.`,
+  takenOverBy: (site) =>
+    `Der Standort ${site} hat diesen Server übernommen. Hier startet er erst wieder nach dem Zurückschalten.`,
+  takenFrom: (source) =>
+    `Dieser Server wurde von ${source} übernommen und kann von dort zurückgeholt werden.`,
   toSite: (name) => `Zu ${name}`,
   seeWhy: 'Zur Ursache',
   fitsNone: 'Das passt zu keinem der ausgewählten Server',
-  hostDown: (host, servers, customers) => `${host} antwortet nicht: ${many(servers, 'Server ist', 'Server sind')} vielleicht ausgefallen, bei ${many(customers, 'Kunden', 'Kunden')}.`,
+  hostDown: (host, servers, customers) =>
+    `${host} antwortet nicht: ${many(servers, 'Server ist', 'Server sind')} vielleicht ausgefallen, bei ${many(customers, 'Kunden', 'Kunden')}.`,
   withoutPoint: (n) => `Für ${count.format(n)} davon hat kein anderer Host ein Replikat.`,
   several: {
     start: (n) => `${count.format(n)} Server starten`,
@@ -28,13 +43,27 @@ export const vps: Words['vps'] = {
     takeOver: (n) => `${count.format(n)} Server übernehmen`,
   },
   none: 'Es gibt noch keinen Server.',
-  noneMore: 'Ein Server ist ein Container oder eine virtuelle Maschine für eine Telefonanlage. Der Cluster schützt ihn vom ersten Start an.',
+  noneMore:
+    'Ein Server ist ein Container oder eine virtuelle Maschine für eine Telefonanlage. Der Cluster schützt ihn vom ersten Start an.',
   notReady: 'Server können noch nicht laufen',
   seeStorage: 'Was jeder Host hat und was ihm fehlt',
   toList: 'Zur Liste der Server',
   busy: 'Warten Sie, bis seine Aufgabe beendet ist',
-  unknown: (host) => `Host ${host} oder sein Engine-Dienst antwortet nicht; der Zustand dieses Servers ist unbekannt.`,
-  parts: { overview: 'Übersicht', screen: 'Bildschirm', terminal: 'Terminal', output: 'Ausgabe', snapshots: 'Snapshots', network: 'Netz', limits: 'Grenzen und Filter', storage: 'Speicher', recovery: 'Wiederherstellung', attacks: 'Angriffe', tasks: 'Aufgaben' },
+  unknown: (host) =>
+    `Host ${host} oder sein Engine-Dienst antwortet nicht; der Zustand dieses Servers ist unbekannt.`,
+  parts: {
+    overview: 'Übersicht',
+    screen: 'Bildschirm',
+    terminal: 'Terminal',
+    output: 'Ausgabe',
+    snapshots: 'Snapshots',
+    network: 'Netz',
+    limits: 'Grenzen und Filter',
+    storage: 'Speicher',
+    recovery: 'Wiederherstellung',
+    attacks: 'Angriffe',
+    tasks: 'Aufgaben',
+  },
   filesAndSnapshots: 'Dateien und Snapshots',
 
   add: 'Server anlegen',
@@ -53,14 +82,16 @@ export const vps: Words['vps'] = {
   starts: (name) => `${name} startet.`,
   stop: 'Stoppen',
   restart: 'Neu starten',
-  stopSeveralMore: 'Ihre Gespräche enden, und ihre Telefone können sich bis zum nächsten Start nicht registrieren.',
+  stopSeveralMore:
+    'Ihre Gespräche enden, und ihre Telefone können sich bis zum nächsten Start nicht registrieren.',
   grace: 'Sekunden zum Stoppen',
   forcedIn: (time) => `hartes Ende in ${time}`,
   priority: 'Priorität',
   machine: { eject: 'ISO auswerfen', ejected: 'Das ISO ist ausgeworfen.' },
   rename: 'Umbenennen',
   delete: 'Löschen',
-  deleteMore: 'Der Server stoppt; seine Dateien und Replikate werden endgültig entfernt. Seine Sicherungen bleiben.',
+  deleteMore:
+    'Der Server stoppt; seine Dateien und Replikate werden endgültig entfernt. Seine Sicherungen bleiben.',
   move: 'Umziehen',
 
   clone: 'Klonen',
@@ -90,8 +121,10 @@ export const vps: Words['vps'] = {
     lxc: 'Ein laufender Container erhält die Änderung sofort.',
     qemu: 'Eine virtuelle Maschine setzt ihre Adressen selbst; ändern Sie sie also auch dort. Ihre Karten ändern sich beim nächsten Start.',
   },
-  phonesLose: (address) => `Telefone, die ${address} nutzen, verlieren die Verbindung zum Server, bis sie auf eine andere Adresse eingestellt sind.`,
-  cardGoes: (card, mac) => `Auch die Karte ${card} wird entfernt; eine Lizenz, die an ihre MAC-Adresse ${mac} gebunden ist, gilt dann vielleicht nicht mehr.`,
+  phonesLose: (address) =>
+    `Telefone, die ${address} nutzen, verlieren die Verbindung zum Server, bis sie auf eine andere Adresse eingestellt sind.`,
+  cardGoes: (card, mac) =>
+    `Auch die Karte ${card} wird entfernt; eine Lizenz, die an ihre MAC-Adresse ${mac} gebunden ist, gilt dann vielleicht nicht mehr.`,
   lastAddress: 'Der Server hat danach kein Netz.',
 
   mac: 'MAC-Adresse',
@@ -103,7 +136,8 @@ export const vps: Words['vps'] = {
   provisioned: 'Bereitgestellt',
   referenced: 'Belegt',
   exclusive: 'Exklusiv',
-  storageMore: 'Bereitgestellt ist, wie weit der Server wachsen kann. Belegt zählt alle seine Daten; exklusiv ist der Teil, den kein Snapshot oder Klon teilt.',
+  storageMore:
+    'Bereitgestellt ist, wie weit der Server wachsen kann. Belegt zählt alle seine Daten; exklusiv ist der Teil, den kein Snapshot oder Klon teilt.',
 
   point: 'Replikat',
   points: 'Replikate',
@@ -113,7 +147,8 @@ export const vps: Words['vps'] = {
   late: 'überfällig',
   goal: (time) => `überfällig nach ${time}`,
   noPoints: 'Kein anderer Host hat eine Kopie dieses Servers.',
-  noPointsMore: 'Jeder Lauf eines Replikationsauftrags legt ein Replikat an, mit dem jener Host übernehmen kann.',
+  noPointsMore:
+    'Jeder Lauf eines Replikationsauftrags legt ein Replikat an, mit dem jener Host übernehmen kann.',
   pointsAt: (site) => `Der Standort ${site} hat seine Replikate.`,
   toReplication: 'Zu den Replikationsaufträgen',
   replicatedBy: 'Replikationsaufträge',
@@ -123,7 +158,8 @@ export const vps: Words['vps'] = {
   drilled: 'Letzte bestandene Probe oder Prüfung',
   notYet: 'nie',
   drillOn: (host) => `Probe auf ${host}`,
-  drillMore: 'Eine Probe startet ein Replikat ohne Netz, sieht nach, ob es antwortet, und entfernt es wieder. Der Server selbst bleibt unberührt.',
+  drillMore:
+    'Eine Probe startet ein Replikat ohne Netz, sieht nach, ob es antwortet, und entfernt es wieder. Der Server selbst bleibt unberührt.',
   takeOver: 'Übernehmen',
   failBackTo: (host) => `Zurückschalten auf ${host}`,
 
@@ -133,7 +169,8 @@ export const vps: Words['vps'] = {
   rulesOf: (name) => `Regeln von ${name}`,
   changeRules: 'Regeln ändern',
   noRules: 'Es gelten die Regeln des Clusters.',
-  noRulesMore: 'Ein Server kann für jede Regel eine eigene Betriebsart haben, und eine eigene Grenze für abgelehnte Registrierungen.',
+  noRulesMore:
+    'Ein Server kann für jede Regel eine eigene Betriebsart haben, und eine eigene Grenze für abgelehnte Registrierungen.',
   badRegistrations: 'Abgelehnte Registrierungen pro Minute',
   asCluster: 'Wie der Cluster',
   modes: { off: 'Aus', observe: 'Beobachtet', enforce: 'Sperrt' },

@@ -34,7 +34,8 @@ export const access = {
   onlyNow: 'This page shows the present, not the chosen moment.',
   noAccount: 'You signed in with a one-time password, which belongs to no user.',
   wrongPassword: 'That is not your current password.',
-  wrongCode: 'The code is wrong or was used already. Wait for the next one, and check the clock of your phone.',
+  wrongCode:
+    'The code is wrong or was used already. Wait for the next one, and check the clock of your phone.',
   mails: {
     kinds: { each_attack: 'A mail for every attack', daily_summary: 'The daily summary' },
     notSent: 'The cluster does not send this at present.',

@@ -2,7 +2,8 @@
 import { many } from './counts';
 
 export const adoption = {
-  about: 'Opens a pool that another cluster has used, such as the disk of a lost host. You then choose which of its servers to adopt.',
+  about:
+    'Opens a pool that another cluster has used, such as the disk of a lost host. You then choose which of its servers to adopt.',
   mustBeGone: 'The former cluster must not use this pool any more.',
   path: 'Path on the host',
   pathHint: 'The pool’s folder, its loop file or its ZFS dataset.',
@@ -23,11 +24,13 @@ export const adoption = {
   addNetwork: (name: string) => `Add ${name}`,
 
   asks: 'An earlier version of Palisade wrote this data without its settings. Check the name, the memory and the network.',
-  onlyCopies: (n: number) => `The cluster lists ${many(n, 'snapshot', 'snapshots')} of this server, which you can then restore.`,
+  onlyCopies: (n: number) =>
+    `The cluster lists ${many(n, 'snapshot', 'snapshots')} of this server, which you can then restore.`,
   ownNetwork: (names: string) => `As before: ${names}`,
   noNetwork: 'None, to look at its files',
   start: 'Start it now',
   adopted: (name: string) => `${name} is adopted.`,
   snapshots: (n: number) => `It has ${many(n, 'snapshot', 'snapshots')}.`,
-  backups: (n: number, dataset: string) => `The dataset ${dataset} has ${many(n, 'backup', 'backups')} of it.`,
+  backups: (n: number, dataset: string) =>
+    `The dataset ${dataset} has ${many(n, 'backup', 'backups')} of it.`,
 };

@@ -1,12 +1,15 @@
 /** Export and import, in English. */
 
 export const archives = {
-  exportsNow: (name: string) => `Saves ${name} as one .tar.zst file, with its data and its settings. The server keeps running.`,
-  exportsPoint: (name: string, time: string) => `Saves the state of ${name} from ${time} as one .tar.zst file, with its settings.`,
+  exportsNow: (name: string) =>
+    `Saves ${name} as one .tar.zst file, with its data and its settings. The server keeps running.`,
+  exportsPoint: (name: string, time: string) =>
+    `Saves the state of ${name} from ${time} as one .tar.zst file, with its settings.`,
   exportMore: 'Any Palisade cluster can import the file, and tar unpacks it.',
   notEncrypted: 'The file is not encrypted, and holds all passwords and keys of the server.',
   download: 'Download',
-  downloads: (name: string) => `The browser downloads ${name}. Its list of downloads shows when the file is whole.`,
+  downloads: (name: string) =>
+    `The browser downloads ${name}. Its list of downloads shows when the file is whole.`,
 
   importServer: 'Import a server',
   import: 'Import',

@@ -49,7 +49,8 @@ export const attackLog = {
     country: (n: number) => many(n, 'country', 'countries'),
   },
   keptSince: (time: string) => `The oldest is from ${time}`,
-  keptTitle: 'Attacks are shown for 90 days. The configuration of the hosts can erase them earlier: log.retention_seconds',
+  keptTitle:
+    'Attacks are shown for 90 days. The configuration of the hosts can erase them earlier: log.retention_seconds',
 
   attacker: 'Attacker',
   victim: 'Telephone system',

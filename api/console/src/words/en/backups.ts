@@ -12,12 +12,19 @@ export const backups = {
   retention: 'Keeps',
   retentionMore: 'How many backups of each server stay:',
   periods: { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' },
-  keeps: { last: (n: number) => `${n} newest`, daily: (n: number) => `${n} daily`, weekly: (n: number) => `${n} weekly`, monthly: (n: number) => `${n} monthly` },
+  keeps: {
+    last: (n: number) => `${n} newest`,
+    daily: (n: number) => `${n} daily`,
+    weekly: (n: number) => `${n} weekly`,
+    monthly: (n: number) => `${n} monthly`,
+  },
   checks: 'Checks',
   check: 'Check each new backup: start it in isolation',
   removeRepository: 'The repository and its backups stay. To open it again, you need its password.',
   keptIn: 'Kept in',
   notOpen: 'Not opened yet',
-  stateAt: (time: string | null) => `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,
-  removeMore: (n: number) => (n === 0 ? 'It has no backups.' : `This removes ${many(n, 'backup', 'backups')} for good.`),
+  stateAt: (time: string | null) =>
+    `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,
+  removeMore: (n: number) =>
+    n === 0 ? 'It has no backups.' : `This removes ${many(n, 'backup', 'backups')} for good.`,
 };

@@ -64,7 +64,8 @@ export const common = {
     see: 'See the licence',
     expires: (day: string) => `The licence expires on ${day}.`,
     expired: (day: string) => `The licence expired on ${day}.`,
-    over: (hosts: number, limit: number) => `The cluster has ${hosts} hosts, and its licence allows ${limit}.`,
+    over: (hosts: number, limit: number) =>
+      `The cluster has ${hosts} hosts, and its licence allows ${limit}.`,
     joinUntil: (day: string) => `Hosts can join until ${day}.`,
     noJoin: 'No host can join.',
     protects: 'Protection goes on.',
@@ -72,16 +73,20 @@ export const common = {
 
   cluster: {
     noLeader: 'The hosts cannot agree on changes just now; this page may be out of date.',
-    noLeaderMore: 'Hosts keep blocking what they see themselves. Nothing can be changed from here until a majority of the hosts answers again.',
+    noLeaderMore:
+      'Hosts keep blocking what they see themselves. Nothing can be changed from here until a majority of the hosts answers again.',
     noLeaderShort: 'The hosts cannot agree on changes just now',
     removed: 'This host was removed from the cluster.',
-    removedMore: 'This page is out of date. Open the console of another host, and stop this one or let it join again with an empty data directory.',
+    removedMore:
+      'This page is out of date. Open the console of another host, and stop this one or let it join again with an empty data directory.',
     removedShort: 'This host was removed from the cluster',
     diverged: (names: string) => `The state of this host differed from the log (${names}).`,
-    divergedMore: 'It was rebuilt and is right again. Keep the host’s data directory and log for a bug report. This notice stays until the host restarts.',
+    divergedMore:
+      'It was rebuilt and is right again. Keep the host’s data directory and log for a bug report. This notice stays until the host restarts.',
     lostShort: 'This host does not answer',
     silent: (names: string, n: number) => `${names} ${n === 1 ? 'does' : 'do'} not answer.`,
-    silentMore: 'A host that is cut off keeps its blocks and protects itself, but gets no new blocks from the others.',
+    silentMore:
+      'A host that is cut off keeps its blocks and protects itself, but gets no new blocks from the others.',
     itsServers: (host: string) => `Servers of ${host}`,
     watching: (names: string, n: number) => `${names} only ${n === 1 ? 'watches' : 'watch'}:`,
     watchingMore: 'Attacks are recorded there, but not blocked.',
@@ -153,7 +158,8 @@ export const common = {
     soon: 'about to end',
     onHosts: (n: number, of: number) => `${count.format(n)} of ${count.format(of)}`,
     onHostsTitle: (names: string) => (names === '' ? 'On no host' : `On ${names}`),
-    unblocking: (n: number, of: number) => `unblocking… ${count.format(n)}\u00a0of\u00a0${count.format(of)}\u00a0hosts`,
+    unblocking: (n: number, of: number) =>
+      `unblocking… ${count.format(n)}\u00a0of\u00a0${count.format(of)}\u00a0hosts`,
     unblockingFirst: 'unblocking…',
     byHand: 'by hand',
     page: (page: number, of: number) => `Page ${count.format(page)} of ${count.format(of)}`,
@@ -165,7 +171,8 @@ export const common = {
     undo: (left: string) => `Undo: block again for ${left}`,
     undone: (address: string, left: string) => `${address} is blocked again, for ${left}.`,
     undoDenied: 'Undo: deny again',
-    unblockedSeveral: (n: number) => `${many(n, 'address is', 'addresses are')} unblocked. An address that attacks again is blocked again.`,
+    unblockedSeveral: (n: number) =>
+      `${many(n, 'address is', 'addresses are')} unblocked. An address that attacks again is blocked again.`,
     undoSeveral: 'Undo: block again',
     blockedAgain: (n: number) => `${many(n, 'address is', 'addresses are')} blocked again.`,
     entries: (n: number) => many(n, 'entry', 'entries'),
@@ -247,7 +254,8 @@ export const common = {
   lockOut: {
     title: 'This could lock you out',
     serverTitle: 'This cuts off one of your servers',
-    server: (name: string, address: string) => `${address} is the virtual server ${name} of this cluster. While it is blocked, its phones fail.`,
+    server: (name: string, address: string) =>
+      `${address} is the virtual server ${name} of this cluster. While it is blocked, its phones fail.`,
     yes: 'Do it anyway',
   },
 
@@ -280,16 +288,25 @@ export const common = {
   range: {
     label: 'Range of time',
     all: 'All that is kept',
-    last: { '1h': 'Last hour', '24h': 'Last 24 hours', '7d': 'Last 7 days', '30d': 'Last 30 days', '90d': 'Last 90 days' },
+    last: {
+      '1h': 'Last hour',
+      '24h': 'Last 24 hours',
+      '7d': 'Last 7 days',
+      '30d': 'Last 30 days',
+      '90d': 'Last 90 days',
+    },
     own: 'From … to …',
     from: 'From',
     to: 'to',
   },
 
-
   copy: 'Copy',
   copied: 'Copied',
-  shownOnce: { warning: 'This is shown only once. Copy it now.', notCopied: 'The browser did not copy it. Select the text and copy it.', done: 'Done' },
+  shownOnce: {
+    warning: 'This is shown only once. Copy it now.',
+    notCopied: 'The browser did not copy it. Select the text and copy it.',
+    done: 'Done',
+  },
 
   userAgent: {
     known: 'Known attack tool',
@@ -310,7 +327,8 @@ export const common = {
     requestId: (id: string) => `request ${id}`,
     /** Codes for which the console has a better text than the API. */
     byCode: {
-      no_leader: 'The hosts cannot agree on changes just now. Nothing was changed; try again in a few seconds.',
+      no_leader:
+        'The hosts cannot agree on changes just now. Nothing was changed; try again in a few seconds.',
       outcome_unknown: 'The host cannot tell whether that took effect. Trying again is safe.',
       busy: 'This host is busy. Nothing was changed; try again.',
     } as Record<string, string | undefined>,

@@ -46,8 +46,10 @@ export const dashboard = {
   attacksPerCountry: 'Attacks per country',
   addressesIn: (n: number, place: string) => `${place}: ${many(n, 'blocked address', 'blocked addresses')}`,
   attacksFrom: (n: number, place: string) => `${place}: ${many(n, 'attack', 'attacks')}`,
-  blockedMap: 'Map of blocked addresses. The list beside it has the same numbers; arrow keys go from country to country.',
-  attacksMap: 'Map of attacks. The list beside it has the same numbers; arrow keys go from country to country.',
+  blockedMap:
+    'Map of blocked addresses. The list beside it has the same numbers; arrow keys go from country to country.',
+  attacksMap:
+    'Map of attacks. The list beside it has the same numbers; arrow keys go from country to country.',
   inCountries: (n: number, lands: number) => `${count.format(n)} in ${many(lands, 'country', 'countries')}`,
   unknownPlaces: (n: number) => `${count.format(n)} from unknown places`,
   noBlockedCountries: 'No blocked address has a known country.',
@@ -81,7 +83,9 @@ export const dashboard = {
   noBlocks: 'No address is blocked now.',
   noAttacks: 'No attacks seen yet.',
   quietTitle: (hosts: number) => `Watching on ${many(hosts, 'host', 'hosts')}. Nothing yet.`,
-  quiet: 'The first attack will show here within a second, and its sender will be blocked on every host that does more than watch. To see it happen, play the attacker yourself, from another machine (bash):',
-  quietAfter: 'It looks like a well-known scanner. One packet proves nothing about its sender, so that machine is kept from the SIP ports for a few minutes only.',
+  quiet:
+    'The first attack will show here within a second, and its sender will be blocked on every host that does more than watch. To see it happen, play the attacker yourself, from another machine (bash):',
+  quietAfter:
+    'It looks like a well-known scanner. One packet proves nothing about its sender, so that machine is kept from the SIP ports for a few minutes only.',
   failed: 'The dashboard could not be loaded.',
 };

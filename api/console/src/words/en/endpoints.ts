@@ -31,5 +31,6 @@ export const endpoints = {
   unnamedMore: 'Attacks of the last 30 days. A name shows beside the address wherever it was attacked.',
   attacks: (n: number) => many(n, 'attack', 'attacks'),
   none: 'No telephone system has a name yet.',
-  noneMore: 'With names, the attack log and the dashboard say which customer is under attack, not only which address.',
+  noneMore:
+    'With names, the attack log and the dashboard say which customer is under attack, not only which address.',
 };

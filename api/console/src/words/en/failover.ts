@@ -6,25 +6,33 @@ const servers = (n: number) => many(n, 'server', 'servers');
 export const failover = {
   takeOver: 'Take over',
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
-  takeOverMore: (host: string, time: string) => `The server leaves ${host} and goes on with the state of ${time}. Later changes do not come along; Move keeps them, if that host still answers.`,
-  takeOverSeveralMore: 'Each server leaves its host and goes on from its newest recovery point. Later changes do not come along.',
+  takeOverMore: (host: string, time: string) =>
+    `The server leaves ${host} and goes on with the state of ${time}. Later changes do not come along; Move keeps them, if that host still answers.`,
+  takeOverSeveralMore:
+    'Each server leaves its host and goes on from its newest recovery point. Later changes do not come along.',
   goesOn: (host: string, time: string) => `on ${host}, with the state of ${time}`,
   noPoint: 'stays: no other host has a recovery point',
   switchedOff: 'stays: it is switched off',
-  noPoints: 'No other host has a recovery point of a server that should run there. Bring the host back, or restore a backup.',
+  noPoints:
+    'No other host has a recovery point of a server that should run there. Bring the host back, or restore a backup.',
   macKept: 'A takeover keeps the MAC address, unless another server uses it.',
   reason: 'Reason',
   reasonHint: 'For the audit log. May be empty.',
   sourceIsOff: (host: string) => `I know that ${host} is off: do not wait`,
   sourceIsOffMore: 'If that host still runs a server, it is on the network twice with the same addresses.',
   waits: {
-    answers: (host: string) => `${host} answers and does the stop itself, so the takeover waits for no lease.`,
-    shutDown: (host: string) => `${host} stopped its servers before it shut down, so the takeover does not wait.`,
+    answers: (host: string) =>
+      `${host} answers and does the stop itself, so the takeover waits for no lease.`,
+    shutDown: (host: string) =>
+      `${host} stopped its servers before it shut down, so the takeover does not wait.`,
     long: (host: string, time: string, left: string) =>
       `Palisade was stopped in order on ${host}, so its servers may still run and carry calls. The takeover waits until their long lease ends at ${time}, in ${left}, or until the host is back.`,
-    none: (host: string) => `No lease takes the server off the network at ${host}. Bring that host back, or switch it off and force the takeover.`,
-    unplugs: (host: string, time: string) => `The takeover waits at most about ${time}. By then the lease has ended, and ${host} has unplugged its servers if it still runs.`,
-    stops: (host: string, time: string) => `The takeover waits about ${time}: ${host} cannot unplug a server when its lease ends, and needs the time to stop it.`,
+    none: (host: string) =>
+      `No lease takes the server off the network at ${host}. Bring that host back, or switch it off and force the takeover.`,
+    unplugs: (host: string, time: string) =>
+      `The takeover waits at most about ${time}. By then the lease has ended, and ${host} has unplugged its servers if it still runs.`,
+    stops: (host: string, time: string) =>
+      `The takeover waits about ${time}: ${host} cannot unplug a server when its lease ends, and needs the time to stop it.`,
     unknown: (host: string) => `If ${host} does not answer, the takeover waits until its lease has ended.`,
   },
 
@@ -32,7 +40,8 @@ export const failover = {
   here: (n: number) => (n === 0 ? 'No server is on this host.' : `${servers(n)} on this host.`),
   movedAway: (n: number) => `${servers(n)} moved from here to ${n === 1 ? 'another host' : 'other hosts'}.`,
   seeThem: 'See them',
-  stopped: (time: string) => `Palisade was stopped in order. Its servers may run on until ${time}, and a takeover waits for that.`,
+  stopped: (time: string) =>
+    `Palisade was stopped in order. Its servers may run on until ${time}, and a takeover waits for that.`,
   shutDown: 'The machine stopped its servers and shut down. A takeover does not wait.',
   draining: 'It is being drained, and takes no new servers.',
   drained: 'It is drained, and takes no new servers.',
@@ -44,7 +53,8 @@ export const failover = {
   failBack: 'Fail back',
   failBackAll: 'Fail its servers back',
   failBackAllTo: (host: string) => `Fail the servers back to ${host}`,
-  failBackMore: (n: number) => `${n === 1 ? 'The server that was here before moves' : `The ${servers(n)} that were here before move`} back. A server is copied while it runs, and stops for the last changes. Nothing is lost.`,
+  failBackMore: (n: number) =>
+    `${n === 1 ? 'The server that was here before moves' : `The ${servers(n)} that were here before move`} back. A server is copied while it runs, and stops for the last changes. Nothing is lost.`,
   begun: (n: number) => `${many(n, 'task has', 'tasks have')} started.`,
   skipped: (n: number) => `${many(n, 'server was', 'servers were')} skipped:`,
   close: 'Close',
@@ -52,13 +62,22 @@ export const failover = {
   drain: 'Drain',
   drainAgain: 'Drain again',
   undrain: 'Undrain',
-  drainMore: 'Each server moves to another host at a moment without a call. The host takes no new servers until it is undrained.',
+  drainMore:
+    'Each server moves to another host at a moment without a call. The host takes no new servers until it is undrained.',
   drainAgainMore: 'The servers that are still here get the new deadline, and failed moves are tried again.',
-  undrainMore: 'The host takes servers again. Those that the drain moved come back, each at a moment without a call.',
+  undrainMore:
+    'The host takes servers again. Those that the drain moved come back, each at a moment without a call.',
   drains: (host: string) => `${host} is being drained.`,
   undrains: (host: string) => `${host} takes servers again.`,
   progress: { drain: 'Progress of the drain', undrain: 'Return after the drain' },
   moved: (done: number, all: number) => `${done} of ${servers(all)} moved`,
-  states: { queued: 'Queued', no_room: 'Skipped for now', moving: 'Moving', waiting_for_calls: 'Waiting for calls to end', failed: 'Not moved', done: 'Moved' },
+  states: {
+    queued: 'Queued',
+    no_room: 'Skipped for now',
+    moving: 'Moving',
+    waiting_for_calls: 'Waiting for calls to end',
+    failed: 'Not moved',
+    done: 'Moved',
+  },
   calls: (n: number | null) => (n === null ? 'calls unknown' : many(n, 'call', 'calls')),
 };

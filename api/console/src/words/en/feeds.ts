@@ -36,7 +36,8 @@ export const feeds = {
   subscribed: (name: string) => `${name} is followed, and being fetched.`,
 
   none: 'No blocklist of others is followed.',
-  noneMore: 'A feed is a list of attackers that somebody publishes. Feeds decide last: they never touch what you allow, your hosts, or people who are signed in.',
+  noneMore:
+    'A feed is a list of attackers that somebody publishes. Feeds decide last: they never touch what you allow, your hosts, or people who are signed in.',
 
   form: {
     title: 'Subscribe to a feed',
@@ -44,11 +45,15 @@ export const feeds = {
     nameHint: 'Lower-case letters, digits and hyphens, for example spamhaus-drop',
     nameWrong: 'The name may have small letters, digits and hyphens only',
     url: 'Address of the list',
-    urlHint: 'Begins with https://. Every host can read it in the log, so write {key} for a key, and put the key into outside.feed_keys of every host.',
+    urlHint:
+      'Begins with https://. Every host can read it in the log, so write {key} for a key, and put the key into outside.feed_keys of every host.',
     urlWrong: 'Enter the address of the list first',
     lasts: 'A file is used for',
     lastsHint: 'If no new one comes. A new one is looked for 24 times in that time, at most once an hour.',
-    lengths: { 21600: '6 hours', 86400: '1 day', 604800: '7 days', 2592000: '30 days' } as Record<number, string>,
+    lengths: { 21600: '6 hours', 86400: '1 day', 604800: '7 days', 2592000: '30 days' } as Record<
+      number,
+      string
+    >,
     seconds: (n: number) => many(n, 'second', 'seconds'),
     save: 'Save',
   },

@@ -28,13 +28,16 @@ export const firewall = {
 
   about: {
     mode: 'Attacks are found and shown in both modes.',
-    preset: 'Sets ports, limits, block times, user agents and rules together. Nothing changes until you save.',
+    preset:
+      'Sets ports, limits, block times, user agents and rules together. Nothing changes until you save.',
     sipPorts: 'Where your telephone systems expect SIP, over UDP and TCP.',
     badRegistrations: 'So many rejected passwords from one address within a minute are an attack.',
     blockTime: 'How long an attacker is blocked: the first time, the second, and so on.',
-    threshold: 'An address that is blocked more often than this within 30 days goes on the denylist. 0: never.',
+    threshold:
+      'An address that is blocked more often than this within 30 days goes on the denylist. 0: never.',
     scope: 'For addresses that are proven to attack. Others lose the SIP ports for a few minutes only.',
-    userAgents: 'Names that attack tools send. They are compared by whole words at the start of the name, in upper and lower case as written.',
+    userAgents:
+      'Names that attack tools send. They are compared by whole words at the start of the name, in upper and lower case as written.',
     quorum: 'How many of the feeds that you follow must list an address before it is dropped.',
     webhook: 'Incidents are sent to this URL as they happen. Leave it empty for none.',
     countries: 'Closes the signalling ports to whole countries, on every host.',
@@ -57,20 +60,29 @@ export const firewall = {
 
   presets: {
     standard: { name: 'Standard', about: 'All rules, and longer blocks for attackers who return.' },
-    'sipprot-compat': { name: 'Like sipPROT', about: 'Its four rules; blocks of one hour that close everything, the fourth for good.' },
+    'sipprot-compat': {
+      name: 'Like sipPROT',
+      about: 'Its four rules; blocks of one hour that close everything, the fourth for good.',
+    },
   },
   ownPreset: 'Your settings are like neither of them.',
 
   scopes: {
-    signalling: { name: 'Signalling', about: 'The ports of SIP, DNS, TFTP and HTTP. Calls of others behind the same address go on.' },
+    signalling: {
+      name: 'Signalling',
+      about: 'The ports of SIP, DNS, TFTP and HTTP. Calls of others behind the same address go on.',
+    },
     everything: { name: 'Everything', about: 'All ports.' },
   },
 
   steps: (steps: string[]) => {
     const last = steps.at(-1) ?? '';
-    return steps.length === 1 ? `Always ${last}.` : `First ${steps.slice(0, -1).join(', then ')}; from then on ${last} each time.`;
+    return steps.length === 1
+      ? `Always ${last}.`
+      : `First ${steps.slice(0, -1).join(', then ')}; from then on ${last} each time.`;
   },
-  permanentAfter: (n: number) => (n === 0 ? 'No block is permanent by itself.' : `Block number ${count.format(n + 1)} is permanent.`),
+  permanentAfter: (n: number) =>
+    n === 0 ? 'No block is permanent by itself.' : `Block number ${count.format(n + 1)} is permanent.`,
 
   agents: {
     hint: 'sipvicious',
@@ -79,7 +91,8 @@ export const firewall = {
     full: (n: number) => `${count.format(n)} names are the most. Remove one first.`,
   },
 
-  rulesAbout: 'An observed rule records attacks and blocks no one. If a rule blocks someone honest, observe it, or put the address on the allowlist.',
+  rulesAbout:
+    'An observed rule records attacks and blocks no one. If a rule blocks someone honest, observe it, or put the address on the allowlist.',
   ruleAttacks: 'Attacks that this rule found',
   ruleNamed: (rule: string) => `Rule “${rule}”`,
   ruleCount: (n: number) => many(n, 'rule', 'rules'),
@@ -122,7 +135,10 @@ export const firewall = {
   policies: {
     off: { name: 'All get through', about: 'No country is blocked.' },
     deny: { name: 'Block some', about: 'The countries that you choose are blocked.' },
-    allow: { name: 'Only let some through', about: 'All countries are blocked except those that you choose.' },
+    allow: {
+      name: 'Only let some through',
+      about: 'All countries are blocked except those that you choose.',
+    },
   },
   countriesAre: {
     deny: (names: string) => `${names} blocked`,
@@ -130,8 +146,16 @@ export const firewall = {
   },
   noCountry: 'none chosen yet',
   picker: {
-    deny: { name: 'Countries to block', about: 'Type a name and press Enter, or tick the countries.', chosen: 'Blocked' },
-    allow: { name: 'Countries to let through', about: 'Type a name and press Enter, or tick the countries. Do not forget your own.', chosen: 'Allowed' },
+    deny: {
+      name: 'Countries to block',
+      about: 'Type a name and press Enter, or tick the countries.',
+      chosen: 'Blocked',
+    },
+    allow: {
+      name: 'Countries to let through',
+      about: 'Type a name and press Enter, or tick the countries. Do not forget your own.',
+      chosen: 'Allowed',
+    },
     hint: 'Name or two letters',
     busiest: 'Most attacks come from:',
     found: (n: number) => (n === 0 ? 'No country has this name.' : many(n, 'country', 'countries')),
@@ -139,7 +163,8 @@ export const firewall = {
   },
   carriers: {
     name: 'Carriers and customers abroad',
-    about: 'Allowed addresses get through from every country. So do phones and carriers of the last 24 hours, and everyone who is signed in here.',
+    about:
+      'Allowed addresses get through from every country. So do phones and carriers of the last 24 hours, and everyone who is signed in here.',
     note: 'gets through from every country',
     wrong: 'Write an address such as 203.0.113.9, or a network such as 203.0.113.0/24.',
     open: 'Open the allowlist',
@@ -147,7 +172,8 @@ export const firewall = {
   },
   database: {
     name: 'Country database',
-    about: 'Tells the country of an address. All hosts use the same one. Nothing is updated by itself; DB-IP publishes a new one each month.',
+    about:
+      'Tells the country of an address. All hosts use the same one. Nothing is updated by itself; DB-IP publishes a new one each month.',
     built: (day: string) => `Published on ${day}`,
     by: (name: string) => `(chosen by ${name})`,
     old: 'It is old: some addresses have another country by now.',
@@ -163,10 +189,12 @@ export const firewall = {
   },
   trial: {
     title: 'This could lock you out',
-    text: (affected: string) => `These countries would cut off ${affected}. You can try them for two minutes: unless you keep them, the earlier countries then return by themselves.`,
+    text: (affected: string) =>
+      `These countries would cut off ${affected}. You can try them for two minutes: unless you keep them, the earlier countries then return by themselves.`,
     self: (address: string, country: string) => `your own address ${address} (${country})`,
     sessions: (n: number) => many(n, 'other person who is signed in', 'others who are signed in'),
-    phones: (n: number) => many(n, 'phone or carrier of the last 24 hours', 'phones and carriers of the last 24 hours'),
+    phones: (n: number) =>
+      many(n, 'phone or carrier of the last 24 hours', 'phones and carriers of the last 24 hours'),
     yes: 'Try for two minutes',
     label: 'These countries are on trial.',
     left: (time: string) => `The earlier ones return in ${time}.`,
@@ -197,7 +225,8 @@ export const firewall = {
   previewed: {
     back: 'Look back',
     busy: 'Working it out…',
-    unchanged: 'You have changed nothing yet. Change a setting, and see here which addresses it would have blocked.',
+    unchanged:
+      'You have changed nothing yet. Change a setting, and see here which addresses it would have blocked.',
     lead: (range: string) => `${range} with these settings:`,
     counts: {
       blocked: (n: number) => `${many(n, 'more address', 'more addresses')} blocked`,
@@ -208,7 +237,8 @@ export const firewall = {
     phones: (n: number) => `${count.format(n)} of them registered as a phone`,
     noPhones: 'none of them registered as a phone',
     nothing: 'nothing would have been different.',
-    judged: (n: number, since: string, until: string) => `${many(n, 'observation', 'observations')} from ${since} to ${until}.`,
+    judged: (n: number, since: string, until: string) =>
+      `${many(n, 'observation', 'observations')} from ${since} to ${until}.`,
     limits: 'Countries, feeds and SIP ports are not part of this.',
     erased: (n: number) => `${many(n, 'older observation is', 'older observations are')} erased already.`,
     caption: 'Addresses that the two settings treat differently, phones first',
@@ -217,7 +247,12 @@ export const firewall = {
     would: 'With the changes',
     notBlocked: 'not blocked',
     phone: 'registered as a phone',
-    changes: { blocked: 'blocked', spared: 'not blocked any more', harder: 'blocked for longer', milder: 'blocked for less' },
+    changes: {
+      blocked: 'blocked',
+      spared: 'not blocked any more',
+      harder: 'blocked for longer',
+      milder: 'blocked for less',
+    },
     first: (n: number, all: number) => `The first ${count.format(n)} of ${count.format(all)} addresses.`,
   },
 };

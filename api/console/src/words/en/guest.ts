@@ -5,7 +5,8 @@ export const guest = {
     idle: (name: string) => `The terminal opens when ${name} runs.`,
     connecting: (name: string) => `Connecting to ${name}…`,
     open: (name: string) => `Connected to ${name} as root.`,
-    refused: (name: string) => `No connection to ${name}: the host did not answer or refused it. A proxy in front of the host must pass WebSockets.`,
+    refused: (name: string) =>
+      `No connection to ${name}: the host did not answer or refused it. A proxy in front of the host must pass WebSockets.`,
     cut: (name: string) => `The connection to ${name} was lost.`,
   },
   exited: (code: number) => `The shell has ended with exit code ${code}.`,
@@ -33,8 +34,10 @@ export const guest = {
   },
   needsAgent: 'A virtual machine needs the package qemu-guest-agent for this.',
   live: 'Move it live, so that its calls go on',
-  nowhereToMove: 'No other host can take this server now. It needs one that answers, is not drained, can run the server and has a pool of the same kind.',
-  liveMore: 'Disk and memory are copied while the machine runs. It stands still for a moment, and goes on at the other host.',
+  nowhereToMove:
+    'No other host can take this server now. It needs one that answers, is not drained, can run the server and has a pool of the same kind.',
+  liveMore:
+    'Disk and memory are copied while the machine runs. It stands still for a moment, and goes on at the other host.',
   machine: {
     ownDisk: 'A virtual machine from a disk',
     disk: 'Disk',
@@ -54,7 +57,8 @@ export const guest = {
   noOutputMore: 'This is what the server prints to its console, also before its last restarts.',
 
   files: 'Files',
-  filesMore: 'Copy files out of the server or into it. For an earlier version of a file, use the button beside a snapshot, a recovery point or a backup.',
+  filesMore:
+    'Copy files out of the server or into it. For an earlier version of a file, use the button beside a snapshot, a recovery point or a backup.',
   path: 'Path in the server',
   pathHint: 'Such as /etc/asterisk/pjsip.conf.',
   notPath: (text: string) => `“${text}” is not a full path such as /etc/hosts.`,
@@ -74,15 +78,18 @@ export const guest = {
 
   snapshots: 'Snapshots',
   noSnapshots: 'This server has no snapshot.',
-  noSnapshotsMore: 'Take one before an upgrade, and you can roll back to it. A snapshot stays in the server’s pool, so it is no backup.',
+  noSnapshotsMore:
+    'Take one before an upgrade, and you can roll back to it. A snapshot stays in the server’s pool, so it is no backup.',
   take: 'Take a snapshot',
   snapshotOf: (name: string) => `Snapshot of ${name}`,
   label: 'Label',
   rollBack: 'Roll back',
   rollBackTo: (label: string) => `Roll back to ${label}`,
 
-  restoreAbout: (time: string, host: string) => `Starts a new server on ${host} with the state of ${time}. No other server changes.`,
-  restoreAddress: 'Empty: its old address if that is free, otherwise the next free one. If it had several, this is the first; the others always follow that rule.',
+  restoreAbout: (time: string, host: string) =>
+    `Starts a new server on ${host} with the state of ${time}. No other server changes.`,
+  restoreAddress:
+    'Empty: its old address if that is free, otherwise the next free one. If it had several, this is the first; the others always follow that rule.',
   onlyOwnNetworks: 'You can choose one only in your own networks.',
   restoredAddress: 'It gets its old address if that is free, otherwise the next free one.',
   isolated: 'Without a network, to look at its files',

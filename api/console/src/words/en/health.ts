@@ -1,7 +1,21 @@
 /** Health of the cluster, in English. */
 import { count, many } from './counts';
 
-const NUMBERS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven', 'twelve'];
+const NUMBERS = [
+  'no',
+  'one',
+  'two',
+  'three',
+  'four',
+  'five',
+  'six',
+  'seven',
+  'eight',
+  'nine',
+  'ten',
+  'eleven',
+  'twelve',
+];
 const spelled = (n: number) => NUMBERS[n] ?? count.format(n);
 const capital = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 const hosts = (n: number) => `${capital(spelled(n))} ${n === 1 ? 'host' : 'hosts'}`;
@@ -11,16 +25,20 @@ export const health = {
   loading: 'Asking this host…',
 
   alone: 'One host, and no other to take over.',
-  aloneMore: 'If it fails, nothing protects its telephone systems. With two more hosts the cluster survives the loss of one.',
+  aloneMore:
+    'If it fails, nothing protects its telephone systems. With two more hosts the cluster survives the loss of one.',
   inStep: (n: number) => `${hosts(n)}, all in step.`,
-  silent: (n: number, names: string, silent: number) => `${hosts(n)}; ${names} ${silent === 1 ? 'does' : 'do'} not answer.`,
-  behind: (n: number, names: string, behind: number) => `${hosts(n)}; ${names} ${behind === 1 ? 'is' : 'are'} catching up.`,
+  silent: (n: number, names: string, silent: number) =>
+    `${hosts(n)}; ${names} ${silent === 1 ? 'does' : 'do'} not answer.`,
+  behind: (n: number, names: string, behind: number) =>
+    `${hosts(n)}; ${names} ${behind === 1 ? 'is' : 'are'} catching up.`,
   survives: (spare: number) => `The cluster survives the loss of ${spelled(spare)} more.`,
   survivesNone: 'If one more fails, nothing can be changed until it is back. Blocks stay in force.',
   electing: 'The hosts are electing a leader.',
   electingMore: 'This usually takes a few seconds.',
   halted: (names: string) => `No leader: ${names} cannot be reached.`,
-  haltedMore: 'More than half of the hosts must answer before anything can be changed. Start the missing ones, or check the network between them.',
+  haltedMore:
+    'More than half of the hosts must answer before anything can be changed. Start the missing ones, or check the network between them.',
   stillWorks: 'What still works',
   works: [
     'Every host keeps all blocks and lists that it has.',
@@ -55,11 +73,13 @@ export const health = {
   },
   leadsNow: (name: string) => `${name} leads now.`,
   undo: (name: string) => `Undo: make ${name} the leader again`,
-  facts: (term: number, commit: number) => `Term ${count.format(term)}, ${many(commit, 'entry', 'entries')} in the log`,
+  facts: (term: number, commit: number) =>
+    `Term ${count.format(term)}, ${many(commit, 'entry', 'entries')} in the log`,
   termTitle: 'Every election begins a new term',
 
   authorities: 'Certificate authority',
-  authoritiesMore: 'It signs the certificates with which the hosts know each other. Replace it every few years, and when another person may have its key.',
+  authoritiesMore:
+    'It signs the certificates with which the hosts know each other. Replace it every few years, and when another person may have its key.',
   authority: 'Key',
   part: 'Part',
   certificates: 'Certificates',
@@ -68,7 +88,8 @@ export const health = {
   noCertificates: 'none',
   rotate: 'Replace…',
   rotateTitle: 'Replace the certificate authority?',
-  rotateText: 'The hosts get new certificates at once, without a pause. Browsers and programs that trust the old authority need the new ca.pem. Retire the old one here as soon as no host has a certificate of it.',
+  rotateText:
+    'The hosts get new certificates at once, without a pause. Browsers and programs that trust the old authority need the new ca.pem. Retire the old one here as soon as no host has a certificate of it.',
   rotateYes: 'Replace',
   rotated: 'A new authority signs from now on.',
   retire: 'Retire…',
@@ -79,9 +100,13 @@ export const health = {
   retired: 'The old authority is retired.',
 
   projections: 'What this host derives from the log',
-  projectionsMore: 'A rebuild reads the whole log again in the background. The result replaces the current state if they differ.',
+  projectionsMore:
+    'A rebuild reads the whole log again in the background. The result replaces the current state if they differ.',
   projection: 'State',
-  projectionNames: { decisions: 'What the rules decide with', views: 'What this console shows' } as Record<string, string | undefined>,
+  projectionNames: { decisions: 'What the rules decide with', views: 'What this console shows' } as Record<
+    string,
+    string | undefined
+  >,
   progress: 'Progress',
   upTo: (index: number) => `up to entry ${count.format(index)}`,
   rebuildingAt: (index: number) => `being rebuilt, at entry ${count.format(index)}`,

@@ -5,7 +5,8 @@ export const hosts = {
   title: 'Hosts',
   searchHint: 'Name, address or version',
   found: (n: number) => `${many(n, 'host', 'hosts')} found`,
-  pastNote: 'The log has the hosts of that time, and whether they answered. It has no firewalls, versions or counters.',
+  pastNote:
+    'The log has the hosts of that time, and whether they answered. It has no firewalls, versions or counters.',
 
   host: 'Host',
   state: 'State',
@@ -30,8 +31,10 @@ export const hosts = {
   lostTitle: 'Packets that came faster than the sensor could read them',
   noDelay: 'none yet',
   noDelayTitle: 'It has not blocked an attacker by itself since its start',
-  delayTitle: 'From the packet that gave an attacker away to the block in the kernel: half of all blocks are as quick as the first number, 99 of 100 as quick as the second',
-  milliseconds: (us: number) => `${new Intl.NumberFormat('en', { maximumSignificantDigits: 2 }).format(us / 1000)} ms`,
+  delayTitle:
+    'From the packet that gave an attacker away to the block in the kernel: half of all blocks are as quick as the first number, 99 of 100 as quick as the second',
+  milliseconds: (us: number) =>
+    `${new Intl.NumberFormat('en', { maximumSignificantDigits: 2 }).format(us / 1000)} ms`,
   atMost: (time: string) => `99%: ${time}`,
   noCountries: 'no database',
   days: (n: number) => (n === 0 ? 'of today' : `${many(n, 'day', 'days')} old`),
@@ -40,14 +43,16 @@ export const hosts = {
   address: 'Address',
   kernel: 'Kernel',
   fastPath: 'Fast path',
-  fastPathDrops: (n: number) => `has dropped ${many(n, 'packet', 'packets')}; what the firewall drops behind it is not counted here`,
+  fastPathDrops: (n: number) =>
+    `has dropped ${many(n, 'packet', 'packets')}; what the firewall drops behind it is not counted here`,
   sensorOn: 'Listens on',
   messages: 'SIP messages',
   malformed: 'Malformed ones',
   lostPackets: 'Lost packets',
   reports: 'HEP reports',
   noReport: (listen: string) => `none has come on ${listen}`,
-  reportsCame: (n: number, listen: string, last: string) => `${count.format(n)} on ${listen}, the last at ${last}`,
+  reportsCame: (n: number, listen: string, last: string) =>
+    `${count.format(n)} on ${listen}, the last at ${last}`,
   database: 'Country database',
   builtAt: (date: string) => `of ${date}`,
   attacks: 'Attacks',
@@ -67,12 +72,14 @@ export const hosts = {
   remove: 'Remove from the cluster…',
   removeRefused: 'It answers. Stop it first',
   removeTitle: (name: string) => `Remove ${name} from the cluster?`,
-  removeText: 'The other hosts will refuse its connections, and its number is never used again. To use the machine again, let it join as a new host.',
+  removeText:
+    'The other hosts will refuse its connections, and its number is never used again. To use the machine again, let it join as a new host.',
   removeYes: 'Remove',
   removed: (name: string) => `${name} is removed from the cluster.`,
 
   tests: 'Are its telephone systems protected?',
-  testsMore: 'Another host asks each of them with SIP OPTIONS, while this one blocks the question. Then they must be silent.',
+  testsMore:
+    'Another host asks each of them with SIP OPTIONS, while this one blocks the question. Then they must be silent.',
   testNow: 'Test now',
   testing: 'Testing…',
   testingBy: (host: string) => `${host} is asking.`,
@@ -109,7 +116,8 @@ export const hosts = {
   waiting: (name: string) => `Waiting for ${name}…`,
   joined: (name: string) => `${name} has joined the cluster.`,
   done: 'Close',
-  byCommand: 'This browser makes secrets only over HTTPS. Print the token on any host of the cluster, where it is valid for 15 minutes:',
+  byCommand:
+    'This browser makes secrets only over HTTPS. Print the token on any host of the cluster, where it is valid for 15 minutes:',
   issue: 'palisade cluster token issue',
   byCommandThen: (name: string) => `Then run this on ${name} as root. It asks for the token:`,
 

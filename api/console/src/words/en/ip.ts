@@ -6,7 +6,8 @@ type NoteKind = Explanation['notes'][number]['kind'];
 
 export const ip = {
   wrong: (text: string) => `“${text}” is not an IP address`,
-  wrongMore: 'One looks like 203.0.113.9 or 2001:db8::1. A network has no page of its own; the attack log finds its attacks.',
+  wrongMore:
+    'One looks like 203.0.113.9 or 2001:db8::1. A network has no page of its own; the attack log finds its attacks.',
   searchInstead: (text: string) => `Search the attack log for “${text}”`,
   port: (port: number) => `port ${port}`,
   server: (name: string) => `virtual server ${name} of this cluster`,
@@ -83,7 +84,8 @@ export const ip = {
   noteKinds: {
     'stale-credential': 'A phone keeps trying an old password',
     'spoof-suspected': 'Other senders seem to forge packets with this address',
-    'rule-observed': 'A rule was triggered without a block: it only observes, or this is a protected telephone system or a partner',
+    'rule-observed':
+      'A rule was triggered without a block: it only observes, or this is a protected telephone system or a partner',
     'victim-silent': 'The telephone system does not answer it',
     'account-under-attack': 'Many sources try the password of one account',
     'call-from-unknown': 'A call from an unknown source was answered',
@@ -99,7 +101,8 @@ export const ip = {
   storyDecisions: 'Without attacks',
   storyNone: 'Nothing yet.',
   storyMore: 'All its events',
-  attacksInRow: (n: number, isCut: boolean) => (isCut ? `${count.format(n)} attacks and more` : many(n, 'attack', 'attacks')),
+  attacksInRow: (n: number, isCut: boolean) =>
+    isCut ? `${count.format(n)} attacks and more` : many(n, 'attack', 'attacks'),
   then: 'The console then',
   events: {
     AttackObserved: 'Attack',

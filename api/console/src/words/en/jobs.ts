@@ -9,11 +9,19 @@ export const jobs = {
   add: { replication: 'Add a replication job', backup: 'Add a backup job' },
   none: 'There is no job yet.',
   noneMore: {
-    replication: 'A job copies servers to another host or to a site at fixed times, so that they can be taken over there.',
+    replication:
+      'A job copies servers to another host or to a site at fixed times, so that they can be taken over there.',
     backup: 'A job copies servers into a dataset at fixed times.',
   },
   cycle: 'Cycle',
-  every: (minutes: number) => (minutes === 1 ? 'Every minute' : minutes === 60 ? 'Every hour' : minutes < 60 ? `Every ${minutes} minutes` : `Every ${minutes / 60} hours`),
+  every: (minutes: number) =>
+    minutes === 1
+      ? 'Every minute'
+      : minutes === 60
+        ? 'Every hour'
+        : minutes < 60
+          ? `Every ${minutes} minutes`
+          : `Every ${minutes / 60} hours`,
   from: (time: string) => `from ${time}`,
   keeps: (n: number) => `keeps ${many(n, 'recovery point', 'recovery points')}`,
   next: 'Next run',
@@ -26,9 +34,13 @@ export const jobs = {
   pause: 'Pause',
   resume: 'Resume',
   removeToSite: 'The site keeps the recovery points that it has.',
-  removeMore: { replication: 'Its recovery points are removed too. To keep them, pause the job instead.', backup: 'Its backups stay in their dataset.' },
+  removeMore: {
+    replication: 'Its recovery points are removed too. To keep them, pause the job instead.',
+    backup: 'Its backups stay in their dataset.',
+  },
 
-  noneToSite: (site: string) => `A job copies servers to ${site} at fixed times, so that it can take over when this cluster is lost.`,
+  noneToSite: (site: string) =>
+    `A job copies servers to ${site} at fixed times, so that it can take over when this cluster is lost.`,
   toHostOrSite: 'To host or site',
   site: (name: string) => `site ${name}`,
   atSite: 'At the site',
@@ -51,15 +63,21 @@ export const jobs = {
   failoversMore: {
     automatic: 'When a host fails, the cluster takes its servers over by itself.',
     manual: 'You start the takeover. It waits until the failed host’s lease has ended.',
-    forced: 'No lease: a host that is cut off keeps its servers online. You switch it off and force the takeover.',
+    forced:
+      'No lease: a host that is cut off keeps its servers online. You switch it off and force the takeover.',
   },
-  canLose: (minutes: number) => `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes, and the calls in progress.`,
+  canLose: (minutes: number) =>
+    `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes, and the calls in progress.`,
   canLoseMore: 'It loses more if runs are slow or fail.',
   maxAge: 'Maximal age of the recovery point',
-  maxAgeHint: 'With an older one, the failover waits for you. Such as 30m or 2h. Empty: two cycles and an hour.',
+  maxAgeHint:
+    'With an older one, the failover waits for you. Such as 30m or 2h. Empty: two cycles and an hour.',
   upToAge: (time: string) => `from a recovery point up to ${time} old`,
   nameMissing: 'Enter a name first.',
-  targetMissing: { replication: 'Choose the host or the site that gets the copies.', backup: 'Choose the dataset that gets the backups.' },
+  targetMissing: {
+    replication: 'Choose the host or the site that gets the copies.',
+    backup: 'Choose the dataset that gets the backups.',
+  },
   serversMissing: 'Choose at least one server.',
   notTime: (text: string) => `“${text}” is not a time of day such as 23:15.`,
   measure: 'Measure the link',
@@ -67,18 +85,32 @@ export const jobs = {
   notMeasured: 'The link is not measured. You can add the job all the same.',
   carries: (from: string, to: string, rate: string) => `The link from ${from} to ${to} carries ${rate}.`,
   underLow: 'That is under 25 Mbps: runs will warn of a low transfer rate.',
-  firstCopy: (data: string, time: string) => `The first copy has ${data} and will take about ${time}. Later ones send only changes.`,
+  firstCopy: (data: string, time: string) =>
+    `The first copy has ${data} and will take about ${time}. Later ones send only changes.`,
   longerThanCycle: 'That is longer than the cycle, so runs are skipped until it is done.',
 
   nextDay: 'The next 24 hours',
-  overlaps: (job: string, others: string, n: number, first: string) => `${job} overlaps ${others}: ${many(n, 'run', 'runs')}, the first at ${first}.`,
+  overlaps: (job: string, others: string, n: number, first: string) =>
+    `${job} overlaps ${others}: ${many(n, 'run', 'runs')}, the first at ${first}.`,
   overlapsMore: 'Different start times spread the load on hosts and links.',
 
   runsOf: (job: string) => `Runs of ${job}`,
   noRuns: 'This job has not run yet.',
-  tally: (completed: number, failed: number, waiting: number) => [`${completed} completed`, failed > 0 && `${failed} failed`, waiting > 0 && `${waiting} waiting`].filter(Boolean).join(', '),
-  skips: { previous_still_running: 'The previous run was still in progress.', too_late: 'Its time had passed too long ago.' },
-  limiters: { link: 'low: slow link', source: 'low: slow source', target: 'low: slow target', limit: 'low: own limit', too_little_data: 'low: little data' },
+  tally: (completed: number, failed: number, waiting: number) =>
+    [`${completed} completed`, failed > 0 && `${failed} failed`, waiting > 0 && `${waiting} waiting`]
+      .filter(Boolean)
+      .join(', '),
+  skips: {
+    previous_still_running: 'The previous run was still in progress.',
+    too_late: 'Its time had passed too long ago.',
+  },
+  limiters: {
+    link: 'low: slow link',
+    source: 'low: slow source',
+    target: 'low: slow target',
+    limit: 'low: own limit',
+    too_little_data: 'low: little data',
+  },
   causes: {
     link: (link) => `The link carries ${link}.`,
     source: () => 'The source reads slowly; the link waits for it.',

@@ -7,10 +7,17 @@ export const limits = {
   limits: 'Limits',
   limitsOf: (name: string) => `Limits of ${name}`,
   changeLimits: 'Change the limits',
-  names: { disk_bytes: 'Disk', processes: 'Processes', swap_bytes: 'Swap', io_mbps: 'Disk I/O', bandwidth_mbps: 'Bandwidth' },
+  names: {
+    disk_bytes: 'Disk',
+    processes: 'Processes',
+    swap_bytes: 'Swap',
+    io_mbps: 'Disk I/O',
+    bandwidth_mbps: 'Bandwidth',
+  },
   units: { io_mbps: 'MB/s', bandwidth_mbps: 'Mbps' },
   hints: {
-    disk_bytes: 'Such as 10G. Empty: what its pool can spare. For a customer with a quota for disks it needs a limit, at first 10G.',
+    disk_bytes:
+      'Such as 10G. Empty: what its pool can spare. For a customer with a quota for disks it needs a limit, at first 10G.',
     processes: 'Threads count too. Empty: 4096.',
     swap_bytes: 'Such as 512M, or 0. Empty: half of its memory.',
     io_mbps: 'For reading, and for writing. Empty: no limit.',
@@ -18,9 +25,11 @@ export const limits = {
   },
   none: 'No limit',
   asItsImage: 'That of its image',
-  diskOfMachine: 'Such as 20G. The disk grows at the next start, and cannot shrink. Empty: that of its image.',
+  diskOfMachine:
+    'Such as 20G. The disk grows at the next start, and cannot shrink. Empty: that of its image.',
   poolsRoom: 'What the pool can spare',
-  onlyProvider: 'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
+  onlyProvider:
+    'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
   onlyLower: (name: string, most: string) => `${name}: only the provider can allow more than ${most}.`,
 
   filter: 'Address filter',
@@ -35,7 +44,8 @@ export const limits = {
   staysOn: 'Once it is on, only the provider can change it.',
   willDrop: 'The filter has met packets that it will then drop. Allow those that are meant first.',
   allowed: 'Allowed addresses',
-  allowedHint: 'Further addresses, ranges or MAC addresses with which it may send, such as a floating address. One on each line.',
+  allowedHint:
+    'Further addresses, ranges or MAC addresses with which it may send, such as a floating address. One on each line.',
   allowedOwnHint: 'One on each line. You can remove any, and add addresses or ranges of your own networks.',
 
   met: 'Filtered in the last hour',
@@ -53,13 +63,37 @@ export const limits = {
     peer_port: (port) => `Packets for the hosts’ own port ${port}`,
     console_port: (port) => `Packets for the console at port ${port}`,
     closed_network: (address) => `Packets for ${address}, in a closed network`,
-  } as Record<'mac' | 'address' | 'dhcp_answer' | 'router_advertisement' | 'other_protocol' | 'peer_port' | 'console_port' | 'closed_network', OfValue>,
+  } as Record<
+    | 'mac'
+    | 'address'
+    | 'dhcp_answer'
+    | 'router_advertisement'
+    | 'other_protocol'
+    | 'peer_port'
+    | 'console_port'
+    | 'closed_network',
+    OfValue
+  >,
   never: 'Never allowed',
   askProvider: 'Only the provider can allow them',
   remedies: {
-    allow: { button: 'Allow', effect: (address) => `The server can then send as ${address}, and receive the packets for it. Allow it only if no other machine depends on this address.` },
-    filter_off: { button: 'Turn the filter off', effect: (name) => `${name} can then send with any address, and receive the packets of its neighbours.` },
-    reach_console: { button: 'Allow access', effect: (network) => `All servers of the network ${network} can then reach the console and the API of the hosts.` },
-    open: { button: 'Open the network', effect: (network, partition) => `All servers of ${partition} can then reach the network ${network}.` },
+    allow: {
+      button: 'Allow',
+      effect: (address) =>
+        `The server can then send as ${address}, and receive the packets for it. Allow it only if no other machine depends on this address.`,
+    },
+    filter_off: {
+      button: 'Turn the filter off',
+      effect: (name) => `${name} can then send with any address, and receive the packets of its neighbours.`,
+    },
+    reach_console: {
+      button: 'Allow access',
+      effect: (network) =>
+        `All servers of the network ${network} can then reach the console and the API of the hosts.`,
+    },
+    open: {
+      button: 'Open the network',
+      effect: (network, partition) => `All servers of ${partition} can then reach the network ${network}.`,
+    },
   } as Record<'allow' | 'filter_off' | 'reach_console' | 'open', Remedy>,
 };

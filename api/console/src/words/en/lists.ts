@@ -73,7 +73,10 @@ export const lists = {
   },
   until: {
     never: 'Never',
-    after: { 3600: 'In 1 hour', 86_400: 'In 1 day', 604_800: 'In 7 days', 2_592_000: 'In 30 days' } as Record<number, string>,
+    after: { 3600: 'In 1 hour', 86_400: 'In 1 day', 604_800: 'In 7 days', 2_592_000: 'In 30 days' } as Record<
+      number,
+      string
+    >,
     own: 'At a time of your own',
     time: 'Time',
   },
@@ -99,7 +102,8 @@ export const lists = {
     leftOut: (n: number) => `${count.format(n)} left out`,
     line: (n: number) => `Line ${count.format(n)}`,
     first: (n: number) => `The first ${count.format(n)}:`,
-    server: (name: string) => `The address of the virtual server ${name} is among them. You will be asked again.`,
+    server: (name: string) =>
+      `The address of the virtual server ${name} is among them. You will be asked again.`,
     lockOut: 'The address from which you are connected is among them. You will be asked again.',
   },
 
@@ -114,13 +118,17 @@ export const lists = {
     since: (zone: string) => `Since (${zone})`,
     kind: 'Kind',
     allKinds: 'All kinds',
-    kinds: { 'soft-block': 'Soft', block: 'Dynamic', permanent: 'Permanent' } satisfies Record<Sanction, string>,
+    kinds: { 'soft-block': 'Soft', block: 'Dynamic', permanent: 'Permanent' } satisfies Record<
+      Sanction,
+      string
+    >,
     country: 'Country',
     allCountries: 'All countries',
     countryChoice: (name: string, n: number) => `${name} (${count.format(n)})`,
     networkRefused: 'The rules blocked this network: only single addresses can be unblocked',
     none: 'No address is blocked now.',
-    noneMore: 'An attacker appears here within a second of being blocked, and leaves again when the time is over.',
+    noneMore:
+      'An attacker appears here within a second of being blocked, and leaves again when the time is over.',
     strikesOf: (n: number, threshold: number) => `${count.format(n)} of ${count.format(threshold)}`,
     strikesTitle: (n: number, threshold: number) =>
       `Block number ${count.format(n)} of this address; after ${count.format(threshold)} it is denied permanently`,

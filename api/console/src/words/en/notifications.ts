@@ -2,7 +2,13 @@
 import { count, many } from './counts';
 
 export const notifications = {
-  parts: { server: 'Mail server', reports: 'Reports', webhook: 'Webhook', preview: 'Preview', outbox: 'Outbox' },
+  parts: {
+    server: 'Mail server',
+    reports: 'Reports',
+    webhook: 'Webhook',
+    preview: 'Preview',
+    outbox: 'Outbox',
+  },
   noServer: 'No mail is sent until a mail server is set.',
   through: (host: string) => `Mail goes through ${host}.`,
   off: 'Notifications are off.',
@@ -12,7 +18,8 @@ export const notifications = {
   needs: (privilege: string) => `Changing this needs the privilege ${privilege}.`,
 
   server: 'SMTP server',
-  serverMore: 'Every host must reach it. A private address must be listed under outside.allow in each host’s configuration file.',
+  serverMore:
+    'Every host must reach it. A private address must be listed under outside.allow in each host’s configuration file.',
   encryption: 'Encryption',
   encryptions: { tls: 'TLS', starttls: 'STARTTLS', none: 'None' },
   plain: 'Others on the network can read the password and the mails, including links that set passwords.',
@@ -21,8 +28,10 @@ export const notifications = {
   account: 'Account',
   accountMore: {
     password: 'The password is never shown again.',
-    microsoft: 'Register an application in Microsoft Entra, give it the permission SMTP.SendAsApp, and let it use the mailbox. Its secret is never shown again.',
-    google: 'Use a service account that may act for your domain with the scope https://mail.google.com/, or the file of an authorized user. The key is never shown again.',
+    microsoft:
+      'Register an application in Microsoft Entra, give it the permission SMTP.SendAsApp, and let it use the mailbox. Its secret is never shown again.',
+    google:
+      'Use a service account that may act for your domain with the scope https://mail.google.com/, or the file of an authorized user. The key is never shown again.',
     none: 'For a relay that accepts mail from your hosts without a sign-in.',
   },
   signIn: 'Sign-in',
@@ -51,20 +60,30 @@ export const notifications = {
     host: 'Enter a name or an address, such as mail.example.net.',
     port: 'Enter a port from 1 to 65535, such as 465.',
     user: 'Enter the user of this password.',
-    password: 'Enter the password. A stored one is not used for another host, port or user, or after encryption is turned off.',
+    password:
+      'Enter the password. A stored one is not used for another host, port or user, or after encryption is turned off.',
     from: 'Enter an e-mail address, such as palisade@example.net.',
     tenant: 'Enter the tenant’s ID or domain, such as example.onmicrosoft.com.',
     client_id: 'Enter the ID of the registered application.',
   },
   mistakesOf: {
-    microsoft: { user: 'Enter the address of the mailbox.', password: 'Enter the client secret. A stored one is not used after a change of the server or the sign-in.' },
-    google: { user: 'Enter the address of the mailbox.', password: 'Choose the key file. A stored key is not used after a change of the server or the sign-in.' },
+    microsoft: {
+      user: 'Enter the address of the mailbox.',
+      password:
+        'Enter the client secret. A stored one is not used after a change of the server or the sign-in.',
+    },
+    google: {
+      user: 'Enter the address of the mailbox.',
+      password: 'Choose the key file. A stored key is not used after a change of the server or the sign-in.',
+    },
   } as Record<string, Record<string, string | undefined> | undefined>,
   remove: 'Remove the server',
-  removeMore: 'No more mail is sent, not even about new tokens or changed passwords. The stored password or key is deleted.',
+  removeMore:
+    'No more mail is sent, not even about new tokens or changed passwords. The stored password or key is deleted.',
 
   test: 'Test',
-  testMore: 'This host sends a mail at once and shows what the server answered. Without an address it goes to you, or else to the first recipient or the sender.',
+  testMore:
+    'This host sends a mail at once and shows what the server answered. Without an address it goes to you, or else to the first recipient or the sender.',
   sendTo: 'Send to',
   sendTest: 'Send a test mail',
   saveFirst: 'Save the server first.',
@@ -84,7 +103,8 @@ export const notifications = {
   attacksMore: 'One mail an hour for an attacker; at most 10 in ten minutes and 100 a day in all.',
   eachAttack: 'Send a mail for every attack',
   summary: 'Daily summary',
-  dailyMore: 'The attacks of the day before, or a note that there were none. The time zone applies to all mails.',
+  dailyMore:
+    'The attacks of the day before, or a note that there were none. The time zone applies to all mails.',
   daily: 'Send a daily summary',
   dailyAt: 'Send at',
   timeZone: 'Time zone',
@@ -134,7 +154,8 @@ export const notifications = {
   sendExample: 'Send it as a test',
 
   channels: { mail: 'Mail', webhook: 'Webhook' },
-  queue: (waiting: number, failed: number) => `${count.format(waiting)} waiting, ${count.format(failed)} failed`,
+  queue: (waiting: number, failed: number) =>
+    `${count.format(waiting)} waiting, ${count.format(failed)} failed`,
   stuck: 'The server accepts nothing:',
   retry: 'Retry all now',
   retried: 'Waiting and failed messages are tried again.',

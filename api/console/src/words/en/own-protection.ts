@@ -8,8 +8,10 @@ export const ownProtection = {
   youAreBlocked: (address: string) => `Your address ${address} is blocked.`,
   phonesHere: 'Phones at this address cannot reach your telephone systems.',
   askProvider: 'Only your provider can change this.',
-  unblocked: (address: string) => `${address} is unblocked. If a phone there keeps sending a wrong password, it is blocked again.`,
-  wrongPasswords: (n: number, system: string) => `It failed to register ${many(n, 'time', 'times')} at ${system}: check the passwords of the phones there.`,
+  unblocked: (address: string) =>
+    `${address} is unblocked. If a phone there keeps sending a wrong password, it is blocked again.`,
+  wrongPasswords: (n: number, system: string) =>
+    `It failed to register ${many(n, 'time', 'times')} at ${system}: check the passwords of the phones there.`,
   attack: (rule: string, system: string) => `It attacked ${system}: ${rule}.`,
   causes: {
     'passwords-elsewhere': 'It sent wrong passwords to a system that is not yours.',
@@ -26,12 +28,19 @@ export const ownProtection = {
 
   blocks: 'Blocked addresses',
   noBlocks: 'No address of yours is blocked.',
-  noBlocksMore: 'Here you find addresses that attacked your systems, and blocked addresses from which your phones have worked.',
+  noBlocksMore:
+    'Here you find addresses that attacked your systems, and blocked addresses from which your phones have worked.',
   address: 'Address',
   reason: 'Reason',
   hasPhones: 'Your phones have worked from here',
-  blocked: (port: number | null, until: string | null) => `${port === null ? 'Blocked' : `Port ${port} is blocked`}${until === null ? '' : ` until ${until}`}`,
-  states: { unblocked: 'Unblocked for your systems', allowed: 'On the allowlist', denied: 'On your denylist', 'provider-denied': 'On the provider’s denylist' } as Record<string, string>,
+  blocked: (port: number | null, until: string | null) =>
+    `${port === null ? 'Blocked' : `Port ${port} is blocked`}${until === null ? '' : ` until ${until}`}`,
+  states: {
+    unblocked: 'Unblocked for your systems',
+    allowed: 'On the allowlist',
+    denied: 'On your denylist',
+    'provider-denied': 'On the provider’s denylist',
+  } as Record<string, string>,
 
   attacks: 'Attacks',
   noAttacks: 'No attack was seen.',
@@ -42,7 +51,11 @@ export const ownProtection = {
   time: 'Time',
 
   lists: {
-    allow: { add: 'Allow addresses', about: 'An allowed address reaches your systems even when it sends wrong passwords. Your provider’s denylist still applies.' },
+    allow: {
+      add: 'Allow addresses',
+      about:
+        'An allowed address reaches your systems even when it sends wrong passwords. Your provider’s denylist still applies.',
+    },
     deny: { add: 'Deny addresses', about: 'A denied address reaches no port of your systems.' },
   },
   empty: 'The list is empty.',
@@ -58,7 +71,11 @@ export const ownProtection = {
   countries: 'Countries',
   chooseCountries: 'Choose countries',
   policy: 'Who reaches your systems',
-  policies: { off: 'All countries', allow: 'Only these countries', deny: 'All countries but these' } as Record<string, string>,
+  policies: {
+    off: 'All countries',
+    allow: 'Only these countries',
+    deny: 'All countries but these',
+  } as Record<string, string>,
   countriesMore: 'This holds for SIP. Put a carrier from another country on your allowlist.',
   findCountry: 'Find a country',
   noDatabase: 'Your provider has no database of countries, so no address is shut out yet.',

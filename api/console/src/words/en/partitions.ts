@@ -23,7 +23,8 @@ export const partitions = {
   copiedBy: (jobs: string) => `These jobs copy the server: ${jobs}.`,
   /** By the host's words. */
   notes: {
-    'the server has no address': 'The server has no address. Add a network, then give it one in its tab Network.',
+    'the server has no address':
+      'The server has no address. Add a network, then give it one in its tab Network.',
     'the link was not mailed': 'The link was not mailed.',
     'no offer of the network': 'The network is not offered to the customer.',
     'no replication job': 'No replication job was added.',
@@ -40,7 +41,8 @@ export const partitions = {
 
   states: { suspended: 'Suspended', removing: 'Being removed' } as Record<string, string>,
   suspend: 'Suspend',
-  suspendMore: 'The customer’s servers stop, which ends all calls. Users and API tokens stop working. No data is deleted.',
+  suspendMore:
+    'The customer’s servers stop, which ends all calls. Users and API tokens stop working. No data is deleted.',
   reason: 'Reason',
   reasonHint: 'The customer does not see it.',
   suspended: (name: string) => `${name} is suspended.`,
@@ -50,7 +52,15 @@ export const partitions = {
   resumed: (name: string) => `${name} is resumed.`,
   onlyListsGo: 'The customer is removed, with quotas and lists.',
   allGoes: 'This cannot be undone. All of this is deleted.',
-  contents: { servers: 'Servers', copies: 'Snapshots, recovery points and backups', jobs: 'Jobs', networks: 'Networks', users: 'Users', roles: 'Roles', tokens: 'API tokens' },
+  contents: {
+    servers: 'Servers',
+    copies: 'Snapshots, recovery points and backups',
+    jobs: 'Jobs',
+    networks: 'Networks',
+    users: 'Users',
+    roles: 'Roles',
+    tokens: 'API tokens',
+  },
   usageStays: 'The usage stays for the last bill.',
   beingRemoved: (name: string) => `${name} is being removed.`,
 
@@ -59,15 +69,34 @@ export const partitions = {
   closed: 'closed',
   incomplete: 'A host does not answer, so its last hours are missing.',
   noUsage: 'Nothing was used in this month.',
-  columns: ['Hours running', 'Processor hours', 'Memory, GiB hours', 'Disk, GiB hours', 'Backups, GiB hours', 'Received', 'Sent', 'Most phones', 'Most calls'],
+  columns: [
+    'Hours running',
+    'Processor hours',
+    'Memory, GiB hours',
+    'Disk, GiB hours',
+    'Backups, GiB hours',
+    'Received',
+    'Sent',
+    'Most phones',
+    'Most calls',
+  ],
   notCounted: 'unknown',
   sum: 'Sum',
   usageMore: 'Months are those of UTC. A GiB hour is one GiB that is kept for one hour.',
 
   quotas: 'Quotas',
   quotasOf: (name: string) => `Quotas of ${name}`,
-  quotasMore: 'An empty field means the default. Write sizes such as 16G. A quota below the present use removes nothing; it only stops growth.',
-  amounts: { servers: 'Servers', memory_bytes: 'Memory', cpus: 'Processors', disk_bytes: 'Disk', addresses: 'IP addresses', users: 'Users', roles: 'Roles' },
+  quotasMore:
+    'An empty field means the default. Write sizes such as 16G. A quota below the present use removes nothing; it only stops growth.',
+  amounts: {
+    servers: 'Servers',
+    memory_bytes: 'Memory',
+    cpus: 'Processors',
+    disk_bytes: 'Disk',
+    addresses: 'IP addresses',
+    users: 'Users',
+    roles: 'Roles',
+  },
   default: 'Default',
   uses: (amount: string) => `In use: ${amount}`,
   notCpus: (text: string) => `“${text}” is not a number of processors such as 8 or 1.5.`,

@@ -3,7 +3,8 @@ import { many } from './counts';
 
 export const partners = {
   standing: 'Standing',
-  about: 'A source has standing at a telephone system if accounts work from it, or if it is a trunk or a business partner of that system. Standing raises its budget of wrong passwords there, and never removes it.',
+  about:
+    'A source has standing at a telephone system if accounts work from it, or if it is a trunk or a business partner of that system. Standing raises its budget of wrong passwords there, and never removes it.',
   results: (n: number) => many(n, 'entry', 'entries'),
   searchHint: 'Address, telephone system or customer',
   allKinds: 'Every reason',
@@ -25,7 +26,8 @@ export const partners = {
   remove: 'Remove',
   removeNamed: (address: string) => `Remove the standing of ${address}`,
   question: (address: string) => `Remove the standing of ${address}?`,
-  questionMore: 'It loses its standing at all telephone systems, and cannot become a business partner for 30 days. This cannot be undone. Accounts that work from it, and a trunk, give it standing again.',
+  questionMore:
+    'It loses its standing at all telephone systems, and cannot become a business partner for 30 days. This cannot be undone. Accounts that work from it, and a trunk, give it standing again.',
   removed: (address: string) => `${address} has no standing any more.`,
   showList: 'Show in the list of partners',
   none: 'No source has standing yet.',

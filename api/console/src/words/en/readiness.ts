@@ -12,7 +12,8 @@ export const readiness = {
   },
   runThere: 'Run this in a shell on that host:',
   addPool: 'Add a pool',
-  noMachines: (host: string) => `Hardware-assisted virtualization is not active on host ${host}, so virtual machines run there only with slow emulation. Containers are not affected.`,
+  noMachines: (host: string) =>
+    `Hardware-assisted virtualization is not active on host ${host}, so virtual machines run there only with slow emulation. Containers are not affected.`,
   virtualization: {
     cpu_flag_missing: 'The processor does not offer it, or it is off in the firmware.',
     kvm_device_missing: 'The kernel has no /dev/kvm.',
@@ -23,7 +24,11 @@ export const readiness = {
   /** By name. The host's own description is English. */
   templates: {} as Record<string, string | undefined>,
   notReady: (name: string) => `${name} (no host is ready)`,
-  noHostFor: { lxc: 'No host can run a container now.', qemu: 'No host has both QEMU and a pool of qcow2, which a virtual machine needs.' },
-  needsEmulation: 'Hardware virtualization is not active there, so the machine runs only if you allow emulation.',
+  noHostFor: {
+    lxc: 'No host can run a container now.',
+    qemu: 'No host has both QEMU and a pool of qcow2, which a virtual machine needs.',
+  },
+  needsEmulation:
+    'Hardware virtualization is not active there, so the machine runs only if you allow emulation.',
   hostNotReady: (name: string) => `${name} (not ready)`,
 };

@@ -3,7 +3,13 @@ import { many } from './counts';
 
 export const repositories = {
   keptIn: 'Keep the backups in',
-  kinds: { pool: 'A pool of this cluster', folder: 'A restic repository: folder', s3: 'A restic repository: S3', sftp: 'A restic repository: SFTP', rest: 'A restic repository: REST server' },
+  kinds: {
+    pool: 'A pool of this cluster',
+    folder: 'A restic repository: folder',
+    s3: 'A restic repository: S3',
+    sftp: 'A restic repository: SFTP',
+    rest: 'A restic repository: REST server',
+  },
   about: 'A repository is encrypted and outlives the cluster. restic alone can restore from it.',
   location: 'Repository',
   locationHint: 'An existing repository is opened with its backups; otherwise a new one is made.',
@@ -33,7 +39,8 @@ export const repositories = {
   poolMissing: 'Choose the pool for restores and checks.',
   withState: 'Also back up users, settings, lists and jobs',
   opening: 'Opening the repository…',
-  opened: (name: string, n: number) => `The repository of ${name} is open, with ${many(n, 'backup', 'backups')}.`,
+  opened: (name: string, n: number) =>
+    `The repository of ${name} is open, with ${many(n, 'backup', 'backups')}.`,
   passwordOf: (name: string) => `Password of the repository of ${name}`,
   keepElsewhere: 'Keep this password outside the cluster, such as in a password manager.',
   keepElsewhereMore: 'If the cluster is lost, its backups cannot be read without it.',

@@ -6,7 +6,8 @@ export const serverForms = {
   image: 'Path of the image',
   imageHint: 'A folder, an archive or an OCI layout, such as /srv/images/pbx:1.2.',
   passwordHint: 'May be empty.',
-  passwordNeeded: 'At least 8 characters; may be empty with an SSH key. The image’s own password never works.',
+  passwordNeeded:
+    'At least 8 characters; may be empty with an SSH key. The image’s own password never works.',
   emulate: 'Allow emulation without hardware virtualization (slow)',
   anyHost: 'Automatic',
   startNow: 'Start it now',
@@ -17,9 +18,13 @@ export const serverForms = {
   variablesHint: 'One NAME=value on each line. May be empty.',
   timeZoneHint: 'Such as Europe/Berlin. Empty: the server keeps its own.',
   accountsOf: (name: string) => `SIP accounts of ${name}`,
-  accountsMore: 'Once the server runs, register a phone with one of these accounts. Call the echo number to hear yourself.',
+  accountsMore:
+    'Once the server runs, register a phone with one of these accounts. Call the echo number to hear yourself.',
 
-  cpusHint: { lxc: 'The most that it may use, such as 2 or 0.5. Empty: no limit.', qemu: 'A whole number up to 255. Empty: one.' },
+  cpusHint: {
+    lxc: 'The most that it may use, such as 2 or 0.5. Empty: no limit.',
+    qemu: 'A whole number up to 255. Empty: one.',
+  },
   notCpus: {
     lxc: (text: string) => `“${text}” is not a number from 0.01 to 1024 with at most two decimals.`,
     qemu: (text: string) => `“${text}” does not fit a virtual machine. Use a whole number up to 255.`,
@@ -35,11 +40,14 @@ export const serverForms = {
   atNextStart: 'A change applies at the next start.',
   atOnce: 'A change applies at once.',
   memoryAtOnce: 'A change applies at once; less than it uses now waits for the next start.',
-  moveMore: 'The server is copied while it runs, stops for the last changes, and goes on at the other host. Nothing is lost, and its addresses stay.',
+  moveMore:
+    'The server is copied while it runs, stops for the last changes, and goes on at the other host. Nothing is lost, and its addresses stay.',
 
   basedOn: 'Create a clone based on:',
-  cloneAddresses: 'This is the clone’s first address. For each other address of the original, it gets the next free one in the same network.',
-  cloneElsewhere: 'This network is on another bridge or VLAN, so the clone’s first card gets only this address. Any other cards get the next free addresses of their networks.',
+  cloneAddresses:
+    'This is the clone’s first address. For each other address of the original, it gets the next free one in the same network.',
+  cloneElsewhere:
+    'This network is on another bridge or VLAN, so the clone’s first card gets only this address. Any other cards get the next free addresses of their networks.',
   include: 'Include in geo-redundancy',
   notIncluded: 'No',
   noFurtherJob: 'No further job',
@@ -52,14 +60,16 @@ export const serverForms = {
   onNewCard: 'The server gets a new card for this network.',
   cardsFull: (most: number) => `This network needs a new card, and a server has at most ${most}.`,
   anyMac: 'Of the new card. Empty: a generated one.',
-  unusableMac: (text: string) => `“${text}” is no MAC address for a card. Use one such as 02:00:5e:10:00:01, or leave it empty.`,
+  unusableMac: (text: string) =>
+    `“${text}” is no MAC address for a card. Use one such as 02:00:5e:10:00:01, or leave it empty.`,
   addressAdded: (name: string) => `The address is added to ${name}.`,
   addressChanged: (name: string) => `The address of ${name} is changed.`,
 
   macOf: (name: string) => `MAC address of ${name}`,
   generate: 'Generate one',
   live: 'Apply now, not at the next start',
-  licence: 'Licences of telephone systems are often bound to the MAC address, and may stop working with another one. DHCP leases may change too.',
+  licence:
+    'Licences of telephone systems are often bound to the MAC address, and may stop working with another one. DHCP leases may change too.',
   macLive: 'The MAC address is saved, and applies now.',
   macSaved: 'The MAC address is saved, and applies at the next start.',
   flaws: {

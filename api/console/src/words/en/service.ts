@@ -20,7 +20,8 @@ export const service = {
     unasked: 'Most likely it has not spoken SIP yet. Until it has, it is not checked.',
     off: 'Its check is off, so it is not asked whether it answers.',
     noReply: 'Its host could not ask it yet.',
-    unseen: 'Most likely its phones use TLS and it sends no reports, or its host has only just begun to listen.',
+    unseen:
+      'Most likely its phones use TLS and it sends no reports, or its host has only just begun to listen.',
   },
   copy: (age: string) => `Recovery point ${age} old`,
   lateCopy: (age: string) => `Recovery point ${age} old and late`,
@@ -31,14 +32,16 @@ export const service = {
   backupPassed: (time: string) => `backup checked at ${time}`,
   backupFailed: (time: string) => `backup failed its check at ${time}`,
 
-  blockedAt: (address: string, phones: number) => `${address} is blocked, with ${many(phones, 'phone', 'phones')}.`,
+  blockedAt: (address: string, phones: number) =>
+    `${address} is blocked, with ${many(phones, 'phone', 'phones')}.`,
   blockedMore: 'Phones there cannot register or call.',
   askProvider: 'Ask your provider to unblock it.',
   why: 'Why?',
   silent: 'Its telephone system does not answer.',
   silentMore: 'Phones cannot register or call. A restart usually helps.',
   restartsItself: 'It is set to restart by itself.',
-  keepsEnding: (n: number, time: string) => `It has ended ${many(n, 'time', 'times')} by itself, last at ${time}.`,
+  keepsEnding: (n: number, time: string) =>
+    `It has ended ${many(n, 'time', 'times')} by itself, last at ${time}.`,
   cause: (cause: string) => `Cause: ${cause}.`,
   /** The hosts write causes in English. */
   causes: [] as [english: RegExp, translated: string][],
@@ -46,14 +49,17 @@ export const service = {
   allOutput: 'All its output',
   moreMemory: 'Give it more memory',
   paused: 'Its machine is paused.',
-  pausedMore: (pool: string) => `That happens when its pool (${pool}) is full. It goes on by itself once there is room.`,
+  pausedMore: (pool: string) =>
+    `That happens when its pool (${pool}) is full. It goes on by itself once there is room.`,
   toPool: 'See the pool',
   hostDown: (host: string) => `Its host ${host} is down.`,
   hostSilent: (host: string) => `Its host ${host}, or the engine service there, does not answer.`,
   canGoOn: (host: string, time: string) => `The server can go on at ${host}, with its state of ${time}.`,
-  siteCanGoOn: (site: string) => `The site ${site} has a recovery point. Bring the host back, or take the server over in the console of that site.`,
+  siteCanGoOn: (site: string) =>
+    `The site ${site} has a recovery point. Bring the host back, or take the server over in the console of that site.`,
   cannotGoOn: 'No other host has a recovery point. Bring the host back, or restore a backup.',
-  failsOver: (time: string | null) => `It fails over by itself once its lease has ended${time === null ? '' : `, not before ${time}`}.`,
+  failsOver: (time: string | null) =>
+    `It fails over by itself once its lease has ended${time === null ? '' : `, not before ${time}`}.`,
   failoverHeld: 'Its failover waits for you.',
   holds: {
     no_lease: 'It has no lease, so it may still be on the network.',
@@ -64,13 +70,21 @@ export const service = {
     no_room: 'The hosts with its recovery points have no room for it.',
   },
   toBackups: 'See its backups',
-  trunkRefused: (registrar: string, status: number | null) => `The carrier ${registrar} refuses the trunk${status === null ? '' : ` (SIP ${status})`}.`,
-  trunkRefusedMore: 'Calls from outside do not arrive. Check the trunk’s account and password, or ask the carrier.',
+  trunkRefused: (registrar: string, status: number | null) =>
+    `The carrier ${registrar} refuses the trunk${status === null ? '' : ` (SIP ${status})`}.`,
+  trunkRefusedMore:
+    'Calls from outside do not arrive. Check the trunk’s account and password, or ask the carrier.',
   trunkUnanswered: (registrar: string) => `The carrier ${registrar} does not answer the trunk.`,
-  trunkUnansweredMore: 'Calls from outside do not arrive. The carrier may be down, or its address wrong or blocked.',
+  trunkUnansweredMore:
+    'Calls from outside do not arrive. The carrier may be down, or its address wrong or blocked.',
 
   check: 'Check',
-  checks: { auto: 'SIP, once it has spoken SIP', sip: 'SIP on a port', command: 'A command inside', off: 'Off' },
+  checks: {
+    auto: 'SIP, once it has spoken SIP',
+    sip: 'SIP on a port',
+    command: 'A command inside',
+    off: 'Off',
+  },
   checkOf: (name: string) => `Check of ${name}`,
   changeCheck: 'Change the check',
   checkHint: 'How its host finds out, every few seconds, whether it answers.',
@@ -87,12 +101,22 @@ export const service = {
 
   history: 'History',
   steps: { minute: 'Day', hour: '90 days' },
-  graphs: { processor: 'Processor', memory: 'Memory', disk: 'Disk', traffic: 'Traffic', phones: 'Phones', calls: 'Calls' },
+  graphs: {
+    processor: 'Processor',
+    memory: 'Memory',
+    disk: 'Disk',
+    traffic: 'Traffic',
+    phones: 'Phones',
+    calls: 'Calls',
+  },
   received: 'in',
   sent: 'out',
   historyUnknown: 'Its host keeps the history, and does not give it now.',
   noHistory: 'Nothing is measured yet.',
-  noHistoryMore: { minute: 'The first point comes a minute after its start.', hour: 'The first point comes within an hour of its start.' },
+  noHistoryMore: {
+    minute: 'The first point comes a minute after its start.',
+    hour: 'The first point comes within an hour of its start.',
+  },
   graphAbout: (title: string, most: string) => `${title}: at most ${most}`,
 
   phones: 'Phones',

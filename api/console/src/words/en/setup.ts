@@ -15,7 +15,17 @@ export const setup = {
   isDone: 'done',
   isOpen: 'not set up yet',
 
-  names: { phones: 'Telephone systems', devices: 'Network', own: 'Your addresses', mode: 'Mode', summary: 'Summary', storage: 'Storage', mail: 'Mail', backups: 'Backups', done: 'Done' },
+  names: {
+    phones: 'Telephone systems',
+    devices: 'Network',
+    own: 'Your addresses',
+    mode: 'Mode',
+    summary: 'Summary',
+    storage: 'Storage',
+    mail: 'Mail',
+    backups: 'Backups',
+    done: 'Done',
+  },
   questions: {
     phones: 'Which telephone systems are to be protected?',
     devices: 'Does Palisade see all traffic?',
@@ -38,7 +48,8 @@ export const setup = {
 
   devices: {
     all: 'All network devices of this host are watched.',
-    some: (n: number) => `${many(n, 'network device is', 'network devices are')} not watched. Attacks that arrive there are not seen.`,
+    some: (n: number) =>
+      `${many(n, 'network device is', 'network devices are')} not watched. Attacks that arrive there are not seen.`,
     watched: 'watched',
     unwatched: 'not watched',
     how: 'To watch all of them, write this line below [sensor] in palisade.toml on this host, and restart it:',
@@ -56,7 +67,11 @@ export const setup = {
   },
 
   modes: {
-    watch: { name: 'Watch first', about: 'Attacks are shown with what would have been done, and nothing is blocked. Look at the list after a day, then switch over.' },
+    watch: {
+      name: 'Watch first',
+      about:
+        'Attacks are shown with what would have been done, and nothing is blocked. Look at the list after a day, then switch over.',
+    },
     block: { name: 'Block at once', about: 'Attackers are blocked on all hosts within a second.' },
     later: 'You can change this at any time in the firewall settings.',
   },
@@ -73,17 +88,26 @@ export const setup = {
     stale: 'Someone else has changed the settings meanwhile. Look at the summary again, then apply it.',
   },
 
-  storage: { about: 'A host that runs servers needs a pool for their data, and the servers need a network. If Palisade is only to protect, skip this step.' },
-  mail: { about: 'Mails bring alerts, attacks, the daily summary and the links with which users set their passwords.', recipients: 'Choose who gets them' },
+  storage: {
+    about:
+      'A host that runs servers needs a pool for their data, and the servers need a network. If Palisade is only to protect, skip this step.',
+  },
+  mail: {
+    about:
+      'Mails bring alerts, attacks, the daily summary and the links with which users set their passwords.',
+    recipients: 'Choose who gets them',
+  },
   backups: {
-    about: 'One job can back up all servers, also future ones. Keep the backups on another host, or in a repository outside the cluster.',
+    about:
+      'One job can back up all servers, also future ones. Keep the backups on another host, or in a repository outside the cluster.',
     poolFirst: 'Backups need a host with a pool.',
     job: 'Backup job',
   },
 
   done: {
     block: 'Palisade protects your telephone systems on all hosts.',
-    watch: 'Palisade watches your telephone systems on all hosts, and blocks no one. When you have seen enough, switch over in the firewall settings.',
+    watch:
+      'Palisade watches your telephone systems on all hosts, and blocks no one. When you have seen enough, switch over in the firewall settings.',
     dashboard: 'To the dashboard',
     test: 'Test the protection',
     testAbout: 'The test sends a harmless request from another host, and checks that this one can block it.',

@@ -6,14 +6,21 @@ export const sites = {
   source: 'Source',
   targets: 'Sites that keep copies of this cluster',
   noTarget: 'No site keeps copies of this cluster.',
-  noTargetMore: 'A site is another Palisade cluster, which can take your servers over when this one is lost. Make an invitation there, then add the site here.',
+  noTargetMore:
+    'A site is another Palisade cluster, which can take your servers over when this one is lost. Make an invitation there, then add the site here.',
   sources: 'Sources that send their copies here',
   noSource: 'No other cluster sends its copies here.',
   noSourceMore: 'Invite one to make this cluster its site.',
   onlyAllPartitions: 'Only a user who reaches all customers sees the sites.',
   trail: 'Path of this page',
   roles: { target: 'Keeps copies of this cluster', source: 'Sends its copies here' },
-  states: { connected: 'Connected', unreachable: 'Does not answer', invited: 'Invited', paired: 'Paired', unpaired: 'Not paired' },
+  states: {
+    connected: 'Connected',
+    unreachable: 'Does not answer',
+    invited: 'Invited',
+    paired: 'Paired',
+    unpaired: 'Not paired',
+  },
   parts: { overview: 'Overview', replication: 'Replication jobs', points: 'Recovery points' },
   address: 'Address',
   newest: 'Newest recovery point',
@@ -22,7 +29,8 @@ export const sites = {
   noQuota: (used: string) => `${used}, no quota`,
   takenOver: (n: number) => `${many(n, 'server', 'servers')} taken over`,
   silentSince: (site: string, time: string) => `${site} has not answered since ${time}.`,
-  waitsUntil: (time: string) => `The invitation works until ${time}. Add this site with it at the other cluster.`,
+  waitsUntil: (time: string) =>
+    `The invitation works until ${time}. Add this site with it at the other cluster.`,
   unpaired: 'This source cannot send copies. Invite it again to let it.',
 
   add: 'Add a site',
@@ -37,29 +45,40 @@ export const sites = {
 
   invite: 'Invite a source',
   inviteAgain: 'Invite again',
-  inviteMore: 'With the invitation, one other cluster can send copies of its servers here. It can do nothing else in this cluster.',
-  inviteAgainMore: (name: string) => `The present key of ${name} stops working until it is paired again. Its recovery points stay.`,
+  inviteMore:
+    'With the invitation, one other cluster can send copies of its servers here. It can do nothing else in this cluster.',
+  inviteAgainMore: (name: string) =>
+    `The present key of ${name} stops working until it is paired again. Its recovery points stay.`,
   known: (name: string) => `${name} exists already. Choose another name, or pair it again on its page.`,
   makeInvitation: 'Make the invitation',
   sourceName: 'The other cluster’s name in this one. Lower-case letters, digits and hyphens.',
   quota: 'Quota',
   quotaHint: 'The most space for its copies, such as 500G. Empty: no quota.',
   keepDays: 'Days to keep',
-  keepDaysHint: 'The first recovery point of each day stays this long, even if an intruder at the source wants it removed.',
+  keepDaysHint:
+    'The first recovery point of each day stays this long, even if an intruder at the source wants it removed.',
   receiver: 'Receiving host',
   usualHost: 'This host',
   reachedAt: 'Address for the source',
-  reachedAtHint: 'HOST:PORT, if the source reaches the host’s cluster port through NAT. Empty: the host’s cluster address.',
+  reachedAtHint:
+    'HOST:PORT, if the source reaches the host’s cluster port through NAT. Empty: the host’s cluster address.',
   invitationFor: (name: string) => `Invitation for ${name}`,
-  invitationMore: (time: string) => `At the other cluster, open Sites, choose Add a site and paste this text. It works once, until ${time}. Treat it like a password.`,
+  invitationMore: (time: string) =>
+    `At the other cluster, open Sites, choose Add a site and paste this text. It works once, until ${time}. Treat it like a password.`,
 
-  removeTarget: 'The pairing ends, and this cluster sends no more copies. The site keeps the recovery points that it has.',
-  removeSource: 'The pairing ends, and the source can send no more copies. Servers that were taken over stay here.',
+  removeTarget:
+    'The pairing ends, and this cluster sends no more copies. The site keeps the recovery points that it has.',
+  removeSource:
+    'The pairing ends, and the source can send no more copies. Servers that were taken over stay here.',
   withPoints: (n: number) => `Also remove its ${many(n, 'recovery point', 'recovery points')} for good`,
-  pointsKept: (name: string, n: number) => `${name} is no longer paired. It stays listed with ${many(n, 'recovery point', 'recovery points')}.`,
+  pointsKept: (name: string, n: number) =>
+    `${name} is no longer paired. It stays listed with ${many(n, 'recovery point', 'recovery points')}.`,
 
   noServers: { target: 'No job copies a server to this site.', source: 'No recovery point has arrived yet.' },
-  noServersMore: { target: 'Add a replication job to send it copies.', source: 'Its servers appear here after the first run of a replication job at the source.' },
+  noServersMore: {
+    target: 'Add a replication job to send it copies.',
+    source: 'Its servers appear here after the first run of a replication job at the source.',
+  },
   runs: 'Runs',
   runsHere: 'In this cluster',
   runsAt: (cluster: string) => `At ${cluster}`,
@@ -69,8 +88,10 @@ export const sites = {
   lastDrill: 'Last drill',
   drill: 'Drill',
   drillAll: 'Drill all',
-  drillMore: 'A drill starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
-  takeOverThere: 'Drills and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
+  drillMore:
+    'A drill starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
+  takeOverThere:
+    'Drills and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
   failBackThere: 'To give servers back, open Sites at the source and choose Fail back.',
 
   takeOver: 'Take over',
@@ -78,18 +99,23 @@ export const sites = {
   takeOverFrom: (source: string) => `Take over from ${source}`,
   startsFrom: (time: string) => `starts with its state of ${time}`,
   mustBeOff: (source: string) => `The servers must be off at ${source}.`,
-  mustBeOffMore: 'This cluster cannot check that. If they still run there, each runs twice: phones and carriers may reach either one, and the two sets of data cannot be merged.',
-  loses: 'What was written after that time is missing here. The source’s blocks and allowlist apply here from now on.',
+  mustBeOffMore:
+    'This cluster cannot check that. If they still run there, each runs twice: phones and carriers may reach either one, and the two sets of data cannot be merged.',
+  loses:
+    'What was written after that time is missing here. The source’s blocks and allowlist apply here from now on.',
   isOff: (source: string) => `I know that they are off at ${source}`,
   confirmOff: 'Confirm that the servers are off at the source.',
-  mapFirst: (networks: string) => `Servers in these networks cannot be taken over until you map them: ${networks}.`,
+  mapFirst: (networks: string) =>
+    `Servers in these networks cannot be taken over until you map them: ${networks}.`,
 
   failBack: 'Fail back',
   failBackAll: 'Fail back all',
   failBackFrom: (site: string) => `Fail back from ${site}`,
-  failBackMore: (site: string) => `Each server runs on at ${site} while its changes are fetched. Then it stops there, which ends its calls, and starts here with all that was written at the site.`,
+  failBackMore: (site: string) =>
+    `Each server runs on at ${site} while its changes are fetched. Then it stops there, which ends its calls, and starts here with all that was written at the site.`,
   leftBehind: 'The data that it had here is kept as a snapshot “left-behind-…”.',
-  runsServers: (site: string, n: number) => `${site} has taken over ${many(n, 'server', 'servers')} of this cluster.`,
+  runsServers: (site: string, n: number) =>
+    `${site} has taken over ${many(n, 'server', 'servers')} of this cluster.`,
   runsServersMore: 'They cannot start here until you fail them back.',
 
   begun: (n: number) => `${many(n, 'task', 'tasks')} started.`,
@@ -102,7 +128,8 @@ export const sites = {
   notAllowed: 'Part of the source’s allowlist is missing here:',
 
   networks: 'Networks',
-  networksMore: 'In a takeover, a server moves to the mapped network. In another range it keeps the last part of its address, if that is free.',
+  networksMore:
+    'In a takeover, a server moves to the mapped network. In another range it keeps the last part of its address, if that is free.',
   noNetworks: 'No network is known yet.',
   atSource: 'At the source',
   here: 'In this cluster',
@@ -119,5 +146,6 @@ export const sites = {
 
   noPoints: 'There is no recovery point yet.',
   heldUntil: 'Protected until',
-  heldMore: 'Until that time the source cannot remove or displace a point. The newest points stay longer, as many as the job keeps.',
+  heldMore:
+    'Until that time the source cannot remove or displace a point. The newest points stay longer, as many as the job keeps.',
 };

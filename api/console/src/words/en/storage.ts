@@ -15,7 +15,11 @@ export const storage = {
   hostSilent: 'The host does not answer',
   making: 'Making the pool…',
   location: 'Location',
-  sites: { usual: 'The folder of the engine service', loop: 'A new file of a given size', existing: 'Storage that exists' },
+  sites: {
+    usual: 'The folder of the engine service',
+    loop: 'A new file of a given size',
+    existing: 'Storage that exists',
+  },
   size: 'Size',
   path: 'Path',
   zfsDataset: 'ZFS dataset',
@@ -33,9 +37,11 @@ export const storage = {
     holdsPool: 'That folder holds a pool. “Adopt a pool” takes it with its servers.',
     notEmpty: 'That folder is not empty.',
     notFolder: 'The host has no such folder. Enter a full path that leads through no link.',
-    unsafe: 'That place belongs to the system or to a pool, or other users can change it. Choose another one.',
+    unsafe:
+      'That place belongs to the system or to a pool, or other users can change it. Choose another one.',
     notDataset: 'The host has no such ZFS dataset.',
-    remains: 'The host has the data of a former pool of this name. Choose another name, or take it with “Adopt a pool”.',
+    remains:
+      'The host has the data of a former pool of this name. Choose another name, or take it with “Adopt a pool”.',
     nameTaken: 'The host has a pool of this name already.',
     notName: 'A name has up to 31 lower-case letters, digits and hyphens.',
   },
@@ -99,7 +105,8 @@ export const storage = {
   decoys: 'Decoys',
   decoysOn: 'Turn decoys on',
   decoysOff: 'Turn decoys off',
-  decoysMore: 'SIP to an unused address of the range then counts as an attack. Use this only if the range has no other telephone systems.',
+  decoysMore:
+    'SIP to an unused address of the range then counts as an attack. Use this only if the range has no other telephone systems.',
 
   images: 'Images',
   image: 'Image',
@@ -107,7 +114,8 @@ export const storage = {
   noImages: 'There is no image yet.',
   noImagesMore: 'Add your own telephone system once, and make any number of containers from it.',
   source: 'Source',
-  sourceHint: 'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag. For virtual machines, an installer that ends in .iso.',
+  sourceHint:
+    'The path of a folder, an archive or an OCI layout, such as /srv/pbx.tar.zst or /srv/pbx:1.2; or docker://registry/name:tag. For virtual machines, an installer that ends in .iso.',
   sourceHost: 'The chosen host reads the source. Other hosts fetch the image when they need it.',
   automatic: 'Automatic',
   thisHost: 'The host of this console',

@@ -19,7 +19,8 @@ export const tasks = {
     hostSilent: (host: string) => `Host ${host} does not answer.`,
     enginesSilent: (host: string) => `The engine service of host ${host} does not answer.`,
     stopped: (host: string) => `Palisade was stopped on host ${host}, so its servers may still run.`,
-    until: (left: string, time: string) => `The takeover waits ${left} for the end of the lease, until ${time}.`,
+    until: (left: string, time: string) =>
+      `The takeover waits ${left} for the end of the lease, until ${time}.`,
     atMost: (left: string) => `The takeover waits up to ${left} for the end of the lease.`,
   },
   fallbacks: {

@@ -8,17 +8,31 @@ export const vps = {
   allHosts: 'All hosts',
   phones: 'Phones',
   calls: 'Calls',
-  marks: { blocked: 'address blocked', trunk: 'trunk down', gone: 'phones gone', pool: 'pool full or failing' },
+  marks: {
+    blocked: 'address blocked',
+    trunk: 'trunk down',
+    gone: 'phones gone',
+    pool: 'pool full or failing',
+  },
   failsOver: 'Fails over when its lease ends',
   failoverHeld: (why: string) => `Failover held: ${why}`,
-  holds: { no_lease: 'no lease', many_hosts: 'many hosts are silent', repeated: 'too many failovers', no_target: 'no target', too_old: 'recovery point too old', no_room: 'no room' },
+  holds: {
+    no_lease: 'no lease',
+    many_hosts: 'many hosts are silent',
+    repeated: 'too many failovers',
+    no_target: 'no target',
+    too_old: 'recovery point too old',
+    no_room: 'no room',
+  },
   runsAt: (site: string) => `runs at ${site}`,
-  takenOverBy: (site: string) => `The site ${site} has taken this server over. It cannot start here until its failback.`,
+  takenOverBy: (site: string) =>
+    `The site ${site} has taken this server over. It cannot start here until its failback.`,
   takenFrom: (source: string) => `This server was taken over from ${source}, which can fetch it back.`,
   toSite: (name: string) => `See ${name}`,
   seeWhy: 'See why',
   fitsNone: 'This fits none of the selected servers',
-  hostDown: (host: string, servers: number, customers: number) => `${host} does not answer: ${many(servers, 'server', 'servers')} of ${many(customers, 'customer', 'customers')} may be down.`,
+  hostDown: (host: string, servers: number, customers: number) =>
+    `${host} does not answer: ${many(servers, 'server', 'servers')} of ${many(customers, 'customer', 'customers')} may be down.`,
   withoutPoint: (n: number) => `No other host has a recovery point for ${count.format(n)} of them.`,
   several: {
     start: (n: number) => `Start ${many(n, 'server', 'servers')}`,
@@ -27,13 +41,27 @@ export const vps = {
     takeOver: (n: number) => `Take over ${many(n, 'server', 'servers')}`,
   },
   none: 'There is no server yet.',
-  noneMore: 'A server is a container or a virtual machine for one telephone system. The cluster protects it from its first start.',
+  noneMore:
+    'A server is a container or a virtual machine for one telephone system. The cluster protects it from its first start.',
   notReady: 'Servers cannot run yet',
   seeStorage: 'See what each host has and lacks',
   toList: 'To the list of servers',
   busy: 'Wait until its task has ended',
-  unknown: (host: string) => `Host ${host} or its engine service does not answer, so the state of this server is unknown.`,
-  parts: { overview: 'Overview', screen: 'Screen', terminal: 'Terminal', output: 'Output', snapshots: 'Snapshots', network: 'Network', limits: 'Limits and filter', storage: 'Storage', recovery: 'Recovery and backups', attacks: 'Attacks', tasks: 'Tasks' },
+  unknown: (host: string) =>
+    `Host ${host} or its engine service does not answer, so the state of this server is unknown.`,
+  parts: {
+    overview: 'Overview',
+    screen: 'Screen',
+    terminal: 'Terminal',
+    output: 'Output',
+    snapshots: 'Snapshots',
+    network: 'Network',
+    limits: 'Limits and filter',
+    storage: 'Storage',
+    recovery: 'Recovery and backups',
+    attacks: 'Attacks',
+    tasks: 'Tasks',
+  },
   filesAndSnapshots: 'Files and snapshots',
 
   add: 'Create a server',
@@ -89,8 +117,10 @@ export const vps = {
     lxc: 'A running container gets the change at once.',
     qemu: 'A virtual machine sets its own addresses, so make the change inside it too. Its cards change at its next start.',
   },
-  phonesLose: (address: string) => `Phones that use ${address} lose their connection to the server until they are set to another address.`,
-  cardGoes: (card: string, mac: string) => `The card ${card} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
+  phonesLose: (address: string) =>
+    `Phones that use ${address} lose their connection to the server until they are set to another address.`,
+  cardGoes: (card: string, mac: string) =>
+    `The card ${card} is removed too, and a licence bound to its MAC address ${mac} may stop working.`,
   lastAddress: 'The server then has no network.',
 
   mac: 'MAC address',
@@ -102,7 +132,8 @@ export const vps = {
   provisioned: 'Provisioned',
   referenced: 'In use',
   exclusive: 'Exclusive',
-  storageMore: 'Provisioned is how far the server can grow. In use counts all its data; exclusive is the part that no snapshot or clone shares.',
+  storageMore:
+    'Provisioned is how far the server can grow. In use counts all its data; exclusive is the part that no snapshot or clone shares.',
 
   point: 'Recovery point',
   points: 'Recovery points',
@@ -122,7 +153,8 @@ export const vps = {
   drilled: 'Last passed drill or check',
   notYet: 'never',
   drillOn: (host: string) => `Drill on ${host}`,
-  drillMore: 'A drill starts a recovery point without a network, sees whether it answers, and removes it again. The server itself is not touched.',
+  drillMore:
+    'A drill starts a recovery point without a network, sees whether it answers, and removes it again. The server itself is not touched.',
   takeOver: 'Take over',
   failBackTo: (host: string) => `Fail back to ${host}`,
 
