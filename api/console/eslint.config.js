@@ -12,4 +12,20 @@ export default defineConfig(
   { files: ['src/**', 'public/**'], languageOptions: { globals: globals.browser } },
   { files: ['scripts/**'], languageOptions: { globals: globals.node } },
   { files: ['**/*.svelte', '**/*.svelte.ts'], languageOptions: { parserOptions: { parser: ts.parser } } },
+  {
+    // As in TypeScript: a parameter may be there for its type, and a member to keep it out of `...rest`.
+    rules: {
+      '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', ignoreRestSiblings: true }],
+    },
+  },
+  {
+    // Their sets, dates and parameters are local values or lists of listeners, on which no effect may depend.
+    files: ['src/state/{blocklist,polled,route}.svelte.ts', 'src/pages/events/Moments.svelte'],
+    rules: { 'svelte/prefer-svelte-reactivity': 'off' },
+  },
+  {
+    // It removes a terminal's escape sequences, which consist of control characters.
+    files: ['src/pages/guest/output.ts'],
+    rules: { 'no-control-regex': 'off' },
+  },
 );

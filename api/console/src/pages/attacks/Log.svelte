@@ -62,7 +62,7 @@
   <tbody>
     {#each rows as attack (attack.id)}
       {@const isOpen = attack.id === open}
-      <!-- svelte-ignore a11y_click_events_have_key_events (the button in the row has the keys) -->
+      <!-- The keyboard uses the button in the row. -->
       <tr class:isOpen onclick={(event) => click(event, attack.id)}>
         <td class="first">
           <span class="attacker">

@@ -27,7 +27,7 @@
     </p>{/if}
   {#if missing > 0}
     {#if missing > found.left_out.length}<p class="dim small">{text.first(found.left_out.length)}</p>{/if}
-    <!-- svelte-ignore a11y_no_noninteractive_tabindex: the keyboard scrolls it -->
+    <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls it) -->
     <ul tabindex="0" aria-label={text.leftOut(missing)}>
       {#each found.left_out as { line, reason }, place (place)}<li>
           <span class="dim nowrap">{text.line(line)}</span> <span>{visible(reason)}</span>
