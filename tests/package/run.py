@@ -20,7 +20,7 @@ from machines import HERE, PATIENCE, Machine, Switch, run, wait
 
 SOURCE = HERE.parent.parent
 WORK = SOURCE / "target/test-package"
-# The last commit without a package.
+# The last commit without a package. It is too old for a rolling upgrade.
 OLDER = "34251483"
 ATTACKER = "203.0.113.66"
 PASSWORD = "a password of the package test"
@@ -287,32 +287,42 @@ def install_older(world):
     world.wait_until_whole()
 
 
+def install_by_hand(world):
+    """The last host, as the older install page had it."""
+    host = world.hosts[-1]
+    host.sh("cp /usr/bin/palisade /usr/local/bin/; sed 's|/usr/bin|/usr/local/bin|' /usr/lib/systemd/system/palisade.service >unit")
+    host.sh("systemctl disable --now palisade; dpkg --purge palisade; mv unit /etc/systemd/system/palisade.service")
+    host.sh("systemctl daemon-reload; systemctl enable --now palisade")
+    world.wait_until_whole()
+
+
+def stop_all(world):
+    for host in world.hosts:
+        host.sh(manual("upgrade.md", "Stop all hosts"))
+    for host in world.hosts:
+        assert host.says("pgrep -x palisade") == "", f"{host.name} still runs"
+        assert not world.is_answered(world.denied, host), "blocks stay while the host is stopped"
+
+
 def upgrade(world):
-    for number, host in enumerate(world.hosts):
-        if host is world.hosts[-1]:
-            # As the older install page had it.
-            host.sh("cp /usr/bin/palisade /usr/local/bin/; sed 's|/usr/bin|/usr/local/bin|' /usr/lib/systemd/system/palisade.service >unit")
-            host.sh("systemctl disable --now palisade; dpkg --purge palisade; mv unit /etc/systemd/system/palisade.service")
-            host.sh("systemctl daemon-reload; systemctl enable --now palisade")
-            world.wait_until_whole()
-        host.sh(manual("upgrade.md", "Before each host"))
+    for host in world.hosts:
         world.bring_package(host)
         commands = manual("upgrade.md", "Upgrade one host")
         if host is world.hosts[-1]:
             host.sh(manual("upgrade.md", "A host that was installed by hand"))
-            assert not world.is_answered(world.denied, host), "blocks stay while the host is stopped"
             commands = commands.replace("systemctl is-active", "systemctl enable --now")
         has(host.sh(commands), "(commit ", "runs as before")
         host.sh("cmp /usr/bin/palisade /proc/$(pgrep -x palisade)/exe")
-        world.wait_until_whole()
-        # Each host takes changes while the versions differ.
+    world.wait_until_whole()
+    # Each host takes a change, and all others follow it.
+    for host in world.hosts:
+        address = f"198.51.100.10{host.name[-1]}"
+        wait(
+            "a block is accepted",
+            lambda host=host, address=address: host.says(f"palisade block {address} --for 1d") and address in host.says("palisade blocks"),
+        )
         for other in world.hosts:
-            address = f"198.51.100.1{number}{other.name[-1]}"
-            wait(
-                "a block is accepted",
-                lambda other=other, address=address: other.says(f"palisade block {address} --for 1d") and address in other.says("palisade blocks"),
-            )
-            host.wait_for("nft list ruleset", address)
+            other.wait_for("nft list ruleset", address)
 
 
 def move_out_of_etc(world):
@@ -320,7 +330,7 @@ def move_out_of_etc(world):
         host.sh(manual("upgrade.md", "Move keys and data out of /etc"))
         assert host.sh("ps -o user= -C palisade; ls /etc/palisade") == "palisade\npalisade.toml\n"
         world.wait_until_whole()
-        assert len(re.findall(r"198\.51\.100\.1\d\d", host.sh("palisade blocks"))) == 9
+        assert len(re.findall(r"198\.51\.100\.1\d\d", host.sh("palisade blocks"))) == len(world.hosts)
 
 
 def tarball(world):
@@ -338,7 +348,7 @@ REBOOT = [World.reboot, World.expect_nothing_lost]
 # Each with its number of machines and its steps.
 STORIES = {
     "install": (3, [install, inspect, engines, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
-    "upgrade": (3, [install_older, *FIRST, upgrade, move_out_of_etc, *REBOOT, World.purge]),
+    "upgrade": (3, [install_older, *FIRST, install_by_hand, stop_all, upgrade, move_out_of_etc, *REBOOT, World.purge]),
     "tarball": (1, [tarball]),
 }
 
