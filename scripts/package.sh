@@ -2,27 +2,25 @@
 # Packs a built program into target/dist.
 #   scripts/package.sh deb BINARY        the Debian package
 #   scripts/package.sh release BINARY    that, a tarball and SHA256SUMS
+# With --reproducible in front, it refuses a program that holds a path of this machine, as a debug build does.
 set -euo pipefail
-[[ $# -eq 2 && $1 =~ ^(deb|release)$ && -x $2 ]] || { echo "usage: $0 deb|release BINARY" >&2; exit 2; }
+is_reproducible=
+[ "${1:-}" != --reproducible ] || { is_reproducible=1; shift; }
+[[ $# -eq 2 && $1 =~ ^(deb|release)$ && -x $2 ]] || { echo "usage: $0 [--reproducible] deb|release BINARY" >&2; exit 2; }
 kind=$1 binary=$(realpath "$2")
 cd "$(dirname "$0")/.."
 umask 022
+# The order of files must not depend on the language.
+export LC_ALL=C
 stage=target/stage dist=target/dist
 
-# 0.1.0 at the tag v0.1.0. Other commits sort by their time, before that release or after it.
-version() {
-    local number commit
-    number=$("$binary" --version | cut -d' ' -f2)
-    [ -e .git ] || { echo "$number"; return; }
-    commit=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h)
-    if git tag --points-at HEAD | grep -qxF "v$number"; then
-        echo "$number"
-    elif git merge-base --is-ancestor "v$number" HEAD 2>/dev/null; then
-        echo "$number+$commit"
-    else
-        echo "$number~$commit"
-    fi
-}
+[ -z "$is_reproducible" ] || scripts/reproducible.sh check "$binary"
+version=$(scripts/releases.py version)
+number=$("$binary" --version | cut -d' ' -f2)
+if [ "$number" != "${version%%[~+]*}" ]; then
+    echo "the program has version $number, but the first heading of CHANGELOG.md has ${version%%[~+]*}" >&2
+    exit 1
+fi
 
 # The files as they are below /usr, for the package and the tarball alike.
 fill_stage() {
@@ -32,7 +30,7 @@ fill_stage() {
     install -D -m 644 -t $stage/share/palisade "$countries"
     install -D -m 644 -t $stage/lib/systemd/system packaging/*.service
     install -D -m 644 -t $stage/lib/sysctl.d packaging/60-palisade.conf
-    install -D -m 644 -t $doc README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md LICENSE-MIT LICENSE-APACHE
+    install -D -m 644 -t $doc README.md ARCHITECTURE.md SECURITY.md CHANGELOG.md CONTRIBUTING.md LICENSE-MIT LICENSE-APACHE
     cp -r --no-preserve=mode docs $doc/docs
     "$binary" manual --out $stage/share/man/man1
     gzip -9n $stage/share/man/man1/*.1
@@ -45,11 +43,11 @@ fill_stage() {
 rm -rf $stage $dist
 mkdir -p $dist
 fill_stage
-version=$(version)
 if [ -e .git ]; then
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 fi
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(date +%s)}
+# In an archive of the sources, the files have the time of the commit.
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(stat -c %Y CHANGELOG.md)}
 target/tools/cargo-deb/bin/cargo-deb deb --quiet --no-build --no-strip --locked -p palisade \
     --compress-system --deb-version "$version-1" --output $dist/ >/dev/null
 
