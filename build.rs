@@ -11,13 +11,15 @@ use std::process::Command;
 const NAME_COMMIT: &str = "PALISADE_NAME_COMMIT";
 
 /// A change in any of them builds the program again in any case.
-const SOURCES: [&str; 8] = [
+const SOURCES: [&str; 10] = [
     "Cargo.lock",
     "src",
     "api/src",
+    "api/types",
     "consensus/src",
     "log-format/src",
     "projections/src",
+    "projections/engine-protocol",
     "sensors/src",
     "sensors/sip/src",
 ];

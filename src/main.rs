@@ -1,5 +1,10 @@
 //! Starts the command line.
 
+#[macro_use]
+extern crate cli;
+
+mod commands;
+
 use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
@@ -11,5 +16,5 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    palisade::cli::run()
+    commands::run()
 }

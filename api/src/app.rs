@@ -11,6 +11,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
+use crate::console::ConsoleFiles;
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
@@ -43,6 +44,8 @@ pub struct Config {
     pub subscribers: BTreeSet<IpNet>,
     /// Bounds of connections, requests and streams.
     pub limits: Limits,
+    /// The console's files.
+    pub console: ConsoleFiles,
 }
 
 /// Everything that handlers share.
@@ -59,6 +62,7 @@ pub(crate) struct App {
     /// lost the leader.
     pub(crate) has_caught_up: AtomicBool,
     pub(crate) limits: Limits,
+    pub(crate) console: ConsoleFiles,
     pub(crate) host_name: String,
     pub(crate) version: String,
     pub(crate) build: String,
@@ -91,6 +95,7 @@ impl App {
             names,
             subscribers,
             limits,
+            console,
         } = config;
         let mut prefix = [0; 4];
         (ports.random)(&mut prefix)?;
@@ -104,6 +109,7 @@ impl App {
             ids: RequestIds::new(u32::from_be_bytes(prefix)),
             ports,
             limits,
+            console,
             host_name,
             version,
             build,

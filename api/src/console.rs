@@ -1,4 +1,4 @@
-//! The console's files, embedded in the binary.
+//! Serves the console's files, which the program hands in.
 //!
 //! Every path outside `/api` and `/assets` belongs to the console and gets its page, even one that
 //! looks like a file, such as `/ip/45.143.9.131`.
@@ -9,7 +9,6 @@ use http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, VARY,
 };
 use http::{HeaderMap, StatusCode};
-use rust_embed::{Embed, EmbeddedFile};
 use warp::reply::Response;
 
 use crate::entity_tag;
@@ -34,9 +33,16 @@ const ASK_AGAIN: &str = "no-cache";
 /// Shown when the binary was built without the console.
 const PLACEHOLDER: &str = include_str!("console/placeholder.html");
 
-#[derive(Embed)]
-#[folder = "console/dist"]
-struct Dist;
+/// A file of the console.
+pub struct ConsoleFile {
+    /// Its content.
+    pub bytes: Cow<'static, [u8]>,
+    /// The hash of its content.
+    pub sha256: [u8; 32],
+}
+
+/// Finds a file of the console by its path, such as `index.html`.
+pub type ConsoleFiles = fn(&str) -> Option<ConsoleFile>;
 
 /// How an embedded file is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,19 +73,7 @@ impl Encoding {
 }
 
 /// Answers a GET or HEAD of anything outside `/api`.
-pub(crate) fn answer(path: &str, headers: &HeaderMap) -> Result<Response, ApiError> {
-    serve(&Dist::get, path, headers)
-}
-
-/// Whether this program was built with the console.
-pub fn has_console() -> bool {
-    Dist::get("index.html").is_some()
-}
-
-/// Finds a file by its path below `dist`.
-type Files = dyn Fn(&str) -> Option<EmbeddedFile>;
-
-fn serve(files: &Files, path: &str, headers: &HeaderMap) -> Result<Response, ApiError> {
+pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Result<Response, ApiError> {
     let name = path.trim_start_matches('/');
     let is_asset = path.starts_with("/assets/");
     if let Some(found) = find(files, name, headers) {
@@ -97,7 +91,7 @@ fn serve(files: &Files, path: &str, headers: &HeaderMap) -> Result<Response, Api
     }
 }
 
-fn find(files: &Files, name: &str, headers: &HeaderMap) -> Option<(EmbeddedFile, Encoding)> {
+fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
     // A compressed file is an encoding of its original, and has no path of its own.
     let is_twin = [Encoding::Brotli, Encoding::Gzip].iter().any(|encoding| name.ends_with(encoding.suffix()));
     if name.is_empty() || is_twin {
@@ -123,14 +117,14 @@ fn accepts(header: &str, encoding: Encoding) -> bool {
 }
 
 fn respond(
-    (file, encoding): (EmbeddedFile, Encoding),
+    (file, encoding): (ConsoleFile, Encoding),
     name: &str,
     cache: &'static str,
     asked: &HeaderMap,
 ) -> Response {
     // Every encoding of a file has its own bytes, hence its own tag.
-    let tag = entity_tag::of(&file.metadata.sha256_hash());
-    let mut response = Response::new(match file.data {
+    let tag = entity_tag::of(&file.sha256);
+    let mut response = Response::new(match file.bytes {
         Cow::Borrowed(bytes) => bytes.into(),
         Cow::Owned(bytes) => bytes.into(),
     });
@@ -187,16 +181,19 @@ fn media_type(name: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use http::header::IF_NONE_MATCH;
+    use sha2::{Digest, Sha256};
 
     use super::*;
 
-    #[derive(Embed)]
-    #[folder = "src/tests/dist"]
-    struct Fixture;
+    #[expect(clippy::disallowed_methods, reason = "tests are shells: this one reads its files")]
+    fn fixture(name: &str) -> Option<ConsoleFile> {
+        let bytes = std::fs::read(format!("{}/src/tests/dist/{name}", env!("CARGO_MANIFEST_DIR"))).ok()?;
+        Some(ConsoleFile { sha256: Sha256::digest(&bytes).into(), bytes: bytes.into() })
+    }
 
     fn get(path: &str, headers: &[(HeaderName, &'static str)]) -> Response {
         let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));
-        serve(&Fixture::get, path, &headers.collect()).unwrap()
+        answer(fixture, path, &headers.collect()).unwrap()
     }
 
     #[test]
@@ -249,14 +246,14 @@ mod tests {
             assert_eq!(get(path, &[]).headers()[CONTENT_TYPE], "text/html; charset=utf-8", "{path}");
         }
         for path in ["/assets/", "/assets/gone.js", "/assets/app-1a2b3c.js.br"] {
-            let error = serve(&Fixture::get, path, &HeaderMap::new()).unwrap_err();
+            let error = answer(fixture, path, &HeaderMap::new()).unwrap_err();
             assert_eq!(error.code(), "not_found", "{path}");
         }
     }
 
     #[test]
     fn a_binary_without_console_says_how_to_build_it() {
-        let response = serve(&|_| None, "/blocks", &HeaderMap::new()).unwrap();
+        let response = answer(|_| None, "/blocks", &HeaderMap::new()).unwrap();
         assert_eq!(response.headers()[CONTENT_TYPE], "text/html; charset=utf-8");
         assert!(PLACEHOLDER.contains("npm ci"));
     }

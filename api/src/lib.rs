@@ -49,10 +49,9 @@ mod visibility;
 mod write;
 
 pub use app::Config;
-pub use auth::api_token::find_tokens;
 pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};
-pub use console::has_console;
+pub use console::{ConsoleFile, ConsoleFiles};
 pub use dto::alert::Alert;
 pub use dto::compute;
 pub use limits::Limits;

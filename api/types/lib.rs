@@ -14,13 +14,17 @@
 mod words;
 
 pub mod access;
+mod audit_format;
 pub mod cluster;
 pub mod compute;
 pub mod protection;
+pub mod token_text;
 
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
+
+pub use self::audit_format::AuditFormat;
 
 /// One page of a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -5,5 +5,6 @@ pub mod fetch;
 pub mod firewall;
 pub mod geo;
 pub mod resolver;
+pub mod system;
 pub mod text_file;
 pub mod xdp;

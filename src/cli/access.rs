@@ -11,11 +11,11 @@ use log_format::event::Privilege;
 
 use super::client::escaped;
 use super::print::{plain, text};
-use super::table::items;
+use super::untyped::items;
 use super::{Failure, Format, Host, ask, output, token};
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Explain why a user may do something, or may not
     Explain {
         /// E-mail address of the user
@@ -38,7 +38,7 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     let Command::Explain { user, action, target, token_id, format, host } = command;
     let mut path =
         format!("/access/explain?user={}&action={action}&target={}", escaped(user), escaped(target));
@@ -60,6 +60,6 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// Accepts the names of privileges.
-pub(super) fn privileges() -> PossibleValuesParser {
+pub(crate) fn privileges() -> PossibleValuesParser {
     PossibleValuesParser::new(Privilege::ALL.map(Privilege::name))
 }

@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 
 use super::compute::own_protection::Within;
 use super::print::time;
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Args)]
-pub(super) struct Block {
+pub struct Block {
     /// Addresses to block, up to 64. If one is refused, none is blocked
     #[arg(required = true, value_name = "ADDRESS", value_parser = single_address)]
     addresses: Vec<IpAddr>,
@@ -35,7 +35,7 @@ pub(super) struct Block {
 }
 
 #[derive(Args)]
-pub(super) struct Unblock {
+pub struct Unblock {
     /// Addresses to unblock, up to 200
     #[arg(required = true, value_name = "ADDRESS", value_parser = address_to_unblock)]
     addresses: Vec<IpAddr>,
@@ -50,7 +50,7 @@ pub(super) struct Unblock {
 }
 
 #[derive(Args)]
-pub(super) struct List {
+pub struct List {
     /// Show only so many, the newest first [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
@@ -69,7 +69,7 @@ const TABLE: Table<6> = Table {
     empty: "no address is blocked",
 };
 
-pub(super) fn list(arguments: &List) -> Result<(), Failure> {
+pub fn list(arguments: &List) -> Result<(), Failure> {
     if let Some(partition) = arguments.within.at(&arguments.host) {
         return partition.blocks(arguments.limit, arguments.format);
     }
@@ -90,7 +90,7 @@ fn row(block: &Value) -> [String; 6] {
     [address + &port, country, sanction, attack, until, why]
 }
 
-pub(super) fn block(arguments: &Block) -> Result<(), Failure> {
+pub fn block(arguments: &Block) -> Result<(), Failure> {
     let count = arguments.addresses.len();
     if MAX_BATCH < count {
         let reason = format!("{count} addresses are too many for one command; give up to {MAX_BATCH}");
@@ -121,7 +121,7 @@ fn item(address: IpAddr, arguments: &Block) -> Value {
     item
 }
 
-pub(super) fn unblock(arguments: &Unblock) -> Result<(), Failure> {
+pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
     let Unblock { addresses, allow_for, within, host } = arguments;
     if let Some(partition) = within.at(host) {
         return partition.unblock(addresses, *allow_for);
@@ -194,12 +194,12 @@ fn single_address(text: &str) -> Result<IpAddr, String> {
     }
 }
 
-pub(super) fn address(text: &str) -> Result<IpAddr, String> {
+pub fn address(text: &str) -> Result<IpAddr, String> {
     text.parse().map_err(|_| "not an IP address, such as 192.0.2.7 or 2001:db8::7".to_owned())
 }
 
 /// Reads a length of time: `90s`, `15m`, `1h30m`, or in words, as in `2 days`.
-pub(super) fn seconds(text: &str) -> Result<u64, String> {
+pub fn seconds(text: &str) -> Result<u64, String> {
     let (mut rest, mut sum) = (text.trim(), 0_u64);
     loop {
         let (digits, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));

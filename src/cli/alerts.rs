@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use super::address::seconds;
 use super::client::{escaped, named};
 use super::print::{plain, time};
-use super::table::all_pages;
+use super::untyped::all_pages;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(super) struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// Also list the last 500 alerts that have ended
@@ -50,7 +50,7 @@ enum Command {
     },
 }
 
-pub(super) fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), Failure> {
     let path = |id: &str| format!("/alerts/{}/silence", escaped(id));
     match command {
         None => return list(host, *all, *format),
@@ -81,7 +81,7 @@ fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
     Ok(())
 }
 
-pub(super) fn parse(rows: &[Value]) -> Result<Vec<Alert>, Failure> {
+pub(crate) fn parse(rows: &[Value]) -> Result<Vec<Alert>, Failure> {
     Ok(rows.iter().map(Alert::deserialize).collect::<Result<_, _>>().context("read the host's answer")?)
 }
 
@@ -97,7 +97,7 @@ fn paragraph(alert: &Alert) -> String {
 }
 
 /// One line for each alert, with its remedy. Alerts that differ only in their subject share one.
-pub(super) fn lines(alerts: &[Alert]) -> Vec<String> {
+pub(crate) fn lines(alerts: &[Alert]) -> Vec<String> {
     let mut groups: Vec<(Vec<&str>, String)> = Vec::new();
     for alert in alerts {
         let silenced =

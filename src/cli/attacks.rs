@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::client::escaped;
 use super::compute::own_protection::Within;
 use super::print::{counted, plain, text, time};
-use super::table::{Table, each_item};
+use super::untyped::{Table, each_item};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, output};
 
@@ -20,7 +20,7 @@ const AGENT_COLUMNS: usize = 40;
 const TEXT_FIELDS: [&str; 5] = ["agent", "ua", "account", "endpoint", "customer"];
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     #[command(flatten)]
     search: Search,
     /// Stop after so many attacks [default: 50 for text, all for jsonl]
@@ -35,7 +35,7 @@ pub(super) struct Arguments {
 
 /// Which attacks a command is about.
 #[derive(Args)]
-pub(super) struct Search {
+pub(crate) struct Search {
     /// An address, a network, a word, or a field with a value, such as country:PL. Fields: from,
     /// to, agent, account, type, rule, country, host, endpoint, customer. A minus in front excludes
     #[arg(allow_hyphen_values = true, value_parser = term)]
@@ -51,7 +51,7 @@ pub(super) struct Search {
 
 impl Search {
     /// As parameters of the API, each followed by `&`.
-    pub(super) fn parameters(&self) -> Result<String, Failure> {
+    pub(crate) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
         let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
         parameters.extend(self.period.since.map(|since| format!("since={}&", exact(since))));
@@ -62,7 +62,7 @@ impl Search {
     }
 
     /// What follows "12 attacks".
-    pub(super) fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let period = self.period.words().unwrap_or_else(|| "in the attack log".to_owned());
         match self.terms().trim() {
             "" => period,
@@ -81,7 +81,7 @@ const TABLE: Table<8> = Table {
     empty: "",
 };
 
-pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
     let path = format!("/attacks?{}", search.parameters()?);
     if *format == Format::Json {
         return each_item(host, &path, *limit, output::item).map(drop);

@@ -9,8 +9,10 @@ use std::process::Command;
 
 use actuators::firewall;
 use actuators::geo::{self, Database};
+use actuators::system::has_address;
 use anyhow::{Context, ensure};
 use clap::Args;
+use config::{Config, ConsoleSecurity, SensorConfig, URL_IS_EMPTY};
 use consensus::rt::tls::authority_of;
 use rustix::fs::{Access, access};
 use rustix::thread::{self, Gid, Uid};
@@ -21,12 +23,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use super::finding::{Finding, Health, report};
 use super::host::USUAL_CONFIG;
 use super::{Failure, Format};
-use crate::config::{self, Config, ConsoleSecurity, SensorConfig};
-use crate::runtime::system::has_address;
-use crate::runtime::tasks::geoip::URL_IS_EMPTY;
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Configuration file to check
     #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
     config: PathBuf,
@@ -35,12 +34,12 @@ pub(super) struct Arguments {
     format: Format,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     report(&findings(&config::load(&arguments.config)?), arguments.format)
 }
 
 /// Files are opened as the user of the host: root could read what the service cannot.
-pub(super) fn findings(config: &Config) -> Vec<Finding> {
+pub fn findings(config: &Config) -> Vec<Finding> {
     let as_user = || become_owner(config).map(|()| files(config));
     let files = std::thread::scope(|threads| threads.spawn(as_user).join());
     let files = files.unwrap_or_else(|_| Err(anyhow::anyhow!("the check of the files ended early")));
@@ -59,7 +58,7 @@ pub(super) fn findings(config: &Config) -> Vec<Finding> {
 }
 
 /// The data directory, or before the first start the folder in which the host will make it.
-pub(super) fn nearest_folder(data: &Path) -> &Path {
+pub fn nearest_folder(data: &Path) -> &Path {
     data.ancestors().find(|folder| folder.exists()).unwrap_or(Path::new("."))
 }
 
@@ -232,7 +231,7 @@ fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
-    crate::text_file::read_pem(path)
+    config::text_file::read_pem(path)
         .map(String::into_bytes)
         .with_context(|| format!("read {} as the host's user", path.display()))
 }

@@ -13,6 +13,7 @@ mod trust;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use config::{Config, LOCAL_TOKEN};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::SendRequest;
@@ -22,10 +23,8 @@ use serde_json::Value;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-pub(super) use self::endpoint::Endpoint;
-pub(super) use self::sessions::Socket;
-use crate::config::Config;
-use crate::runtime::storage::data_dir::LOCAL_TOKEN;
+pub use self::endpoint::Endpoint;
+pub use self::sessions::Socket;
 
 /// Maximum size of an answer: a full page of the longest list fits.
 const MAX_ANSWER: usize = 8 << 20;
@@ -37,7 +36,7 @@ pub struct Client {
 }
 
 /// A connection, with or without TLS.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
@@ -116,28 +115,28 @@ impl Client {
     }
 
     /// A client that acts with the rights of this token.
-    pub(super) fn with_token(endpoint: Endpoint, token: String) -> Self {
+    pub fn with_token(endpoint: Endpoint, token: String) -> Self {
         Self { endpoint, token }
     }
 
     /// The console's address, for links.
-    pub(super) fn console_url(&self) -> &str {
+    pub fn console_url(&self) -> &str {
         &self.endpoint.url
     }
 
     /// Address of the API.
-    pub(super) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.endpoint.address
     }
 
     /// Opens a connection for callers that write HTTP themselves, from a given local address if
     /// any.
-    pub(super) async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
+    pub async fn open(&self, from: Option<IpAddr>) -> Result<Box<dyn Stream>, ClientError> {
         self.endpoint.open(from).await
     }
 
     /// The text of a request for such a connection.
-    pub(super) fn text(&self, method: &str, path: &str, body: &str) -> String {
+    pub fn text(&self, method: &str, path: &str, body: &str) -> String {
         let (address, token, length) = (&self.endpoint.authority, &self.token, body.len());
         format!(
             "{method} /api/v1{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
@@ -166,12 +165,7 @@ impl Client {
     }
 
     /// Uploads a file.
-    pub(super) async fn send_file(
-        &self,
-        path: &str,
-        kind: &str,
-        file: Vec<u8>,
-    ) -> Result<Answer, ClientError> {
+    pub async fn send_file(&self, path: &str, kind: &str, file: Vec<u8>) -> Result<Answer, ClientError> {
         let mut request = self.request("POST", path, None)?;
         let kind = hyper::http::HeaderValue::from_str(kind).map_err(hyper::http::Error::from)?;
         request.headers_mut().insert(hyper::header::CONTENT_TYPE, kind);
@@ -180,7 +174,7 @@ impl Client {
     }
 
     /// Streams a successful answer of any length to `out`. An error is returned as an answer.
-    pub(super) async fn fetch_file(
+    pub async fn fetch_file(
         &self,
         path: &str,
         out: &mut (dyn std::io::Write + Send),
@@ -224,18 +218,18 @@ impl Client {
 }
 
 /// Reads one page after the other over one connection, which spares each a TLS handshake.
-pub(super) struct Pages {
+pub struct Pages {
     client: Client,
     open: Option<SendRequest<Full<Bytes>>>,
 }
 
 impl Pages {
-    pub(super) const fn new(client: Client) -> Self {
+    pub const fn new(client: Client) -> Self {
         Self { client, open: None }
     }
 
     /// All calls must be made in one runtime, which holds the connection.
-    pub(super) async fn get(&mut self, path: &str) -> Result<Answer, ClientError> {
+    pub async fn get(&mut self, path: &str) -> Result<Answer, ClientError> {
         // The host closes a connection that was idle while a reader looked at the last page.
         if let Some(sender) = &mut self.open
             && sender.ready().await.is_ok()
@@ -274,7 +268,7 @@ async fn read_answer(response: hyper::Response<hyper::body::Incoming>) -> Result
 }
 
 /// A text as one segment of a path, or as a value in a query.
-pub(super) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let escape = |byte: u8| match byte {
         b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' | b'@' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
@@ -283,6 +277,6 @@ pub(super) fn escaped(text: &str) -> String {
 }
 
 /// Reads an argument that becomes a segment of a path. An empty one would name another route.
-pub(super) fn named(text: &str) -> Result<String, &'static str> {
+pub fn named(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("it is empty") } else { Ok(text.trim().to_owned()) }
 }

@@ -14,17 +14,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 use projections::read::moment;
 use serde_json::Value;
 
-pub(super) use self::membership::enrol;
+pub use self::membership::enrol;
 use super::compute::{drain, figures};
 use super::print::{number, text, time};
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask, output, selftest};
-use crate::provision::{self, FirewallSwitch, NewCluster, NewHost};
 
 const HOSTS: Table<9> = Table {
     headings: ["ID", "HOST", "ROLE", "STATUS", "APPLIED", "ENFORCED", "CLOCK", "FIREWALL", "SENSOR"],
@@ -33,7 +33,7 @@ const HOSTS: Table<9> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Create a new cluster: certificates, and one folder to copy to each host
     Init(Init),
     /// Show the hosts: role, progress, clock, firewall, sensor
@@ -64,7 +64,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Init {
+pub struct Init {
     /// Name of a host, and the address on which the other hosts reach it, such as
     /// proc1=10.0.0.1:7100. Repeat for each host
     #[arg(long = "host", value_name = "NAME=ADDRESS:PORT", required = true, value_parser = named_address)]
@@ -81,7 +81,7 @@ pub(super) struct Init {
 }
 
 #[derive(Args)]
-pub(super) struct Status {
+pub struct Status {
     #[command(flatten)]
     host: Host,
     /// Also show the hash of the host's state. It is equal on all hosts at the same log index. With
@@ -93,7 +93,7 @@ pub(super) struct Status {
     format: Format,
 }
 
-pub(super) fn run(command: Command) -> Result<(), Failure> {
+pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Status(arguments) => status(&arguments),
@@ -172,7 +172,7 @@ fn status(arguments: &Status) -> Result<(), Failure> {
 }
 
 /// Fails unless the host is part of a working cluster.
-pub(super) fn verdict(cluster: &Value) -> Result<(), Failure> {
+pub fn verdict(cluster: &Value) -> Result<(), Failure> {
     if cluster.get("removed") == Some(&Value::Bool(true)) {
         return Err(Failure::Removed);
     }
@@ -207,7 +207,7 @@ fn print_cluster(cluster: &Value, hosts: &[Value]) {
 
 /// A line for each host that is drained, has stopped in order, or keeps the waits of older
 /// versions.
-pub(super) fn server_notes(cluster: &Value) -> Vec<String> {
+pub fn server_notes(cluster: &Value) -> Vec<String> {
     let parsed = |at: &Value| Timestamp::parse(text(at));
     let of_host = |host: &Value| {
         let (name, until) = (text(&host["name"]), &host["long_lease_until"]);
@@ -260,7 +260,7 @@ fn cluster_line(cluster: &Value) -> String {
 }
 
 /// Since when a silent host's state is unknown: its last report may be wrong by now.
-pub(super) fn unknown_since(host: &Value) -> Option<String> {
+pub fn unknown_since(host: &Value) -> Option<String> {
     let since = Timestamp::parse(host["unknown_since"].as_str()?)?;
     let heard = match host["last_heard_ms"].as_u64() {
         Some(ago) => format!("last heard {} ago", span(Duration::from_millis(ago))),
@@ -270,7 +270,7 @@ pub(super) fn unknown_since(host: &Value) -> Option<String> {
 }
 
 /// In the largest unit that fits.
-pub(super) fn span(time: Duration) -> String {
+pub fn span(time: Duration) -> String {
     match time.as_secs() {
         seconds @ ..60 => format!("{seconds} s"),
         seconds @ 60..3_600 => format!("{} min", seconds / 60),

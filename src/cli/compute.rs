@@ -8,34 +8,34 @@
 mod addresses;
 mod adoption;
 mod archives;
-pub(super) mod backup;
+pub mod backup;
 mod copy;
-pub(super) mod customers;
+pub mod customers;
 mod datasets;
-pub(super) mod drain;
+pub mod drain;
 mod exec;
 mod failover;
-pub(super) mod figures;
+pub mod figures;
 mod idle;
-pub(super) mod image;
+pub mod image;
 mod limits;
 mod logs;
-pub(super) mod network;
-pub(super) mod own_protection;
+pub mod network;
+pub mod own_protection;
 mod power;
-pub(super) mod quotas;
-pub(super) mod replication;
+pub mod quotas;
+pub mod replication;
 mod rows;
 mod schedule;
 mod service;
 mod shown;
-pub(super) mod site;
+pub mod site;
 mod snapshots;
-pub(super) mod storage;
+pub mod storage;
 mod switch;
-pub(super) mod tasks;
-pub(super) mod usage;
-pub(super) mod vps;
+pub mod tasks;
+pub mod usage;
+pub mod vps;
 mod whole_host;
 
 use std::str::FromStr;
@@ -54,7 +54,7 @@ use super::{Failure, Format, Host, ask};
 /// The options that all `list` commands share.
 #[derive(Args)]
 #[group(skip)]
-pub(super) struct List {
+pub struct List {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -64,7 +64,7 @@ pub(super) struct List {
 
 /// The arguments of a command that acts on one named object, such as a server, network or job.
 #[derive(Args)]
-pub(super) struct NameArguments {
+pub struct NameArguments {
     /// The name of the virtual server, network, image, dataset or job
     #[arg(value_parser = named)]
     name: String,

@@ -10,12 +10,12 @@ use ipnet::IpNet;
 use serde_json::{Value, json};
 
 use super::lists::network;
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(super) struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -64,7 +64,7 @@ struct Remove {
     host: Host,
 }
 
-pub(super) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
+pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
     match command {
         None => show(list),
         Some(Command::Set(Set { network, name, customer, host })) => {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::address::seconds;
 use super::print::{self, text, time};
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask};
 
 const TABLE: Table<4> = Table {
@@ -20,7 +20,7 @@ const TABLE: Table<4> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// List the feeds with their last file and last error
     List(List),
     /// Subscribe to a feed, or change a subscription
@@ -35,7 +35,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct List {
+pub struct List {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -44,7 +44,7 @@ pub(super) struct List {
 }
 
 #[derive(Args)]
-pub(super) struct Add {
+pub struct Add {
     /// Name for the feed: lower-case letters, digits and hyphens
     name: String,
     /// URL, beginning with https://. It is written to the log: write {key} for a key, and put the
@@ -62,14 +62,14 @@ pub(super) struct Add {
 }
 
 #[derive(Args)]
-pub(super) struct Named {
+pub struct Named {
     /// Name of the feed
     name: String,
     #[command(flatten)]
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Add(Add { name, url, lasts, mode, host }) => {

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Failure, Format, output};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Health {
+pub enum Health {
     Good,
     /// An optional feature has no address.
     Off,
@@ -13,14 +13,14 @@ pub(super) enum Health {
     Bad,
 }
 
-pub(super) struct Finding {
-    pub(super) subject: &'static str,
-    pub(super) health: Health,
-    pub(super) detail: String,
+pub struct Finding {
+    pub subject: &'static str,
+    pub health: Health,
+    pub detail: String,
 }
 
 /// Prints the findings, and fails if one is bad.
-pub(super) fn report(findings: &[Finding], format: Format) -> Result<(), Failure> {
+pub fn report(findings: &[Finding], format: Format) -> Result<(), Failure> {
     for finding in findings {
         print(finding, format);
     }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{Failure, Format, Host, ask, block_on, checked, output};
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Show the country database of the cluster and of each host
     Status(Status),
     /// Install a newer country database on every host
@@ -19,7 +19,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Status {
+pub struct Status {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -28,7 +28,7 @@ pub(super) struct Status {
 }
 
 #[derive(Args)]
-pub(super) struct Update {
+pub struct Update {
     /// Database in MaxMind's format (.mmdb or .mmdb.gz) [default: the newest one, downloaded from
     /// geo.url in palisade.toml]
     #[arg(long, value_name = "FILE")]
@@ -40,7 +40,7 @@ pub(super) struct Update {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Status(arguments) => status(arguments),
         Command::Update(arguments) => update(arguments),

@@ -11,12 +11,12 @@ use ipnet::IpNet;
 use super::client::escaped;
 use super::lists::network;
 use super::print::{number, plain, text, time};
-use super::table::items;
+use super::untyped::items;
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Address or network. Entries of the lists for a network around it are shown, too
     #[arg(value_parser = network)]
     address: IpNet,
@@ -29,7 +29,7 @@ pub(super) struct Arguments {
     host: Host,
 }
 
-pub(super) fn run(Arguments { address, period, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<(), Failure> {
     period.check()?;
     let source = escaped(&address.to_string());
     let mut path = format!("/log?source={source}&only_matching=true&sort=index&per=200");

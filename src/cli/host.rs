@@ -8,20 +8,20 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use config::Config;
 
 use super::client::{Client, Endpoint};
 use super::{Failure, secret};
-use crate::config::{self, Config};
 
-pub(super) const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
+pub const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
 /// How long to wait for a sign that a host does not run.
 const LOOK_TIME: Duration = Duration::from_secs(1);
 /// The heading of [`Remote`] in help texts.
-pub(super) const REMOTE: &str = "From any machine";
+pub const REMOTE: &str = "From any machine";
 
 /// The host whose API is asked.
 #[derive(Args)]
-pub(super) struct Host {
+pub struct Host {
     /// Configuration file of a host that runs on this machine
     /// [default: /etc/palisade/palisade.toml]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["server", "ca"])]
@@ -32,7 +32,7 @@ pub(super) struct Host {
 
 /// A host on any machine, and the API token for it.
 #[derive(Args, Clone)]
-pub(super) struct Remote {
+pub struct Remote {
     /// Address of a host's console, such as https://10.0.0.1:8443 [env: PALISADE_SERVER]
     #[arg(long, value_name = "URL", help_heading = REMOTE)]
     #[expect(rustdoc::bare_urls, reason = "this is a help text")]
@@ -50,7 +50,7 @@ pub(super) struct Remote {
 
 /// The host whose files are read. It need not run.
 #[derive(Args)]
-pub(super) struct Files {
+pub struct Files {
     /// Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -60,7 +60,7 @@ pub(super) struct Files {
 }
 
 impl Files {
-    pub(super) fn data(&self) -> Result<PathBuf, Failure> {
+    pub fn data(&self) -> Result<PathBuf, Failure> {
         let usual = Path::new(USUAL_CONFIG);
         match (&self.data, &self.config) {
             (Some(data), _) => Ok(data.clone()),
@@ -74,17 +74,17 @@ impl Files {
 
 impl Host {
     /// The host that an option names; `None` if only the environment or the default does.
-    pub(super) fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
+    pub fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
         (config.is_some() || remote.server.is_some()).then_some(Self { config, remote })
     }
 
     /// Whether the host's files may be on another machine.
-    pub(super) fn is_remote(&self) -> bool {
+    pub fn is_remote(&self) -> bool {
         self.server().is_some()
     }
 
     /// The configuration of the host on this machine.
-    pub(super) fn load(&self) -> Result<Config, Failure> {
+    pub fn load(&self) -> Result<Config, Failure> {
         let path = self.config.as_deref().unwrap_or(Path::new(USUAL_CONFIG));
         config::load(path).map_err(Failure::from).map_err(|failure| {
             if self.config.is_some() || path.exists() {
@@ -97,7 +97,7 @@ impl Host {
     }
 
     /// The data directory of the host, if that is on this machine and does not run.
-    pub(super) fn stopped(&self) -> Result<Option<PathBuf>, Failure> {
+    pub fn stopped(&self) -> Result<Option<PathBuf>, Failure> {
         if self.is_remote() {
             return Ok(None);
         }
@@ -106,7 +106,7 @@ impl Host {
         Ok(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused).then_some(config.data))
     }
 
-    pub(super) fn client(&self) -> Result<Client, Failure> {
+    pub fn client(&self) -> Result<Client, Failure> {
         let Some(server) = self.server() else {
             let config = self.load()?;
             return Ok(match self.token()? {

@@ -21,7 +21,7 @@ use super::print::{plain, text, time};
 use super::{Failure, Format, Host, ask, block_on, checked, output};
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Show the licence with its expiry date and host limit
     Show(Show),
     /// Sign a licence file with an authority of your own
@@ -33,7 +33,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Update {
+pub struct Update {
     /// Key of another licence, such as D14D7D0E [default: that of the licence in force]
     #[arg(value_parser = read_key)]
     key: Option<String>,
@@ -48,7 +48,7 @@ pub(super) struct Update {
 }
 
 #[derive(Args)]
-pub(super) struct Show {
+pub struct Show {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -57,12 +57,12 @@ pub(super) struct Show {
 }
 
 #[derive(Args)]
-pub(super) struct Remove {
+pub struct Remove {
     #[command(flatten)]
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Show(arguments) => show(arguments),
         Command::Issue(arguments) => issue::run(arguments),
@@ -77,7 +77,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-pub(super) fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
+pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
     let (method, path, body) = match file {
         Some(path) => ("PUT", "/license", json!({ "file": read(path)?, "key": key, "force": force })),
         None => ("POST", "/license/fetch", json!({ "key": key, "force": force })),

@@ -20,12 +20,12 @@ use serde_json::{Value, json};
 use super::address::seconds;
 use super::compute::own_protection::Within;
 use super::print::{Output, time};
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask, block_on, checked, output};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-pub(super) struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -150,7 +150,7 @@ const LEFT_OUT: [(&str, &str); 7] = [
     ("allowlisted", "on the allowlist"),
 ];
 
-pub(super) fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
+pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
         None => {
             let Add { networks, duration, note, within, host, confirm: _ } = &arguments.add;
@@ -329,7 +329,7 @@ fn row(listed: &Value) -> [String; 4] {
 }
 
 /// An address or a network, without host bits.
-pub(super) fn network(text: &str) -> Result<IpNet, String> {
+pub(crate) fn network(text: &str) -> Result<IpNet, String> {
     let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
     let advice = "not an address or network, such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";
     network.map(|network| network.trunc()).map_err(|_| advice.to_owned())

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::client::{escaped, named};
 use super::print::{number, plain, text, time};
-use super::table::{Table, all_pages, items};
+use super::untyped::{Table, all_pages, items};
 use super::{Failure, Format, Host, ask, output, secret};
 
 /// Bytes that are read of a file with a secret: more than the host takes.
@@ -44,7 +44,7 @@ const QUEUE_TABLE: Table<8> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Set the SMTP server through which the cluster sends mail
     Set(Set),
     /// Show the mail server, without its password
@@ -99,7 +99,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Set {
+pub struct Set {
     /// Name or address of the mail server [default with --oauth: the provider's]
     #[arg(long = "host", value_name = "NAME", required_unless_present = "oauth")]
     name: Option<String>,
@@ -142,7 +142,7 @@ pub(super) struct Set {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Set(arguments) => set_mail_server(arguments)?,
         Command::Show { host } => show_mail_server(host)?,
@@ -225,7 +225,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
 fn read_secret_file(path: &Path) -> Result<String, Failure> {
     let mut text = String::new();
     let read = std::fs::File::open(path)
-        .and_then(|file| crate::text_file::reader(file).take(LONGEST_SECRET_FILE).read_to_string(&mut text));
+        .and_then(|file| config::text_file::reader(file).take(LONGEST_SECRET_FILE).read_to_string(&mut text));
     read.map_err(|error| Failure::Usage(format!("read the secret from {}: {error}", path.display())))?;
     secret::warn_if_readable_by_others(path);
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
@@ -257,7 +257,7 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
 }
 
 /// Prints how a test of the mail server or the webhook went.
-pub(super) fn print_delivery_test(trial: &Value) -> Result<(), Failure> {
+pub(crate) fn print_delivery_test(trial: &Value) -> Result<(), Failure> {
     items(&trial["dialogue"]).iter().for_each(|line| println!("{}", plain(text(line))));
     let [to, host, error] = ["to", "host", "error"].map(|key| plain(text(&trial[key])));
     if trial["accepted"] != true {

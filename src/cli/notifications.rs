@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use super::client::{escaped, named};
 use super::print::{plain, text};
-use super::table::joined;
+use super::untyped::joined;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Change the recipients, and which notifications are sent
     Set(Set),
     /// Show the recipients, and which notifications are sent
@@ -36,7 +36,7 @@ enum Switch {
 }
 
 #[derive(Args)]
-pub(super) struct Set {
+pub struct Set {
     /// E-mail addresses that replace the present ones, with commas between them; or none
     #[arg(long, value_name = "ADDRESSES", num_args = 1..)]
     recipients: Option<Vec<String>>,
@@ -60,7 +60,7 @@ pub(super) struct Set {
 }
 
 #[derive(Args)]
-pub(super) struct Choose {
+pub struct Choose {
     /// E-mail address of the user [default: the owner of the API token]
     #[arg(long, value_name = "EMAIL", value_parser = named)]
     user: Option<String>,
@@ -74,7 +74,7 @@ pub(super) struct Choose {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Set(arguments) => set(arguments),
         Command::Show { format: Format::Text, host } => show(host),

@@ -15,7 +15,7 @@ use super::print::{self, Output};
 
 /// The value of `--format`, as far as a command needs to know it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub enum Format {
     Text,
     /// `json` or `jsonl`, which differ only in their layout.
     Json,
@@ -62,7 +62,7 @@ fn state() -> MutexGuard<'static, State> {
 }
 
 /// Takes the value of `--format`, before the command runs.
-pub(super) fn begin(format: &str) {
+pub fn begin(format: &str) {
     match format {
         "json" => _ = LAYOUT.set(Layout::Json),
         "jsonl" => _ = LAYOUT.set(Layout::Jsonl),
@@ -70,18 +70,18 @@ pub(super) fn begin(format: &str) {
     }
 }
 
-pub(super) fn is_json() -> bool {
+pub fn is_json() -> bool {
     LAYOUT.get().is_some()
 }
 
 /// Whether a list is printed as one array.
-pub(super) fn is_array() -> bool {
+pub fn is_array() -> bool {
     LAYOUT.get() == Some(&Layout::Json)
 }
 
 /// Ends a list, or prints the result. A command that has failed has a result too if it has changed
 /// something: a server that does not start exists, and its passwords are never shown again.
-pub(super) fn end(has_succeeded: bool) {
+pub fn end(has_succeeded: bool) {
     let (printed, result) = {
         let mut state = state();
         (state.printed, state.result.take().map(Value::Object))
@@ -99,38 +99,41 @@ pub(super) fn end(has_succeeded: bool) {
 }
 
 /// Prints a command's only document, on one line.
-pub(super) fn document(value: &Value) {
+pub fn document(value: &impl Serialize) {
+    let value = json!(value);
     state().printed = Printed::Document;
     print::line(format_args!("{value}"));
 }
 
 /// Prints a command's only document, indented unless the format is `jsonl`.
-pub(super) fn indented(value: &Value) {
+pub fn indented(value: &impl Serialize) {
     if !is_array() {
         return document(value);
     }
     state().printed = Printed::Document;
-    print::line(format_args!("{value:#}"));
+    print::line(format_args!("{:#}", json!(value)));
 }
 
 /// Prints a whole list, which may be empty.
-pub(super) fn list(items: &[Value]) {
+pub fn list(items: &[impl Serialize]) {
     state().printed = Printed::EmptyList;
     items.iter().for_each(item);
 }
 
 /// Prints the next item of a list.
-pub(super) fn item(value: &Value) {
+pub fn item(value: &impl Serialize) {
+    let value = json!(value);
     print::end_if_failed(Lines.write_all(format!("{value}\n").as_bytes()));
 }
 
 /// Prints the next item and ignores a closed pipe, for commands that have more to do.
-pub(super) fn try_item(value: &Value) {
+pub fn try_item(value: &impl Serialize) {
+    let value = json!(value);
     let _ = io::stdout().write_all(&laid_out(format!("{value}\n").as_bytes()));
 }
 
 /// Standard output for a list that comes as lines. With `json` each line must be a JSON value.
-pub(super) struct Lines;
+pub struct Lines;
 
 impl Write for Lines {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -168,14 +171,14 @@ fn as_array(lines: &[u8], printed: &mut Printed) -> Vec<u8> {
 }
 
 /// Changes the command's result. Text has none.
-pub(super) fn update(change: impl FnOnce(&mut Map<String, Value>)) {
+pub fn update(change: impl FnOnce(&mut Map<String, Value>)) {
     if is_json() {
         change(state().result.get_or_insert_default());
     }
 }
 
 /// Adds the members of an object to the result. They replace earlier ones of the same name.
-pub(super) fn merge(object: &impl Serialize) {
+pub fn merge(object: &impl Serialize) {
     update(|result| {
         if let Value::Object(members) = json!(object) {
             result.extend(members);
@@ -183,12 +186,12 @@ pub(super) fn merge(object: &impl Serialize) {
     });
 }
 
-pub(super) fn set(name: &str, value: &impl Serialize) {
+pub fn set(name: &str, value: &impl Serialize) {
     update(|result| _ = result.insert(name.to_owned(), json!(value)));
 }
 
 /// Adds an object to an array of the result. It replaces an earlier one with the same `id`.
-pub(super) fn push(name: &str, object: &impl Serialize) {
+pub fn push(name: &str, object: &impl Serialize) {
     update(|result| {
         let new = json!(object);
         if let Value::Array(all) = result.entry(name).or_insert_with(|| json!([])) {
@@ -201,7 +204,7 @@ pub(super) fn push(name: &str, object: &impl Serialize) {
 }
 
 /// Runs requests whose answers are not to be merged into the result.
-pub(super) fn aside<T>(work: impl FnOnce() -> T) -> T {
+pub fn aside<T>(work: impl FnOnce() -> T) -> T {
     let before = state().result.take();
     let outcome = work();
     state().result = before;
@@ -209,7 +212,7 @@ pub(super) fn aside<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Prints the result before the command's end, for a secret that an interruption must not lose.
-pub(super) fn print_result_now() {
+pub fn print_result_now() {
     let result = state().result.take();
     result.into_iter().for_each(|result| indented(&Value::Object(result)));
 }

@@ -7,7 +7,7 @@ use super::compute::customers;
 use super::compute::own_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
 use super::print::{number, text};
-use super::table::{Table, items};
+use super::untyped::{Table, items};
 use super::{Failure, Format, Host, ask};
 
 const TABLE: Table<4> = Table {
@@ -20,7 +20,7 @@ const TABLE: Table<4> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Add a customer: a partition, and if you name them its quotas, its first user and a server
     Add(Box<customers::Add>),
     /// List the partitions. The partition system holds the hosts and their protection
@@ -75,7 +75,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Named {
+pub struct Named {
     /// Name of the partition: lower-case letters, digits and hyphens
     #[arg(value_parser = named)]
     name: String,
@@ -83,7 +83,7 @@ pub(super) struct Named {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => customers::add(arguments)?,
         Command::List { format, host } => {

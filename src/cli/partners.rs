@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::address::address;
 use super::print::{text, time};
-use super::table::{Table, all_pages};
+use super::untyped::{Table, all_pages};
 use super::{Failure, Format, Host, ask};
 
 const TABLE: Table<5> = Table {
@@ -22,7 +22,7 @@ const TABLE: Table<5> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// List the sources that have standing at a telephone system, and why
     List(List),
     /// Remove an address's standing at all telephone systems
@@ -33,7 +33,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct List {
+pub struct List {
     /// Show only this source or telephone system [default: all]
     #[arg(value_parser = address)]
     address: Option<IpAddr>,
@@ -45,7 +45,7 @@ pub(super) struct List {
 }
 
 #[derive(Args)]
-pub(super) struct Remove {
+pub struct Remove {
     /// Address of the source
     #[arg(value_parser = address)]
     address: IpAddr,
@@ -53,7 +53,7 @@ pub(super) struct Remove {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {

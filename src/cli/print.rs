@@ -6,6 +6,7 @@ use std::fmt;
 use std::io::{self, ErrorKind, Write};
 use std::process::exit;
 
+use api_types::Time;
 use log_format::event::Text;
 use log_format::time::Timestamp;
 use projections::read::moment;
@@ -14,29 +15,30 @@ use serde_json::Value;
 use super::output;
 
 /// Prints a line of text. The standard library's macro would panic on a closed pipe.
+#[macro_export]
 macro_rules! println {
-    ($($text:tt)*) => { $crate::cli::print::sentence(format_args!($($text)*)) };
+    ($($text:tt)*) => { $crate::print::sentence(format_args!($($text)*)) };
 }
 
 /// Prints a line of text: to standard error if standard output is for JSON.
-pub(super) fn sentence(text: fmt::Arguments<'_>) {
+pub fn sentence(text: fmt::Arguments<'_>) {
     if output::is_json() { _ = writeln!(io::stderr(), "{text}") } else { line(text) }
 }
 
 /// Prints a line with a secret. JSON has the secret itself, and standard error often goes to a log.
-pub(super) fn secret(text: fmt::Arguments<'_>) {
+pub fn secret(text: fmt::Arguments<'_>) {
     if !output::is_json() {
         line(text);
     }
 }
 
 /// Prints a line in any format. Ends the process if the pipe is closed.
-pub(super) fn line(text: fmt::Arguments<'_>) {
+pub fn line(text: fmt::Arguments<'_>) {
     end_if_failed(writeln!(io::stdout(), "{text}"));
 }
 
 /// Ends the process if standard output cannot be written.
-pub(super) fn end_if_failed(written: io::Result<()>) {
+pub fn end_if_failed(written: io::Result<()>) {
     if let Err(error) = end_if_closed(written) {
         eprintln!("palisade: print: {error}");
         exit(1);
@@ -44,12 +46,12 @@ pub(super) fn end_if_failed(written: io::Result<()>) {
 }
 
 /// Prints a line and ignores a closed pipe, for commands that have more to do.
-pub(super) fn try_line(text: fmt::Arguments<'_>) {
+pub fn try_line(text: fmt::Arguments<'_>) {
     let _ = writeln!(io::stdout(), "{text}");
 }
 
 /// Standard output as a writer. Ends the process if the pipe is closed.
-pub(super) struct Output;
+pub struct Output;
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -70,22 +72,32 @@ fn end_if_closed<T>(written: io::Result<T>) -> io::Result<T> {
 }
 
 /// A number of the API for a column; a dash if there is none.
-pub(super) fn number(value: &Value) -> String {
+pub fn number(value: &Value) -> String {
     value.as_u64().map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 
+/// A value for a column; a dash if there is none.
+pub fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+/// A time of the API for a column; "never" if there is none.
+pub fn or_never(time: Option<&Time>) -> String {
+    time.and_then(|Time(at)| Timestamp::parse(at)).map_or_else(|| "never".to_owned(), moment)
+}
+
 /// A number with its noun, such as `1 attack` or `2 attacks`.
-pub(super) fn counted(count: u64, one: &str, many: &str) -> String {
+pub fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
 /// A time of the API for a column; "never" if there is none.
-pub(super) fn time(value: &Value) -> String {
+pub fn time(value: &Value) -> String {
     Timestamp::parse(text(value)).map_or_else(|| "never".to_owned(), moment)
 }
 
 /// A user's text, with the characters escaped that would steer a terminal or deceive a reader.
-pub(super) fn plain(text: &str) -> String {
+pub fn plain(text: &str) -> String {
     if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte)) {
         return text.to_owned();
     }
@@ -94,6 +106,6 @@ pub(super) fn plain(text: &str) -> String {
 }
 
 /// A text of the API for a column; a dash if there is none.
-pub(super) fn text(value: &Value) -> &str {
+pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or("-")
 }

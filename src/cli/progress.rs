@@ -18,20 +18,20 @@ const BAR_COLUMNS: u64 = 16;
 const USUAL_COLUMNS: usize = 110;
 
 #[derive(Clone, Copy)]
-pub(super) enum Unit {
+pub enum Unit {
     Bytes,
     Entries,
 }
 
 /// How much of a piece of work is done.
 #[derive(Clone, Copy)]
-pub(super) struct Extent {
-    pub(super) done: u64,
-    pub(super) total: Option<u64>,
+pub struct Extent {
+    pub done: u64,
+    pub total: Option<u64>,
 }
 
 /// Shows one piece of work after the other. Its line on a terminal goes when it is dropped.
-pub(super) struct Progress {
+pub struct Progress {
     unit: Unit,
     is_terminal: bool,
     /// When the current piece was first seen, and how much was done then.
@@ -42,13 +42,13 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    pub(super) fn new(unit: Unit) -> Self {
+    pub fn new(unit: Unit) -> Self {
         let is_terminal = io::stderr().is_terminal();
         Self { unit, is_terminal, first: None, last_done: 0, shown_at: Instant::now(), is_drawn: false }
     }
 
     /// Shows the progress, unless it was shown a moment ago. `what` must be safe to print.
-    pub(super) fn show(&mut self, what: &str, extent: Extent) {
+    pub fn show(&mut self, what: &str, extent: Extent) {
         let now = Instant::now();
         if extent.done < std::mem::replace(&mut self.last_done, extent.done) {
             self.restart();
@@ -68,7 +68,7 @@ impl Progress {
     }
 
     /// Measures the rate from the next call of [`Self::show`] on.
-    pub(super) fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.first = None;
     }
 }
@@ -125,18 +125,18 @@ fn columns() -> usize {
 }
 
 /// Replaces the last line of a terminal.
-pub(super) fn show_status_line(line: &str) {
+pub fn show_status_line(line: &str) {
     if io::stderr().is_terminal() {
         let _ = io::stderr().write_all(format!("\r\x1b[K{line:.*}", columns()).as_bytes());
     }
 }
 
-pub(super) fn clear_status_line() {
+pub fn clear_status_line() {
     show_status_line("");
 }
 
 /// A writer that shows how much has passed through it.
-pub(super) struct Counted<W> {
+pub struct Counted<W> {
     inner: W,
     what: &'static str,
     extent: Extent,
@@ -144,11 +144,11 @@ pub(super) struct Counted<W> {
 }
 
 impl<W> Counted<W> {
-    pub(super) fn new(inner: W, what: &'static str, total: Option<u64>) -> Self {
+    pub fn new(inner: W, what: &'static str, total: Option<u64>) -> Self {
         Self { inner, what, extent: Extent { done: 0, total }, progress: Progress::new(Unit::Bytes) }
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub fn bytes(&self) -> u64 {
         self.extent.done
     }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::print::{number, text};
 use super::progress::{Extent, Progress, Unit};
-use super::table::Table;
+use super::untyped::Table;
 use super::{Failure, Format, Host, ask};
 
 /// How often the progress of a rebuild is read.
@@ -18,7 +18,7 @@ const TABLE: Table<6> =
     Table { headings: ["PROJECTION", "APPLIED", "LAG", "CHECKPOINT", "STATE", "REBUILD"], row, empty: "" };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// List the projections, which are the parts of a host's state: progress, last checkpoint, hash
     List(Which),
     /// Rebuild the projections from the log, compare old and new, and switch to the new ones
@@ -26,7 +26,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Which {
+pub struct Which {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -34,7 +34,7 @@ pub(super) struct Which {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(which) => {
             TABLE.print(&items(&which.host)?, which.format);

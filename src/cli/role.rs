@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::access::privileges;
 use super::client::{escaped, named};
 use super::print::{number, text};
-use super::table::{Table, items, joined};
+use super::untyped::{Table, items, joined};
 use super::{Failure, Format, Host, ask, output};
 
 const TABLE: Table<6> = Table {
@@ -21,7 +21,7 @@ const TABLE: Table<6> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// List the built-in and the custom roles
     List {
         /// Output format
@@ -57,7 +57,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Named {
+pub struct Named {
     /// Name of the role: lower-case letters, digits and hyphens
     #[arg(value_parser = named)]
     name: String,
@@ -65,7 +65,7 @@ pub(super) struct Named {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List { format, host } => TABLE.print(items(&ask(host, "GET", "/roles", None)?), *format),
         Command::Show { role: Named { name, host }, format } => {

@@ -16,7 +16,7 @@ use super::Failure;
 const LONGEST: u64 = 4_096;
 
 /// Reads the secret called `name`: from the file, or without one and for `-` from standard input.
-pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
+pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
     let (from, read) = match file.filter(|path| *path != Path::new("-")) {
         Some(path) => (path.display().to_string(), from_file(path)),
         None if io::stdin().is_terminal() => {
@@ -28,7 +28,7 @@ pub(super) fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
 }
 
 /// Reads a password from standard input. Spaces at its ends belong to it, as in the console.
-pub(super) fn password() -> Result<String, Failure> {
+pub fn password() -> Result<String, Failure> {
     let line = || {
         decoded(io::stdin().lock())?
             .take(LONGEST)
@@ -46,7 +46,7 @@ pub(super) fn password() -> Result<String, Failure> {
 /// pipe may stay open.
 fn decoded<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
     if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) {
-        return Ok(Box::new(crate::text_file::reader(input)));
+        return Ok(Box::new(config::text_file::reader(input)));
     }
     Ok(Box::new(input))
 }
@@ -54,10 +54,10 @@ fn decoded<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>
 fn from_file(path: &Path) -> io::Result<String> {
     let file = File::open(path)?;
     warn_if_readable_by_others(path);
-    first_line(crate::text_file::reader(file))
+    first_line(config::text_file::reader(file))
 }
 
-pub(super) fn warn_if_readable_by_others(path: &Path) {
+pub fn warn_if_readable_by_others(path: &Path) {
     if path.metadata().is_ok_and(|found| found.permissions().mode() & 0o044 != 0) {
         eprintln!("warning: other users can read {}", path.display());
     }

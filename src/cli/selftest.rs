@@ -22,7 +22,7 @@ const MAX_POLLS: u32 = 3_000;
 const MAX_PASSED_SHOWN: usize = 5;
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Id or name of the host to test [default: the host of --config]
     #[arg(value_name = "HOST")]
     tested: Option<String>,
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
     host: Host,
 }
 
-pub(super) fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure> {
     let client = host.client()?;
     let test = block_on(test(&client, tested.as_deref()))?;
     match format {
@@ -121,7 +121,7 @@ fn result(outcome: Option<&str>, detail: &str) -> String {
 }
 
 /// Test results of the telephone systems behind a host of `GET /cluster`, failed ones first.
-pub(super) fn protection(host: &Value) -> Vec<String> {
+pub fn protection(host: &Value) -> Vec<String> {
     let systems: Vec<&Value> = host["protection"].as_array().into_iter().flatten().collect();
     let (passed, others): (Vec<&Value>, Vec<&Value>) =
         systems.into_iter().partition(|system| system["outcome"] == "passed");

@@ -12,7 +12,7 @@ use super::{Failure, Format, Host, ask, ask_if_unchanged, endpoints, output};
 const PATH: &str = "/settings/firewall";
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Show the settings
     Show(Show),
     /// Change one setting
@@ -43,7 +43,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Show {
+pub struct Show {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -52,7 +52,7 @@ pub(super) struct Show {
 }
 
 #[derive(Args)]
-pub(super) struct ToPreset {
+pub struct ToPreset {
     /// standard: as in a new cluster; sipprot-compat: like sipPROT, every block lasts an hour and
     /// the fourth is permanent
     #[arg(value_parser = preset)]
@@ -62,7 +62,7 @@ pub(super) struct ToPreset {
 }
 
 #[derive(Args)]
-pub(super) struct OfRule {
+pub struct OfRule {
     /// Name of the rule, as `palisade settings show` lists it
     #[arg(value_parser = rule)]
     rule: Rule,
@@ -74,7 +74,7 @@ pub(super) struct OfRule {
 }
 
 #[derive(Args)]
-pub(super) struct ToMode {
+pub struct ToMode {
     /// block: drop blocked addresses; watch: detect and show everything, and drop nothing
     #[arg(value_parser = ["watch", "block"])]
     mode: String,
@@ -83,7 +83,7 @@ pub(super) struct ToMode {
 }
 
 #[derive(Args)]
-pub(super) struct ToWebhook {
+pub struct ToWebhook {
     /// URL that gets a POST request for each incident, or off
     #[arg(required_unless_present_any = ["form", "test"])]
     url: Option<String>,
@@ -98,7 +98,7 @@ pub(super) struct ToWebhook {
 }
 
 #[derive(Args)]
-pub(super) struct ToQuorum {
+pub struct ToQuorum {
     /// Number of feeds, from 1 to 16
     count: u32,
     #[command(flatten)]
@@ -106,7 +106,7 @@ pub(super) struct ToQuorum {
 }
 
 #[derive(Args)]
-pub(super) struct ToScope {
+pub struct ToScope {
     /// signalling: close the ports of SIP, DNS, TFTP and HTTP, so that calls from a shared address
     /// go on; everything: close all ports
     #[arg(value_parser = ["signalling", "everything"])]
@@ -116,7 +116,7 @@ pub(super) struct ToScope {
 }
 
 #[derive(Args)]
-pub(super) struct ToGeo {
+pub struct ToGeo {
     /// allow: let only these countries through; deny: let all others through; off: let all through
     #[arg(value_parser = ["off", "allow", "deny"])]
     policy: String,
@@ -130,12 +130,12 @@ pub(super) struct ToGeo {
 }
 
 #[derive(Args)]
-pub(super) struct Confirm {
+pub struct Confirm {
     #[command(flatten)]
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Show(arguments) => show(arguments),
         Command::Set(arguments) => set::run(arguments),
@@ -256,7 +256,7 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
 }
 
 /// The countries that get through, as text.
-pub(super) fn countries_of(geo: &Value) -> String {
+pub(crate) fn countries_of(geo: &Value) -> String {
     let is_on = geo.get("enabled").and_then(Value::as_bool).unwrap_or_default();
     let text = |name: &str| geo.get(name).map(plain).unwrap_or_default();
     let countries =

@@ -12,9 +12,11 @@ use std::io::{self, BufRead, IsTerminal, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use actuators::firewall;
+use actuators::{firewall, system};
 use anyhow::Context;
 use clap::Args;
+use config::installation::{InstallError, Installation, USUAL_STATE};
+use config::provision::{self, CONFIGURATION, FirewallSwitch, NewCluster, NewHost};
 use consensus::rt::join::JoinToken;
 use ipnet::IpNet;
 use log_format::ids::ClusterId;
@@ -25,10 +27,6 @@ use super::finding::report;
 use super::host::USUAL_CONFIG;
 use super::print::plain;
 use super::{Failure, Format, check, output, secret};
-use crate::config;
-use crate::installation::{InstallError, Installation, USUAL_STATE};
-use crate::provision::{self, CONFIGURATION, FirewallSwitch, NewCluster, NewHost};
-use crate::runtime::system;
 
 /// Wrong answers to one question, after which a script is taken to be broken.
 const MAX_TRIES: usize = 10;
@@ -36,7 +34,7 @@ const MAX_TRIES: usize = 10;
 const LONGEST: u64 = 16_384;
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Ask nothing, and move the stopped host in this folder into place: a folder of `palisade
     /// cluster init`, or /etc/palisade of an older installation
     #[arg(long, value_name = "DIR")]
@@ -65,7 +63,7 @@ impl From<InstallError> for Failure {
     }
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     let installation = Installation::new(&arguments.config, &arguments.state)?;
     if let Some(folder) = &arguments.from {
         return install(&installation, folder);
@@ -84,7 +82,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 /// Moves a host into place, checks it and says how to start it.
-pub(super) fn install(installation: &Installation, folder: &Path) -> Result<(), Failure> {
+pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), Failure> {
     let file = installation.configuration();
     if let Some(data) = installation.adopt(folder)? {
         let data = data.display();

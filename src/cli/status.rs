@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::print::{counted, number, plain, text, time};
 use super::settings::countries_of;
-use super::table::{Table, items, pages};
+use super::untyped::{Table, items, pages};
 use super::{Answer, Failure, Format, Host, alerts, ask, block_on, checked, cluster, output};
 
 /// Things that need attention on the screen; `jsonl` has all.
@@ -22,7 +22,7 @@ const MAX_SHOWN: usize = 20;
 const NOT_ALLOWED: &str = "not shown with your rights";
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -48,7 +48,7 @@ struct Facts {
 const HOSTS: Table<5> =
     Table { headings: ["HOST", "ROLE", "FIREWALL", "SENSOR", "SIP MESSAGES"], row, empty: "" };
 
-pub(super) fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
     let facts = Facts::ask(host)?;
     match format {
         Format::Text => facts.lines().iter().for_each(|line| println!("{line}")),

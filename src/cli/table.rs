@@ -1,33 +1,32 @@
 //! Lists of the API as tables or as JSON.
 
+use api_types::List;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::client::Pages;
-use super::print::plain;
-use super::{Answer, Failure, Format, Host, ask, checked, output};
+use crate::ask::{self, Received};
+use crate::client::Pages;
+use crate::print::plain;
+use crate::{Answer, Failure, Format, Host, output};
 
 /// The longest page of the API.
 const PER_PAGE: usize = 200;
 /// Pages that are read at most: more than the longest list has.
 const MAX_PAGES: usize = 5_000;
 
-/// The items of a list, or the members of an array.
-pub(super) fn items(list: &Value) -> &[Value] {
-    list.get("items").unwrap_or(list).as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
 /// The items of all pages. `filter` is empty or begins with `&`.
-pub(super) fn all_pages(host: &Host, path: &str, filter: &str) -> Result<Vec<Value>, Failure> {
-    pages(|page| ask(host, "GET", &format!("{path}?{page}{filter}"), None))
+pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> Result<Vec<T>, Failure> {
+    pages(|page| ask::get(host, &format!("{path}?{page}{filter}")))
 }
 
 /// The same for a list that `get` fetches with the query of each page.
-pub(super) fn pages(get: impl Fn(&str) -> Result<Value, Failure>) -> Result<Vec<Value>, Failure> {
+pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
     for page in 1..=MAX_PAGES {
-        let list = get(&format!("per={PER_PAGE}&page={page}"))?;
-        all.extend_from_slice(items(&list));
-        if items(&list).len() < PER_PAGE {
+        let items = get(&format!("per={PER_PAGE}&page={page}"))?.items;
+        let is_last = items.len() < PER_PAGE;
+        all.extend(items);
+        if is_last {
             break;
         }
     }
@@ -36,11 +35,11 @@ pub(super) fn pages(get: impl Fn(&str) -> Result<Value, Failure>) -> Result<Vec<
 
 /// Passes on the first `limit` items of a list, or all; returns how many the list has. `path` ends
 /// with `?` or `&`.
-pub(super) fn each_item(
+pub fn each_item<T: DeserializeOwned>(
     host: &Host,
     path: &str,
     limit: Option<u64>,
-    mut take: impl FnMut(&Value),
+    mut take: impl FnMut(&T),
 ) -> Result<u64, Failure> {
     let mut left = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     // Later pages show the list as of the first one, so that no row is shown twice.
@@ -50,42 +49,41 @@ pub(super) fn each_item(
     loop {
         let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
         // One warning that the host is behind is enough.
-        let list = checked(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
-        let number = |name: &str| list.get(name).and_then(Value::as_u64).unwrap_or_default();
-        items(&list).iter().take(left).for_each(&mut take);
+        let list: List<T> = ask::read(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
+        list.items.iter().take(left).for_each(&mut take);
         left = left.saturating_sub(per);
-        if left == 0 || number("total") <= page.saturating_mul(per) as u64 {
-            return Ok(number("total"));
+        if left == 0 || list.total <= page.saturating_mul(per) {
+            return Ok(list.total as u64);
         }
-        (page, as_of) = (page + 1, format!("&as_of={}", number("as_of")));
+        (page, as_of) = (page + 1, format!("&as_of={}", list.as_of));
     }
 }
 
-/// The texts of an array with commas between them, or `empty`.
-pub(super) fn joined(array: &Value, empty: &str) -> String {
-    let texts: Vec<&str> = items(array).iter().filter_map(Value::as_str).collect();
+/// The texts with commas between them, or `empty`.
+pub fn joined(texts: &[impl ToString], empty: &str) -> String {
+    let texts: Vec<String> = texts.iter().map(ToString::to_string).collect();
     if texts.is_empty() { empty.to_owned() } else { texts.join(",") }
 }
 
 /// How a list looks as text.
-pub(super) struct Table<const N: usize> {
-    pub(super) headings: [&'static str; N],
-    pub(super) row: fn(&Value) -> [String; N],
+pub struct Table<T, const N: usize> {
+    pub headings: [&'static str; N],
+    pub row: fn(&T) -> [String; N],
     /// The line for an empty list.
-    pub(super) empty: &'static str,
+    pub empty: &'static str,
 }
 
-impl<const N: usize> Table<N> {
-    pub(super) fn print(&self, items: &[Value], format: Format) {
+impl<T: DeserializeOwned, const N: usize> Table<T, N> {
+    pub fn print(&self, items: &[Received<T>], format: Format) {
         match format {
             Format::Json => output::list(items),
-            Format::Text => self.print_rows(items.iter().map(self.row).collect()),
+            Format::Text => self.print_rows(items.iter().map(|item| (self.row)(item)).collect()),
         }
     }
 
     /// Prints a list of any length page by page, or its first `limit` items; returns its length.
     /// `path` ends with `?` or `&`.
-    pub(super) fn print_pages(
+    pub fn print_pages(
         &self,
         host: &Host,
         path: &str,
@@ -93,7 +91,7 @@ impl<const N: usize> Table<N> {
         format: Format,
     ) -> Result<u64, Failure> {
         if format == Format::Json {
-            return each_item(host, path, limit, output::item);
+            return each_item::<Value>(host, path, limit, output::item);
         }
         let mut rows = Vec::new();
         let total = each_item(host, path, limit, |item| rows.push((self.row)(item)))?;
@@ -108,8 +106,11 @@ impl<const N: usize> Table<N> {
         self.aligned(rows).iter().for_each(|line| println!("{line}"));
     }
 
-    pub(super) fn lines(&self, items: &[Value]) -> Vec<String> {
-        self.aligned(items.iter().map(self.row).collect())
+    pub fn lines<'a>(&self, items: impl IntoIterator<Item = &'a T>) -> Vec<String>
+    where
+        T: 'a,
+    {
+        self.aligned(items.into_iter().map(self.row).collect())
     }
 
     fn aligned(&self, cells: Vec<[String; N]>) -> Vec<String> {
@@ -131,15 +132,13 @@ impl<const N: usize> Table<N> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
     fn columns_line_up_and_cannot_steer_the_terminal() {
-        let row = |item: &Value| [0, 1].map(|column| item[column].as_str().unwrap().to_owned());
+        let row = |item: &[String; 2]| item.clone();
         let table = Table { headings: ["NAME", "ROLE"], row, empty: "" };
-        let lines = table.lines(&[json!(["Zoë", ""]), json!(["\u{1b}[2J", "viewer"])]);
+        let lines = table.lines(&[["Zoë", ""], ["\u{1b}[2J", "viewer"]].map(|row| row.map(str::to_owned)));
         assert_eq!(lines, ["NAME       ROLE", "Zoë        -", "\\u001b[2J  viewer"]);
     }
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::address::seconds;
 use super::client::{escaped, named};
 use super::print::{self, plain, text, time};
-use super::table::{Table, all_pages, items, joined};
+use super::untyped::{Table, all_pages, items, joined};
 use super::{Failure, Format, Host, ask};
 
 const OWN: &str = "/me/tokens";
@@ -27,7 +27,7 @@ const TABLE: Table<7> = Table {
 };
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     /// Create an API token and print it, once
     ///
     /// The token has the rights of its user, unless options narrow them. A token cannot create
@@ -69,7 +69,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Create {
+pub struct Create {
     /// What the token is for, such as monitoring
     name: String,
     /// Its owner [default: the only active administrator]
@@ -91,7 +91,7 @@ pub(super) struct Create {
     host: Host,
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Create(arguments) => create(arguments)?,
         Command::List { user, all, format, host } => {
@@ -134,7 +134,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 }
 
 /// Reads an id, alone or in a whole token. An error never quotes more than the public part.
-pub(super) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
+pub(crate) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
     let id = text.trim_start_matches("plsd_").split('_').next().unwrap_or_default();
     ApiTokenId::parse(id).ok_or_else(|| {
         Failure::Usage(format!(

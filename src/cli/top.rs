@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::attacks::Search;
 use super::print::{counted, number, text, time};
-use super::table::{Table, each_item, joined};
+use super::untyped::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
 /// Rows of one table, and of each where all are shown.
@@ -13,7 +13,7 @@ const USUAL_LIMIT: u64 = 20;
 const OVERVIEW_LIMIT: u64 = 5;
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub struct Arguments {
     /// What to count the attacks by [default: all four]
     #[arg(value_enum)]
     by: Option<By>,
@@ -98,7 +98,7 @@ fn attacks(row: &Value) -> String {
     format!("{:>7}", number(&row["attacks"]))
 }
 
-pub(super) fn run(Arguments { by, search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { by, search, limit, format, host }: &Arguments) -> Result<(), Failure> {
     let parameters = search.parameters()?;
     if *format == Format::Text {
         let total = each_item(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;

@@ -14,11 +14,11 @@ use projections::read::moment;
 use serde_json::Value;
 
 use super::print::{self, number, text};
-use super::table::items;
+use super::untyped::items;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+pub enum Command {
     #[command(flatten)]
     Account(accounts::Command),
     /// Print a password for one sign-in to this host's console, valid for 15 minutes
@@ -44,7 +44,7 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {

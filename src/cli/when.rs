@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use actuators::system::now;
 use clap::Args;
 use log_format::time::Timestamp;
 use projections::read::moment;
@@ -9,25 +10,24 @@ use projections::times::{self, DAY, NotATime, Span};
 
 use super::Failure;
 use super::address::seconds;
-use crate::runtime::system::now;
 
 const FORMS: &str = "yesterday, 2h (ago), 2026-01-02 or \"2026-01-02 03:04:05 UTC\"";
 
 /// The time that a command is about.
 #[derive(Args)]
-pub(super) struct Period {
+pub struct Period {
     /// From then on: today, yesterday, 2h or 7d ago, 2026-01-02, or a time as Palisade prints it.
     /// Days are those of UTC
     #[arg(long, value_name = "TIME", value_parser = beginning)]
-    pub(super) since: Option<Timestamp>,
+    pub since: Option<Timestamp>,
     /// Up to then, in the same forms. A day counts to its end, but today means last midnight
     #[arg(long, value_name = "TIME", value_parser = end)]
-    pub(super) until: Option<Timestamp>,
+    pub until: Option<Timestamp>,
 }
 
 impl Period {
     /// Refuses a period that ends before it begins.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), Failure> {
         match self.since.zip(self.until) {
             Some((since, until)) if until < since => Err(Failure::Usage(format!(
                 "--until ({}) is before --since ({}); swap them",
@@ -39,7 +39,7 @@ impl Period {
     }
 
     /// In words, so that the reader sees how the arguments were understood.
-    pub(super) fn words(&self) -> Option<String> {
+    pub fn words(&self) -> Option<String> {
         match [self.since, self.until].map(|time| time.map(moment)) {
             [Some(since), Some(until)] => Some(format!("from {since} to {until}")),
             [Some(since), None] => Some(format!("since {since}")),
@@ -50,12 +50,12 @@ impl Period {
 }
 
 /// The first instant of a time.
-pub(super) fn beginning(text: &str) -> Result<Timestamp, String> {
+pub fn beginning(text: &str) -> Result<Timestamp, String> {
     Ok(read(text, now())?.first)
 }
 
 /// The last instant of a time.
-pub(super) fn end(text: &str) -> Result<Timestamp, String> {
+pub fn end(text: &str) -> Result<Timestamp, String> {
     end_at(text, now())
 }
 
@@ -87,7 +87,7 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
 }
 
 /// A time for the API, with all its digits: the usual form is cut after the microsecond.
-pub(super) fn exact(time: Timestamp) -> String {
+pub fn exact(time: Timestamp) -> String {
     time.to_string().replace('Z', &format!("{:03}Z", time.nanos() % 1_000))
 }
 

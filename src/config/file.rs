@@ -109,8 +109,10 @@ pub(super) struct SensorSection {
 /// A port, or a range of them: `5060` or `"5060-5089"`.
 #[derive(Deserialize)]
 #[serde(untagged)]
-pub(crate) enum PortText {
+pub enum PortText {
+    /// One port.
     Number(u16),
+    /// The first and the last port.
     Range(String),
 }
 
@@ -194,7 +196,7 @@ pub(super) struct SyslogSection {
 
 impl PortText {
     /// `None`: it is neither.
-    pub(crate) fn range(&self) -> Option<PortRange> {
+    pub fn range(&self) -> Option<PortRange> {
         let number = |text: &str| text.trim().parse::<u16>().ok();
         let (first, last) = match self {
             Self::Number(port) => (*port, *port),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use actuators::fetch::{self, Outside};
 use actuators::firewall::UseFastPath;
 use actuators::geo::GeoConfig;
-use api::audit::Format;
+use api_types::AuditFormat;
 use ipnet::IpNet;
 use log_format::event::{PortRange, Text};
 use log_format::ids::{ClusterId, HostId};
@@ -30,7 +30,7 @@ use super::{
     HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings, SyslogConfig,
     is_device, is_name,
 };
-use crate::exemptions::{self, hostnames};
+use crate::never_block;
 
 /// Entries of a chapter at least: its cut, its seal, a witness for each host, a roll-up and an
 /// erasure are entries too.
@@ -162,8 +162,8 @@ impl Context<'_> {
                 return Err(self.refuse("syslog.certificate", one.span(), reason));
             }
         };
-        let format = section.format.as_ref().map_or(Ok(Format::Jsonl), |name| {
-            Format::from_name(name.get_ref()).ok_or_else(|| {
+        let format = section.format.as_ref().map_or(Ok(AuditFormat::Jsonl), |name| {
+            AuditFormat::from_name(name.get_ref()).ok_or_else(|| {
                 let reason = format!("{:?} is not a format; use jsonl, csv, cef or ocsf", name.get_ref());
                 self.refuse("syslog.format", name.span(), reason)
             })
@@ -392,7 +392,7 @@ impl Context<'_> {
 
     fn selftest(&self, section: &SensorSection) -> Result<SelfTestConfig, ConfigError> {
         const KEY: &str = "sensor.protects";
-        if let Some(extra) = section.protects.get(exemptions::MAX_NAMED) {
+        if let Some(extra) = section.protects.get(never_block::MAX_NAMED) {
             return Err(self.refuse(KEY, extra.span(), "is one too many; join networks".to_owned()));
         }
         let mut config = SelfTestConfig { is_daily: section.selftest != Some(false), ..Default::default() };
@@ -402,7 +402,7 @@ impl Context<'_> {
                 config.systems.insert((system.ip(), Some(system.port())));
             } else if let Ok(address) = text.parse() {
                 config.systems.insert((address, None));
-            } else if let Ok(network) = exemptions::network(text) {
+            } else if let Ok(network) = never_block::network(text) {
                 config.networks.insert(network);
             } else {
                 let reason = format!(
@@ -488,11 +488,11 @@ impl Context<'_> {
     }
 
     fn networks(&self, key: &'static str, texts: &[Spanned<String>]) -> Result<BTreeSet<IpNet>, ConfigError> {
-        if let Some(extra) = texts.get(exemptions::MAX_NAMED) {
+        if let Some(extra) = texts.get(never_block::MAX_NAMED) {
             return Err(self.refuse(key, extra.span(), "is one too many; join networks".to_owned()));
         }
         let read = |text: &Spanned<String>| {
-            exemptions::network(text.get_ref()).map_err(|reason| self.refuse(key, text.span(), reason))
+            never_block::network(text.get_ref()).map_err(|reason| self.refuse(key, text.span(), reason))
         };
         texts.iter().map(read).collect()
     }
@@ -503,9 +503,9 @@ impl Context<'_> {
         texts: &[Spanned<String>],
     ) -> Result<(BTreeSet<IpNet>, BTreeSet<String>), ConfigError> {
         let (names, networks): (Vec<_>, Vec<_>) =
-            texts.iter().cloned().partition(|text| hostnames::is_name(text.get_ref()));
-        if let Some(extra) = names.get(hostnames::MAX_NAMES) {
-            let reason = format!("is one name too many; {} are asked for", hostnames::MAX_NAMES);
+            texts.iter().cloned().partition(|text| never_block::is_name(text.get_ref()));
+        if let Some(extra) = names.get(never_block::MAX_NAMES) {
+            let reason = format!("is one name too many; {} are asked for", never_block::MAX_NAMES);
             return Err(self.refuse(key, extra.span(), reason));
         }
         let names = names.into_iter().map(|name| name.into_inner().to_ascii_lowercase()).collect();

@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use palisade::config;
 use serde_json::{Value, json};
 use traffic::namespaces::Place::{self, Host1, Host3, Office};
 use traffic::phones::office::{self, OfficeOptions};

@@ -33,9 +33,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 
+use config::Config;
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use log_format::ids::ClusterId;
-use palisade::config::{self, Config};
-use palisade::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use serde_json::Value;
 
 pub(crate) use self::api_client::{ApiClient, Request};

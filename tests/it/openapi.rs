@@ -8,7 +8,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use palisade::runtime::storage::data_dir::LOCAL_TOKEN;
+use config::LOCAL_TOKEN;
 use serde_json::json;
 
 use crate::cluster::{Cluster, Request};

@@ -8,8 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use log_format::ids::ClusterId;
-use palisade::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use serde_json::Value;
 use traffic::namespaces::{Namespaces, Place};
 

@@ -19,7 +19,7 @@ const MAX_SENTENCE: usize = 200;
 /// The frames of a record. A long one is split into several with the same `seq`, which share its
 /// targets and changes among them.
 pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -> String {
-    let text = marked(format.line(record, sealed), format);
+    let text = marked(super::line(format, record, sealed), format);
     let most = if format == Format::Cef { MAX_CEF_TEXT } else { MAX_TEXT };
     if most < text.len() && 1 < record.targets.len() + record.changes.len() {
         let mut first =

@@ -185,7 +185,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
                 .allowing("GET, HEAD".to_owned()))
         }
         Ok(()) if is_metrics => show_metrics(&app, request).await,
-        Ok(()) => console::answer(&request.path, &request.headers),
+        Ok(()) => console::answer(app.console, &request.path, &request.headers),
     };
     let is_problem = result.is_err();
     let mut response = result.unwrap_or_else(|error| problem(error, &id));

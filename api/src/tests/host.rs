@@ -57,6 +57,7 @@ impl Host {
             names,
             subscribers: subscriber.into_iter().collect(),
             limits,
+            console: |_| None,
         };
         let ports = Ports {
             submit: Arc::clone(&world) as Arc<dyn Submit>,

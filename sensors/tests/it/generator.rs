@@ -22,7 +22,7 @@ use sensors::{Engine, Frame, LinkType, Policy, Verdict};
 use crate::playback::verdicts_of;
 
 #[expect(dead_code, reason = "the benchmark that it belongs to writes files too")]
-#[path = "../../../src/cli/bench/generator/mod.rs"]
+#[path = "../../../src/bench/bench/generator/mod.rs"]
 mod traffic;
 
 use traffic::{Generator, Settings};

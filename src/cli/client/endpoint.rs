@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use config::{Config, console_certificate};
 use hyper::Uri;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -15,9 +16,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 use super::{ClientError, Stream, trust};
-use crate::cli::Failure;
-use crate::config::Config;
-use crate::console_certificate;
+use crate::Failure;
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
@@ -26,7 +25,7 @@ const RENEWAL_LOOKS: usize = 20;
 const RENEWAL_LOOK: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
-pub(in crate::cli) struct Endpoint {
+pub struct Endpoint {
     /// The address that is tried first.
     pub(super) address: SocketAddr,
     /// More addresses of the same name.
@@ -42,7 +41,7 @@ pub(in crate::cli) struct Endpoint {
 
 impl Endpoint {
     /// The host on this machine that has this configuration.
-    pub(in crate::cli) fn local(config: &Config) -> Result<Self, ClientError> {
+    pub fn local(config: &Config) -> Result<Self, ClientError> {
         let certificate = console_certificate::files(config).map(|(certificate, _)| certificate);
         let address = reachable(config.console.listen);
         let tls = certificate.map(trust::pinned).transpose()?;
@@ -59,7 +58,7 @@ impl Endpoint {
     }
 
     /// The host at a URL, whose certificate is from an authority in `ca` or of the system.
-    pub(in crate::cli) fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
+    pub fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
         let Url { is_plain, authority, name, port } = Url::parse(server).map_err(Failure::Usage)?;
         let tls = (!is_plain).then(|| trust::authorities(ca)).transpose().map_err(Failure::Usage)?;
         let unknown = || format!("find the address of {}", name.to_str());
@@ -75,7 +74,7 @@ impl Endpoint {
         })
     }
 
-    pub(in crate::cli) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 

@@ -27,14 +27,11 @@ const CONTINUE_TIMEOUT: Duration = Duration::from_secs(10);
 const WEBSOCKET_KEY: &str = "cGFsaXNhZGUgY29tbWFuZA==";
 
 /// A WebSocket to a host.
-pub(in crate::cli) type Socket = WebSocketStream<TokioIo<Upgraded>>;
+pub type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 impl Client {
     /// Opens a WebSocket. The inner error is the host's refusal.
-    pub(in crate::cli) async fn open_websocket(
-        &self,
-        path: &str,
-    ) -> Result<Result<Socket, Answer>, ClientError> {
+    pub async fn open_websocket(&self, path: &str) -> Result<Result<Socket, Answer>, ClientError> {
         let mut request = self.request("GET", path, None)?;
         let headers = [
             (CONNECTION, "upgrade"),
@@ -56,7 +53,7 @@ impl Client {
     /// Uploads the parts that a channel gives. An error among them cuts the upload, so that the
     /// host keeps nothing. No part is sent before the host has agreed, so its refusal is never
     /// lost.
-    pub(in crate::cli) async fn upload(
+    pub async fn upload(
         &self,
         (method, path): (&str, &str),
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,

@@ -17,7 +17,7 @@ const GIVE_CA: &str = "give --ca or PALISADE_CA a current copy of ca.pem from a 
 /// Accepts certificates from the authorities in a file; without one, from those of the system.
 pub(super) fn authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
     let path = file.unwrap_or_else(|| system_authorities());
-    let pem = crate::text_file::read_pem(path)
+    let pem = config::text_file::read_pem(path)
         .map_err(|error| format!("read {}: {error}; {GIVE_CA}", path.display()))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok));
@@ -43,7 +43,7 @@ pub(super) fn advice(error: &rustls::Error) -> &'static str {
 
 /// Accepts only the certificate in this file.
 pub(super) fn pinned(path: &Path) -> Result<ClientConfig, ClientError> {
-    let certificate = crate::text_file::read_pem(path)
+    let certificate = config::text_file::read_pem(path)
         .map_err(rustls_pki_types::pem::Error::Io)
         .and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()))
         .map_err(|source| ClientError::Certificate { path: path.to_owned(), source })?;

@@ -4,10 +4,10 @@ use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Host, ask, output};
+use crate::{Failure, Host, ask, output};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Authority {
+pub enum Authority {
     /// List the trusted authorities, and the hosts that have a certificate from each
     List(Asked),
     /// Create a new authority. The hosts then renew their certificates automatically
@@ -17,7 +17,7 @@ pub(in crate::cli) enum Authority {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Asked {
+pub struct Asked {
     #[command(flatten)]
     host: Host,
 }

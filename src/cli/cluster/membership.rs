@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand, ValueEnum};
+use config::installation::{Installation, USUAL_STATE};
+use config::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
 use consensus::rt::join::{self, Certified, HostKey, JoinToken};
 use consensus::rt::tls::authority_hash;
 use log_format::event::LEVEL;
@@ -14,18 +16,16 @@ use log_format::ids::JoinTokenId;
 use node::wire::{JoinAnswer, JoinDetails};
 use serde_json::{Value, json};
 
-use crate::cli::host::USUAL_CONFIG;
-use crate::cli::print::{self, plain};
-use crate::cli::table::{Table, items};
-use crate::cli::{Failure, Format, Host, ask, block_on, output, secret, setup};
-use crate::installation::{Installation, USUAL_STATE};
-use crate::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
+use crate::host::USUAL_CONFIG;
+use crate::print::{self, plain};
+use crate::untyped::{Table, items};
+use crate::{Failure, Format, Host, ask, block_on, output, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Token {
+pub enum Token {
     /// Print a new token for one host. Keep it secret: any machine that has it can join
     Issue(Issue),
     /// List the open tokens
@@ -35,7 +35,7 @@ pub(in crate::cli) enum Token {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Issue {
+pub struct Issue {
     /// Minutes until the token expires, up to 15
     #[arg(long, value_name = "MINUTES", default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=15))]
     minutes: u64,
@@ -55,7 +55,7 @@ enum Role {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct List {
+pub struct List {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -64,7 +64,7 @@ pub(in crate::cli) struct List {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Revoke {
+pub struct Revoke {
     /// Id of the token, as `list` shows it
     id: String,
     #[command(flatten)]
@@ -72,7 +72,7 @@ pub(in crate::cli) struct Revoke {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Join {
+pub struct Join {
     /// File with the token from `palisade cluster token issue`. Without it, the token is read from
     /// the terminal or standard input
     #[arg(long, value_name = "FILE")]
@@ -112,7 +112,7 @@ pub(in crate::cli) struct Join {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Transfer {
+pub struct Transfer {
     /// Id or name of the new leader, as `palisade cluster status` shows them
     #[arg(long, value_name = "HOST")]
     to: String,
@@ -121,7 +121,7 @@ pub(in crate::cli) struct Transfer {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct SetMode {
+pub struct SetMode {
     /// Id or name of the host, as `palisade cluster status` shows them
     #[arg(value_name = "HOST")]
     id: String,
@@ -133,7 +133,7 @@ pub(in crate::cli) struct SetMode {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Remove {
+pub struct Remove {
     /// Id or name of the host, as `palisade cluster status` shows them
     #[arg(value_name = "HOST")]
     id: String,
@@ -189,7 +189,7 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
     }
     let ca = host.load()?.cluster.ca;
-    let pem = crate::text_file::read_pem(&ca).with_context(|| format!("read {}", ca.display()))?;
+    let pem = config::text_file::read_pem(&ca).with_context(|| format!("read {}", ca.display()))?;
     Ok(authority_hash(pem.as_bytes()).with_context(|| format!("use {}", ca.display()))?)
 }
 
@@ -312,7 +312,7 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
 }
 
 /// Joins the cluster of the host `via`, and writes the new host's folder.
-pub(in crate::cli) fn enrol(
+pub fn enrol(
     host: &NewHost,
     own_addresses: &[IpAddr],
     (via, token): (SocketAddr, &JoinToken),

@@ -7,11 +7,11 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::{NameArguments, get, resource_path, send, shown};
-use crate::cli::print::plain;
-use crate::cli::{Failure, ask};
+use crate::print::plain;
+use crate::{Failure, ask};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Add an IP address to a virtual server. A network card is added if the server has none on
     /// that network's bridge
     Add {
@@ -56,7 +56,7 @@ fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
     typed.trim().parse().map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     let (Command::Add { vps, .. } | Command::Change { vps, .. } | Command::Remove { vps, .. }) = command;
     let (NameArguments { name, host }, path) = (vps, resource_path("vps", &vps.name));
     let before: Vps = get(host, &format!("{path}?usage=false"))?;

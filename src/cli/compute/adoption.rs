@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
 use super::{parse_items, parse_response, parse_size, query_string, resource_path, send, short_id, shown};
-use crate::cli::client::{escaped, named};
-use crate::cli::print::{counted, plain};
-use crate::cli::table::items;
-use crate::cli::{Failure, Host, ask, output};
+use crate::client::{escaped, named};
+use crate::print::{counted, plain};
+use crate::untyped::items;
+use crate::{Failure, Host, ask, output};
 
 /// The answer that gives a server no network card.
 const NO_NETWORK: &str = "none";
@@ -23,7 +23,7 @@ const NO_NETWORK: &str = "none";
 const MAX_TRIES: usize = 3;
 
 #[derive(Args)]
-pub(in crate::cli) struct Adopt {
+pub struct Adopt {
     /// The pool's folder or loop file, or for zfs its dataset
     #[arg(long, value_name = "PATH", value_parser = named)]
     path: String,

@@ -16,13 +16,13 @@ use engine_protocol::bytes_in_words;
 use super::copy::{STANDARD_STREAM, interrupted, send_stream, until_signal};
 use super::tasks::Wait;
 use super::{NameArguments, query_string, resource_path, shown};
-use crate::cli::client::{ClientError, named};
-use crate::cli::print::plain;
-use crate::cli::progress::{Counted, clear_status_line};
-use crate::cli::{Failure, Host, block_on, checked, output};
+use crate::client::{ClientError, named};
+use crate::print::plain;
+use crate::progress::{Counted, clear_status_line};
+use crate::{Failure, Host, block_on, checked, output};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Write a virtual server with its settings into one .tar.zst, while it runs
     ///
     /// `palisade vps export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It holds
@@ -45,14 +45,14 @@ pub(in crate::cli) enum Command {
 
 /// Where an export goes.
 #[derive(Args)]
-pub(in crate::cli) struct Out {
+pub struct Out {
     /// The file to write, or - for standard output
     #[arg(long, value_name = "FILE", value_parser = named)]
     out: String,
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Import {
+pub struct Import {
     /// The export, or - for standard input
     #[arg(value_parser = named)]
     file: String,

@@ -11,12 +11,12 @@ use super::{
     List, NameArguments, datasets, format_time, parse_items, resource_path, send, short_id, shown, snapshots,
     switch,
 };
-use crate::cli::client::{escaped, named};
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Host, ask};
+use crate::client::{escaped, named};
+use crate::untyped::all_pages;
+use crate::{Failure, Host, ask};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Manage datasets: the pools and restic repositories that hold backups, each with a retention
     /// rule
     #[command(subcommand)]
@@ -88,7 +88,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Backup {
+pub struct Backup {
     /// The id of a backup or a recovery point; or a server's name for its newest backup
     #[arg(value_parser = named)]
     backup: String,
@@ -97,7 +97,7 @@ pub(in crate::cli) struct Backup {
 }
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Job {
+pub enum Job {
     /// Add a job that makes backups
     Add {
         #[command(flatten)]
@@ -115,7 +115,7 @@ pub(in crate::cli) enum Job {
     Other(schedule::Command),
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Dataset(command) => datasets::run(command)?,
         Command::Job(Job::Add { job, dataset, every, options }) => {

@@ -5,10 +5,9 @@
 
 mod staging;
 
-use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::thread;
+use std::{fs, thread};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
@@ -18,10 +17,10 @@ use tokio::sync::mpsc;
 
 use self::staging::Staging;
 use super::resource_path;
-use crate::cli::client::{ClientError, escaped};
-use crate::cli::print::plain;
-use crate::cli::progress::Counted;
-use crate::cli::{Failure, Host, block_on, checked, output};
+use crate::client::{ClientError, escaped};
+use crate::print::plain;
+use crate::progress::Counted;
+use crate::{Failure, Host, block_on, checked, output};
 
 /// The bytes of one part of an upload.
 const PART_BYTES: usize = 128 << 10;
@@ -30,7 +29,7 @@ pub(super) const STANDARD_STREAM: &str = "-";
 const INTERRUPTED: &str = "the copy was interrupted";
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// A file or a folder here, - for standard input, or NAME:/PATH in a server
     source: String,
     /// NAME:/PATH in a server, a file or a folder here, or - for standard output
@@ -194,7 +193,7 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
         checked(answer.map_err(|error| interrupted(error, INTERRUPTED))?).map(drop)
     };
     if destination == STANDARD_STREAM {
-        return fetch(&mut crate::cli::print::Output)
+        return fetch(&mut crate::print::Output)
             .and_then(|()| Ok(io::stdout().flush().context("print the file")?));
     }
     let unwritable =

@@ -8,16 +8,16 @@ use serde_json::json;
 
 use super::quotas::Quotas;
 use super::{get, parse_response, parse_size, resource_path, send, shown, tasks, vps};
-use crate::cli::client::named;
-use crate::cli::print::{counted, plain};
-use crate::cli::{Failure, Format, Host, ask, output};
+use crate::client::named;
+use crate::print::{counted, plain};
+use crate::{Failure, Format, Host, ask, output};
 
 /// How long a command waits for the servers of a partition: the longest grace period, and some.
 const WAIT_SECONDS: u32 = 660;
 
 /// The arguments of `partition add`.
 #[derive(Args)]
-pub(in crate::cli) struct Add {
+pub struct Add {
     /// Name of the partition: lower-case letters, digits and hyphens
     #[arg(value_parser = named)]
     name: String,
@@ -49,7 +49,7 @@ pub(in crate::cli) struct Add {
     host: Host,
 }
 
-pub(in crate::cli) fn add(arguments: &Add) -> Result<(), Failure> {
+pub fn add(arguments: &Add) -> Result<(), Failure> {
     let Add { name, admin, template, server_name, network, server_memory, no_jobs, quotas, format, host } =
         arguments;
     let server = template.as_ref().map(|template| {
@@ -101,13 +101,13 @@ fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), F
     Ok(())
 }
 
-pub(in crate::cli) fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
+pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
     let changed = change(host, name, "suspend", json!({ "reason": reason }))?;
     println!("suspended {name}: its users and tokens open nothing (log index {})", changed.log_index);
     need_settled(&changed, "stopped")
 }
 
-pub(in crate::cli) fn resume(host: &Host, name: &str) -> Result<(), Failure> {
+pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     let changed = change(host, name, "resume", json!({}))?;
     let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
     println!("resumed {name}; servers that run: {} (log index {})", plain(&running), changed.log_index);
@@ -128,7 +128,7 @@ fn need_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure>
 }
 
 /// An empty partition goes at once. Without a terminal and without `is_sure`, another is refused.
-pub(in crate::cli) fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
+pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
     let shown = get::<PartitionQuotas>(host, &path).ok();
     let lines =

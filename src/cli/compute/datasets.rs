@@ -13,9 +13,9 @@ use super::tasks::wait_until_task_ends;
 use super::{
     List, NameArguments, format_time, parse_items, parse_response, problem_text, resource_path, send,
 };
-use crate::cli::print::{counted, plain};
-use crate::cli::table::items;
-use crate::cli::{Failure, Format, Host, ask, output, secret};
+use crate::print::{counted, plain};
+use crate::untyped::items;
+use crate::{Failure, Format, Host, ask, output, secret};
 
 const TABLE: TableLayout<Dataset, 6> = TableLayout {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
@@ -56,7 +56,7 @@ const REPOSITORY_TABLE: TableLayout<Dataset, 8> = TableLayout {
 };
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Add a dataset. Without --keep options it keeps the last 7 backups of each server
     ///
     /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file keys.env`
@@ -124,7 +124,7 @@ pub(in crate::cli) enum Command {
 
 /// Which backups a dataset keeps.
 #[derive(Args)]
-pub(in crate::cli) struct Keep {
+pub struct Keep {
     /// Keep the N newest backups of each server
     #[arg(long = "keep-last", visible_alias = "keep", value_name = "N")]
     last: Option<u16>,
@@ -149,7 +149,7 @@ impl Keep {
 
 /// What opens a repository.
 #[derive(Args)]
-pub(in crate::cli) struct Keys {
+pub struct Keys {
     /// Read the repository's password from standard input
     #[arg(long)]
     password_stdin: bool,
@@ -219,7 +219,7 @@ fn add(NameArguments { name, host }: &NameArguments, form: Value) -> Result<(), 
     // The task goes on if this command is interrupted, so the password is printed first.
     if let Some(password) = &written.password {
         output::print_result_now();
-        crate::cli::print::secret(format_args!(
+        crate::print::secret(format_args!(
             "the password of the new repository, shown only now: {}",
             plain(password)
         ));

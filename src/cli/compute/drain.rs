@@ -11,16 +11,16 @@ use serde_json::json;
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
 use super::tasks::{Notes, Wait, poll};
 use super::{parse_response, resource_path, send, text_or_empty};
-use crate::cli::client::named;
-use crate::cli::print::{counted, plain};
-use crate::cli::progress::clear_status_line;
-use crate::cli::{Failure, Host, output};
+use crate::client::named;
+use crate::print::{counted, plain};
+use crate::progress::clear_status_line;
+use crate::{Failure, Host, output};
 
 /// How long `undrain` waits for room on its host, which may have started a moment ago.
 const WAIT_FOR_ROOM: Duration = Duration::from_secs(15);
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Id or name of the host, as `palisade cluster status` shows them
     #[arg(value_name = "HOST", value_parser = named)]
     id: String,
@@ -33,14 +33,14 @@ pub(in crate::cli) struct Arguments {
     host: Host,
 }
 
-pub(in crate::cli) fn drain(arguments: &Arguments) -> Result<(), Failure> {
+pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     println!("{name} is drained and takes no new servers; `palisade cluster undrain {name}` ends that");
     Ok(())
 }
 
-pub(in crate::cli) fn undrain(arguments: &Arguments) -> Result<(), Failure> {
+pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
     let Some(ended) = run(arguments, "undrain", WAIT_FOR_ROOM)? else { return Ok(()) };
     println!("{} takes new servers, and has {}", plain(&ended.name), servers(ended.here));
     Ok(())

@@ -17,9 +17,9 @@ use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{NameArguments, resource_path};
-use crate::cli::client::Socket;
-use crate::cli::print::plain;
-use crate::cli::{Failure, block_on, checked};
+use crate::client::Socket;
+use crate::print::plain;
+use crate::{Failure, block_on, checked};
 
 /// The most input that goes into one frame.
 const INPUT_PART_BYTES: usize = 64 << 10;
@@ -27,7 +27,7 @@ const INPUT_PART_BYTES: usize = 64 << 10;
 const BROKEN_PIPE: u8 = 141;
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     #[command(flatten)]
     vps: NameArguments,
     /// The guest's user, by name or number [default: root]

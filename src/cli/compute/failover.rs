@@ -5,15 +5,15 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Amount, format_seconds, remove_nulls};
-use crate::cli::address::seconds;
-use crate::cli::print::plain;
+use crate::address::seconds;
+use crate::print::plain;
 
 /// The shortest and the longest age that a host accepts.
 const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
 
 #[derive(Args)]
 #[group(skip)]
-pub(in crate::cli) struct Failover {
+pub struct Failover {
     /// Who takes a replicated server over when its host is down: the cluster (automatic), a person
     /// (manual, as for a new job), or a person with --force, since the server runs without a lease
     /// (forced). A takeover loses what was written since the last copy

@@ -6,9 +6,9 @@ use engine_protocol::bytes_in_words;
 
 use super::rows::TableLayout;
 use super::{NameArguments, format_time, parse_response, print_name_value_rows, resource_path};
-use crate::cli::client::named;
-use crate::cli::print::plain;
-use crate::cli::{Failure, Format, Host, ask, output};
+use crate::client::named;
+use crate::print::plain;
+use crate::{Failure, Format, Host, ask, output};
 
 const HISTORY_TABLE: TableLayout<VpsFigures, 8> = TableLayout {
     headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
@@ -39,7 +39,7 @@ const PROCESS_TABLE: TableLayout<HostProcess, 5> = TableLayout {
 };
 
 #[derive(Args)]
-pub(in crate::cli) struct History {
+pub struct History {
     #[command(flatten)]
     vps: NameArguments,
     /// The last day by the minute, or the last 90 days by the hour
@@ -51,7 +51,7 @@ pub(in crate::cli) struct History {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Load {
+pub struct Load {
     /// The name of the host
     #[arg(value_name = "HOST", value_parser = named)]
     name: String,
@@ -72,7 +72,7 @@ pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Fai
     HISTORY_TABLE.print(answer["items"].as_array().map_or(&[], Vec::as_slice), *format)
 }
 
-pub(in crate::cli) fn load(Load { name, format, host }: &Load) -> Result<(), Failure> {
+pub fn load(Load { name, format, host }: &Load) -> Result<(), Failure> {
     let answer = ask(host, "GET", &format!("{}/load", resource_path("hosts", name)), None)?;
     let load: HostLoad = parse_response(&answer)?;
     if load == HostLoad::default() {

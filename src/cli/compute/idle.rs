@@ -6,16 +6,16 @@ use projections::decide::MAX_DEADLINE_SECONDS;
 use serde_json::{Value, json};
 
 use super::{format_time, tasks};
-use crate::cli::address::seconds;
-use crate::cli::print::counted;
-use crate::cli::{Failure, Host, ask};
+use crate::address::seconds;
+use crate::print::counted;
+use crate::{Failure, Host, ask};
 
 /// What a command adds about a server whose wait has ended at the deadline.
 pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
 
 /// Whether a server stops only between calls.
 #[derive(Args, Clone, Copy)]
-pub(in crate::cli) struct WhenIdle {
+pub struct WhenIdle {
     /// Stop the server only at a moment without a call, or at the deadline. `palisade tasks cancel`
     /// ends the wait
     #[arg(long)]

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use super::rows::TableLayout;
 use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, send, text_or_empty};
-use crate::cli::print::plain;
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, ask};
+use crate::print::plain;
+use crate::untyped::all_pages;
+use crate::{Failure, ask};
 
 const TABLE: TableLayout<Image, 5> = TableLayout {
     headings: ["NAME", "SIZE", "OFFERED TO", "POOLS", "SOURCE"],
@@ -30,7 +30,7 @@ const TABLE: TableLayout<Image, 5> = TableLayout {
 };
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Add an image. Other hosts fetch it when they need it
     Add {
         #[command(flatten)]
@@ -64,7 +64,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Audience {
+pub struct Audience {
     /// Let these partitions make servers from the image
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     partitions: Vec<String>,
@@ -79,7 +79,7 @@ impl Audience {
     }
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { image: NameArguments { name, host }, source, on, pool, offer, wait } => {
             let mut form = offer.request_body();

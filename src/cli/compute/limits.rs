@@ -7,8 +7,8 @@ use log_format::event::AllowedAddress;
 use serde_json::{Value, json};
 
 use super::{Amount, parse_size_or_zero, text_or_empty};
-use crate::cli::Failure;
-use crate::cli::print::plain;
+use crate::Failure;
+use crate::print::plain;
 
 /// The ids of the options in [`Limits`].
 pub(super) const OPTIONS: [&str; 7] =

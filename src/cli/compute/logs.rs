@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use anyhow::Context;
 
 use super::{NameArguments, resource_path};
-use crate::cli::print::plain;
-use crate::cli::{Failure, block_on, checked, output};
+use crate::print::plain;
+use crate::{Failure, block_on, checked, output};
 
 /// A line that grows longer than this is printed in pieces.
 const LONGEST_LINE: usize = 16 << 10;

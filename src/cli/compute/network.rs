@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::{List, NameArguments, parse_items, resource_path, send, text_or_empty};
-use crate::cli::print::plain;
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Format, ask, output};
+use crate::print::plain;
+use crate::untyped::all_pages;
+use crate::{Failure, Format, ask, output};
 
 const TABLE: TableLayout<VpsNetwork, 14> = TableLayout {
     headings: [
@@ -49,7 +49,7 @@ const TABLE: TableLayout<VpsNetwork, 14> = TableLayout {
 };
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Add a network for virtual servers
     Add(Box<Add>),
     /// Change a network's name servers, NAT, given addresses or neighbours. It applies at once
@@ -81,7 +81,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Add {
+pub struct Add {
     #[command(flatten)]
     network: NameArguments,
     /// The network's IP range, such as 10.1.0.0/24
@@ -117,7 +117,7 @@ pub(in crate::cli) struct Add {
 /// The options that `network add` and `network set` share.
 #[derive(Args)]
 #[group(skip)]
-pub(in crate::cli) struct Policy {
+pub struct Policy {
     /// Give servers only these addresses, such as 192.0.2.20-192.0.2.99; '' for all of the range
     #[arg(long, value_name = "FIRST-LAST")]
     give: Option<String>,
@@ -149,7 +149,7 @@ fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<&String>> {
     typed.map(|typed| typed.iter().filter(|entry| !entry.is_empty()).collect())
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => add(arguments)?,
         Command::List(List { format, host }) => {

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::{format_time, get, parse_response, resource_path, send, text_or_empty};
-use crate::cli::client::named;
-use crate::cli::print::plain;
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Format, Host, ask, output};
+use crate::client::named;
+use crate::print::plain;
+use crate::untyped::all_pages;
+use crate::{Failure, Format, Host, ask, output};
 
 const BLOCK_TABLE: TableLayout<PartitionBlock, 6> = TableLayout {
     headings: ["ADDRESS", "COUNTRY", "OWN PHONES", "HERE", "UNTIL", "REASON"],
@@ -45,7 +45,7 @@ const ENTRY_TABLE: TableLayout<PartitionListEntry, 3> = TableLayout {
 /// The option that narrows a command to one customer.
 #[derive(Args)]
 #[group(skip)]
-pub(in crate::cli) struct Within {
+pub struct Within {
     /// Only for the systems of this customer's partition
     #[arg(long, value_name = "NAME", value_parser = named)]
     partition: Option<String>,
@@ -53,30 +53,30 @@ pub(in crate::cli) struct Within {
 
 impl Within {
     /// The partition, if one is named.
-    pub(in crate::cli) fn at<'a>(&'a self, host: &'a Host) -> Option<Partition<'a>> {
+    pub fn at<'a>(&'a self, host: &'a Host) -> Option<Partition<'a>> {
         self.partition.as_deref().map(|name| Partition { host, name })
     }
 
     /// As a parameter of the API followed by `&`, or nothing.
-    pub(in crate::cli) fn parameter(&self) -> String {
+    pub fn parameter(&self) -> String {
         self.partition
             .as_ref()
-            .map(|name| format!("partition={}&", crate::cli::client::escaped(name)))
+            .map(|name| format!("partition={}&", crate::client::escaped(name)))
             .unwrap_or_default()
     }
 }
 
 /// A customer's partition at a host.
 #[derive(Clone, Copy)]
-pub(in crate::cli) struct Partition<'a> {
-    pub(in crate::cli) host: &'a Host,
-    pub(in crate::cli) name: &'a str,
+pub struct Partition<'a> {
+    pub host: &'a Host,
+    pub name: &'a str,
 }
 
 /// The arguments of `partition countries`.
 #[derive(Args)]
 #[group(id = "choice", multiple = false)]
-pub(in crate::cli) struct Countries {
+pub struct Countries {
     /// Only these countries may connect, such as DE,AT
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     allow: Option<Vec<String>>,
@@ -93,13 +93,13 @@ impl Partition<'_> {
         format!("{}/{rest}", resource_path("partitions", self.name))
     }
 
-    pub(in crate::cli) fn blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
+    pub fn blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
         let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
         blocks.truncate(limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX));
         BLOCK_TABLE.print(&blocks, format)
     }
 
-    pub(in crate::cli) fn unblock(self, addresses: &[IpAddr], allow_for: Option<u64>) -> Result<(), Failure> {
+    pub fn unblock(self, addresses: &[IpAddr], allow_for: Option<u64>) -> Result<(), Failure> {
         let answer = match allow_for {
             Some(seconds) => send(
                 self.host,
@@ -113,7 +113,7 @@ impl Partition<'_> {
         Ok(())
     }
 
-    pub(in crate::cli) fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
+    pub fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
         let answer = ask(self.host, "GET", &self.path(&format!("ip/{address}")), None)?;
         let PartitionAddress { sentence, can_unblock, partition, .. } = parse_response(&answer)?;
         match format {
@@ -129,7 +129,7 @@ impl Partition<'_> {
         Ok(())
     }
 
-    pub(in crate::cli) fn add(
+    pub fn add(
         self,
         list: AddressList,
         networks: &[IpNet],
@@ -153,7 +153,7 @@ impl Partition<'_> {
         Ok(())
     }
 
-    pub(in crate::cli) fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
+    pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
         let index = &send(self.host, "POST", &path, json!({ "networks": networks }))?["log_index"];
         networks.iter().for_each(|network| {
@@ -162,11 +162,11 @@ impl Partition<'_> {
         Ok(())
     }
 
-    pub(in crate::cli) fn show(self, list: AddressList, format: Format) -> Result<(), Failure> {
+    pub fn show(self, list: AddressList, format: Format) -> Result<(), Failure> {
         ENTRY_TABLE.print(&all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?, format)
     }
 
-    pub(in crate::cli) fn countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
+    pub fn countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
         let wanted = [("allow", allow.clone()), ("deny", deny.clone()), ("off", off.then(Vec::new))];
         if let Some((policy, countries)) = wanted.into_iter().find(|(_, countries)| countries.is_some()) {
             send(

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::idle::{self, WhenIdle};
 use super::vps::VpsWaitArguments;
 use super::{NameArguments, parse_response, resource_path, send, shown};
-use crate::cli::Failure;
+use crate::Failure;
 
 pub(super) fn start(target: &VpsWaitArguments) -> Result<(), Failure> {
     request(target, "start", json!({}))?;

@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 
 use super::rows::TableLayout;
 use super::{Amount, format_bytes, parse_response, resource_path};
-use crate::cli::print::plain;
-use crate::cli::{Failure, Format, Host, ask, output};
+use crate::print::plain;
+use crate::{Failure, Format, Host, ask, output};
 
 const QUOTA_TABLE: TableLayout<[String; 3], 3> =
     TableLayout { headings: ["RESOURCE", "USED", "QUOTA"], row: Clone::clone, empty: "" };
@@ -33,7 +33,7 @@ const HOST_TABLE: TableLayout<HostCapacity, 6> = TableLayout {
 /// The quotas of `partition add` and `partition set`.
 #[derive(Args)]
 #[group(id = "quotas", multiple = true)]
-pub(in crate::cli) struct Quotas {
+pub struct Quotas {
     /// The most virtual servers
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     servers: Option<Amount<u64>>,
@@ -58,7 +58,7 @@ pub(in crate::cli) struct Quotas {
 }
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Capacity {
+pub enum Capacity {
     /// Show the memory of each host, and how much of it its servers have
     Show {
         /// Output format
@@ -102,14 +102,14 @@ impl Quotas {
     }
 }
 
-pub(in crate::cli) fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
+pub fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
     let form = quotas.form()?;
     ask(host, "PATCH", &resource_path("partitions", partition), Some(&Value::Object(form)))?;
     println!("changed the quotas of {partition}");
     Ok(())
 }
 
-pub(in crate::cli) fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure> {
+pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure> {
     let answer = ask(host, "GET", &resource_path("partitions", partition), None)?;
     match format {
         Format::Text => print_partition(&parse_response(&answer)?),
@@ -155,7 +155,7 @@ fn amounts_in_words(amounts: &Amounts) -> [(&'static str, String); 7] {
     ]
 }
 
-pub(in crate::cli) fn capacity(command: &Capacity) -> Result<(), Failure> {
+pub fn capacity(command: &Capacity) -> Result<(), Failure> {
     match command {
         Capacity::Show { format: Format::Json, host } => {
             output::indented(&ask(host, "GET", "/capacity", None)?);

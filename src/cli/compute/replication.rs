@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::{NameArguments, format_bytes, format_seconds, parse_response, send};
-use crate::cli::print::plain;
-use crate::cli::{Failure, Host, output};
+use crate::print::plain;
+use crate::{Failure, Host, output};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Measure the link to a host or a site, and add a job that copies virtual servers there
     Add {
         #[command(flatten)]
@@ -46,7 +46,7 @@ pub(in crate::cli) enum Command {
 /// Where the copies go.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(in crate::cli) struct Target {
+pub struct Target {
     /// The host that keeps the copies
     #[arg(long, value_name = "HOST")]
     to: Option<String>,
@@ -62,7 +62,7 @@ impl Target {
     }
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { job, to, every, keep, failover, options, no_measure } => {
             let (mut form, link) =

@@ -4,8 +4,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::parse_items;
-use crate::cli::table::Table;
-use crate::cli::{Failure, Format};
+use crate::untyped::Table;
+use crate::{Failure, Format};
 
 /// The layout of a text table with `N` columns and one row for each `T`.
 pub(super) struct TableLayout<T, const N: usize> {

@@ -13,10 +13,10 @@ use super::{
     List, NameArguments, format_bytes, format_millis, format_seconds, format_time, get, parse_items,
     parse_response, print_name_value_rows, problem_text, resource_path, send, short_id, text_or_empty,
 };
-use crate::cli::address::seconds;
-use crate::cli::print::plain;
-use crate::cli::table::items;
-use crate::cli::{Failure, Format, Host, ask, output};
+use crate::address::seconds;
+use crate::print::plain;
+use crate::untyped::items;
+use crate::{Failure, Format, Host, ask, output};
 
 /// The most runs that the `show` command lists.
 const MAX_RUNS_SHOWN: usize = 10;
@@ -89,7 +89,7 @@ const COPY_TASK_TABLE: TableLayout<VpsTask, 9> = TableLayout {
 
 /// When a job runs, and what it copies.
 #[derive(Args)]
-pub(in crate::cli) struct Options {
+pub struct Options {
     /// The time of the job's first run, such as 23:15; for intervals of 2h and more [default: from
     /// now]
     #[arg(long, value_name = "HH:MM")]
@@ -131,7 +131,7 @@ pub(super) fn parse_interval_minutes(typed: &str) -> Result<u16, String> {
 }
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// List the jobs, with their next and last runs
     List(List),
     /// Show a job, its runs, and what the newest run did for each server

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::rows::TableLayout;
 use super::{NameArguments, format_time, get, resource_path};
-use crate::cli::print::{counted, plain};
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Format};
+use crate::print::{counted, plain};
+use crate::untyped::all_pages;
+use crate::{Failure, Format};
 
 /// The ids of the options in [`Checks`].
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];

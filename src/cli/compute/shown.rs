@@ -13,8 +13,8 @@ use super::{
     format_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time, get,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
-use crate::cli::print::plain;
-use crate::cli::{Failure, Format, Host, output};
+use crate::print::plain;
+use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for a started server to answer.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(15);

@@ -8,12 +8,12 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
 
 use super::{List, format_time, get, parse_response, parse_size_or_zero, resource_path, send};
-use crate::cli::client::named;
-use crate::cli::print::{counted, plain};
-use crate::cli::{Failure, Format, Host, ask, output, secret};
+use crate::client::named;
+use crate::print::{counted, plain};
+use crate::{Failure, Format, Host, ask, output, secret};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// At the site: invite another cluster to send its copies here, and print the invitation
     ///
     /// `palisade site invite main --quota 500G > invitation` writes it to a file for `palisade site
@@ -80,7 +80,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct SiteArguments {
+pub struct SiteArguments {
     /// The name of the other cluster in this one
     #[arg(value_name = "SITE", value_parser = named)]
     name: String,
@@ -97,7 +97,7 @@ impl SiteArguments {
 /// What a site grants a source.
 #[derive(Args)]
 #[group(skip)]
-pub(in crate::cli) struct Terms {
+pub struct Terms {
     /// The most room that the source's copies may take, such as 500G; 0 means no limit, as at first
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     quota: Option<u64>,
@@ -107,7 +107,7 @@ pub(in crate::cli) struct Terms {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Invite {
+pub struct Invite {
     #[command(flatten)]
     site: SiteArguments,
     #[command(flatten)]
@@ -125,7 +125,7 @@ pub(in crate::cli) struct Invite {
     address: Option<String>,
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Invite(arguments) => invite(arguments)?,
         Command::Add(SiteArguments { name, host }) => {
@@ -183,7 +183,7 @@ fn invite(
         "partition": partition, "host": on, "address": address,
     });
     let made: SiteInvitation = parse_response(&send(host, "POST", "/site-invitations", form)?)?;
-    crate::cli::print::secret(format_args!("{}", plain(&made.invitation)));
+    crate::print::secret(format_args!("{}", plain(&made.invitation)));
     let until =
         made.valid_until.as_ref().map(|end| format!(", until {}", format_time(end))).unwrap_or_default();
     eprintln!(

@@ -8,11 +8,11 @@ use serde_json::json;
 
 use super::vps::VpsWaitArguments;
 use super::{NameArguments, resource_path, shown, tasks, text_or_empty};
-use crate::cli::client::{escaped, named};
-use crate::cli::{Failure, Host, ask};
+use crate::client::{escaped, named};
+use crate::{Failure, Host, ask};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Take a snapshot of a virtual server. `palisade vps points` lists its snapshots
     Snapshot {
         #[command(flatten)]

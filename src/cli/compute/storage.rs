@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use api::compute::{HostName, HostStorage, Pool, Template, TemplateList};
 use clap::{Args, Subcommand};
+use config::Config;
 use engine_protocol::{EngineRequest, EngineResponse, bytes_in_words};
 use engines::Client;
 use log_format::event::HostCapabilities;
@@ -22,11 +23,10 @@ use super::{
     List, format_bytes, format_missing_prerequisite, parse_items, parse_response, parse_size, resource_path,
     send,
 };
-use crate::cli::client::{escaped, named};
-use crate::cli::print::plain;
-use crate::cli::table::items;
-use crate::cli::{Failure, Format, Host, ask, block_on, output};
-use crate::config::Config;
+use crate::client::{escaped, named};
+use crate::print::plain;
+use crate::untyped::items;
+use crate::{Failure, Format, Host, ask, block_on, output};
 
 /// The engine service's systemd unit from the package, and the directory that the unit uses.
 const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
@@ -67,7 +67,7 @@ const TEMPLATE_TABLE: TableLayout<Template, 3> = TableLayout {
 };
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Start this host's engine service, which needs root, and make a pool for virtual servers
     Init(Init),
     /// Take in a pool that another cluster has used, with its servers, snapshots and backups
@@ -91,7 +91,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct PoolArguments {
+pub struct PoolArguments {
     /// The name of the pool
     #[arg(value_parser = named)]
     pool: String,
@@ -103,13 +103,13 @@ pub(in crate::cli) struct PoolArguments {
 }
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Templates {
+pub enum Templates {
     /// List the templates from which virtual servers are made
     List(List),
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Init {
+pub struct Init {
     /// Create the pool in a new loop file of this size, such as 8G, on any file system
     #[arg(long = "loop", value_name = "SIZE", value_parser = parse_size, conflicts_with = "path")]
     loop_bytes: Option<u64>,
@@ -129,7 +129,7 @@ pub(in crate::cli) struct Init {
     host: Host,
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Adopt(arguments) => adoption::run(arguments),
@@ -157,7 +157,7 @@ pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-pub(in crate::cli) fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
+pub fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
     let catalogue = ask(host, "GET", "/templates", None)?;
     TEMPLATE_TABLE.print(items(&catalogue), *format)?;
     if *format == Format::Text

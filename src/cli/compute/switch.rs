@@ -10,13 +10,13 @@ use super::vps::VpsWaitArguments;
 use super::{
     List, get, parse_items, parse_response, resource_path, send, shown, tasks, text_or_empty, whole_host,
 };
-use crate::cli::client::named;
-use crate::cli::print::plain;
-use crate::cli::table::{all_pages, items};
-use crate::cli::{Failure, Format, Host, ask};
+use crate::client::named;
+use crate::print::plain;
+use crate::untyped::{all_pages, items};
+use crate::{Failure, Format, Host, ask};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// List the snapshots, recovery points and backups of a virtual server: their age and where
     /// they are
     Points {
@@ -96,7 +96,7 @@ pub(in crate::cli) enum Command {
 
 /// The host that a command asks, and whether the command waits for the result.
 #[derive(Args)]
-pub(in crate::cli) struct Caller {
+pub struct Caller {
     #[command(flatten)]
     host: Host,
     #[command(flatten)]

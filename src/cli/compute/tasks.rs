@@ -3,7 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between questions")]
 
 use std::collections::BTreeSet;
-
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -17,11 +16,11 @@ use super::{
     List, format_bytes, format_millis, format_time, get, idle, parse_response, print_name_value_rows,
     problem_text, resource_path, short_id, text_or_empty,
 };
-use crate::cli::client::{escaped, named};
-use crate::cli::print::plain;
-use crate::cli::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
-use crate::cli::table::items;
-use crate::cli::{Failure, Host, ask, output};
+use crate::client::{escaped, named};
+use crate::print::plain;
+use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
+use crate::untyped::items;
+use crate::{Failure, Host, ask, output};
 
 /// The first and the longest pause between two polls of the API.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
@@ -49,7 +48,7 @@ const TABLE: TableLayout<VpsTask, 7> = TableLayout {
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// List only the tasks of this virtual server
@@ -83,13 +82,13 @@ struct Task {
 
 /// Whether a command waits for its task.
 #[derive(Args, Clone, Copy)]
-pub(in crate::cli) struct Wait {
+pub struct Wait {
     /// Do not wait for the result; `palisade tasks` shows the progress
     #[arg(long)]
     pub(super) no_wait: bool,
 }
 
-pub(in crate::cli) fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Failure> {
     match command {
         None => {
             let of = vps.as_ref().map(|vps| format!("&vps={}", escaped(vps))).unwrap_or_default();

@@ -6,9 +6,9 @@ use engine_protocol::bytes_in_words;
 
 use super::rows::TableLayout;
 use super::{parse_response, query_string};
-use crate::cli::client::named;
-use crate::cli::table::items;
-use crate::cli::{Failure, Host, ask, output};
+use crate::client::named;
+use crate::untyped::items;
+use crate::{Failure, Host, ask, output};
 
 const TABLE: TableLayout<UsageRow, 11> = TableLayout {
     headings: [
@@ -44,7 +44,7 @@ const TABLE: TableLayout<UsageRow, 11> = TableLayout {
 };
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Only this partition, which may have been removed
     #[arg(long, value_name = "NAME", value_parser = named)]
     partition: Option<String>,
@@ -70,7 +70,7 @@ enum Format {
     Json,
 }
 
-pub(in crate::cli) fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(), Failure> {
     let query = query_string(&[("partition", partition.as_deref()), ("month", month.as_deref())]);
     let answer = ask(host, "GET", &format!("/usage?{query}"), None)?;
     let usage: MonthUsage = parse_response(&answer)?;

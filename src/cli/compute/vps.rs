@@ -16,22 +16,22 @@ use super::{
     List, NameArguments, addresses, archives, copy, exec, figures, get, image, logs, parse_response,
     parse_size, power, resource_path, send, shown, snapshots, switch,
 };
-use crate::cli::address::seconds;
-use crate::cli::client::named;
-use crate::cli::print::plain;
-use crate::cli::table::all_pages;
-use crate::cli::{Failure, Format, ask, output, secret};
+use crate::address::seconds;
+use crate::client::named;
+use crate::print::plain;
+use crate::untyped::all_pages;
+use crate::{Failure, Format, ask, output, secret};
 
 const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Make a virtual server and start it
     Create(Box<Create>),
     /// List the virtual servers
     List {
         /// Only the servers of this partition
-        #[arg(long, value_name = "NAME", value_parser = crate::cli::client::named)]
+        #[arg(long, value_name = "NAME", value_parser = crate::client::named)]
         partition: Option<String>,
         #[command(flatten)]
         list: List,
@@ -146,7 +146,7 @@ pub(in crate::cli) enum Command {
 
 /// The arguments that name a virtual server and say whether the command waits for the result.
 #[derive(Args)]
-pub(in crate::cli) struct VpsWaitArguments {
+pub struct VpsWaitArguments {
     #[command(flatten)]
     pub(super) vps: NameArguments,
     #[command(flatten)]
@@ -167,7 +167,7 @@ struct NicArguments {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Create {
+pub struct Create {
     #[command(flatten)]
     target: VpsWaitArguments,
     /// A template of `palisade template list` [default: busybox]
@@ -240,7 +240,7 @@ pub(in crate::cli) struct Create {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct CloneVps {
+pub struct CloneVps {
     #[command(flatten)]
     target: VpsWaitArguments,
     /// The name of the clone
@@ -261,7 +261,7 @@ pub(in crate::cli) struct CloneVps {
 
 #[derive(Args)]
 #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(CHANGES).args(limits::OPTIONS).args(service::OPTIONS))]
-pub(in crate::cli) struct Set {
+pub struct Set {
     #[command(flatten)]
     vps: NameArguments,
     #[command(flatten)]
@@ -341,12 +341,12 @@ fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
     Ok((rule.to_owned(), mode.to_owned()))
 }
 
-pub(in crate::cli) fn run(command: &Command) -> Result<(), Failure> {
+pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Create(arguments) => create(arguments),
         Command::List { partition, list: List { format, host } } => {
             let filter =
-                partition.as_ref().map(|name| format!("&partition={}", crate::cli::client::escaped(name)));
+                partition.as_ref().map(|name| format!("&partition={}", crate::client::escaped(name)));
             let servers = all_pages(host, "/vps", &filter.unwrap_or_default())?;
             let lack =
                 if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
@@ -485,15 +485,15 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.
 fn read_user_data(file: &Path) -> Result<String, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
-    let bytes = crate::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|_| unusable(crate::text_file::NOT_UTF8.to_owned()))?;
+    let bytes = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let text = String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
 fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
-    let bytes = crate::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
+    let bytes = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
     let text = String::from_utf8_lossy(&bytes);
     if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
         return Err(unusable(

@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::idle::OVERDUE;
 use super::tasks::{self, Notes, Wait, poll};
 use super::{get, parse_response, resource_path, send, short_id, shown};
-use crate::cli::print::plain;
-use crate::cli::{Failure, Host, output};
+use crate::print::plain;
+use crate::{Failure, Host, output};
 
 /// The tasks at work come first in this list. A task beyond its end is fetched by itself.
 const TASK_LIST: &str = "/vps-tasks?per=200";

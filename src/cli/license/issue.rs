@@ -16,11 +16,11 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject as _;
 
-use crate::cli::print::plain;
-use crate::cli::{Failure, output};
+use crate::print::plain;
+use crate::{Failure, output};
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Name of the licensee
     #[arg(long, value_name = "NAME", value_parser = read_customer)]
     customer: String,
@@ -56,7 +56,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         authority: signer.public_key().as_ref().try_into().context("read the authority's public key")?,
         customer: customer.clone(),
         host_limit: *hosts,
-        issued_at: crate::runtime::system::now(),
+        issued_at: actuators::system::now(),
         not_before: *not_before,
         expires_at: *expires,
     };
@@ -86,7 +86,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
-    let pem = match crate::text_file::read_pem(path) {
+    let pem = match config::text_file::read_pem(path) {
         Ok(pem) => pem.into_bytes(),
         Err(error) if error.kind() == ErrorKind::NotFound => create(path)?,
         Err(error) => return Err(Failure::Usage(format!("read {}: {error}", path.display()))),

@@ -5,14 +5,14 @@ use log_format::event::Rule;
 use serde_json::{Value, json};
 
 use super::{PATH, change, mode, number, plain, preset, rule, to_countries, to_preset, to_webhook};
-use crate::cli::address::seconds;
-use crate::cli::{Failure, Host, ask};
+use crate::address::seconds;
+use crate::{Failure, Host, ask};
 
 const KEYS: &str = "sip_ports, bad_registrations_per_minute, block_seconds, block_threshold, blocked_user_agents, \
     mode, block_scope, geo, feed_quorum, webhook, preset, or the name of a rule";
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Name of a setting or a rule, as `palisade settings show` lists them, such as
     /// bad_registrations_per_minute
     key: String,

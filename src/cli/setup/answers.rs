@@ -3,9 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 
 use actuators::firewall::Device;
+use config::{never_block, provision};
 use ipnet::IpNet;
-
-use crate::{config, exemptions, provision};
 
 /// The port for other hosts, if an answer has none.
 const USUAL_PORT: u16 = 7_100;
@@ -70,11 +69,11 @@ pub(super) fn devices(answer: &str, present: &[Device]) -> Result<Vec<String>, S
 }
 
 pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
-    if exemptions::MAX_NAMED < items(answer).count() {
-        return Err(format!("that is more than {} networks; join some", exemptions::MAX_NAMED));
+    if never_block::MAX_NAMED < items(answer).count() {
+        return Err(format!("that is more than {} networks; join some", never_block::MAX_NAMED));
     }
     let network = |item: &str| match item.parse::<IpNet>().is_ok() || item.parse::<IpAddr>().is_ok() {
-        true => exemptions::network(item),
+        true => never_block::network(item),
         false => Err(format!("'{item}' is not an address or network, such as 192.0.2.0/24")),
     };
     items(answer).map(network).collect()

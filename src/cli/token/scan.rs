@@ -11,15 +11,15 @@ use clap::Args;
 use log_format::event::ApiTokenId;
 use serde_json::json;
 
-use crate::cli::print::{plain, try_line};
-use crate::cli::{Failure, Format, output};
+use crate::print::{plain, try_line};
+use crate::{Failure, Format, output};
 
 /// Bytes of a file that are in memory at once.
 const PIECE: u64 = 1 << 20;
 const TOKEN_BYTES: usize = 63;
 
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
+pub struct Arguments {
     /// Files or folders; - for standard input. Links inside folders are not followed
     #[arg(value_name = "PATH", required = true)]
     paths: Vec<PathBuf>,
@@ -86,7 +86,7 @@ fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::
         let mut last = 0;
         for (place, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
             line += u64::from(0 < place);
-            api::find_tokens(text).into_iter().for_each(|id| report(line, id));
+            api_types::token_text::find_tokens(text).into_iter().for_each(|id| report(line, id));
             last = text.len();
         }
         // The end of the last line may begin a token, and is too short to hold one.

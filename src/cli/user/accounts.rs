@@ -3,10 +3,10 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use crate::cli::client::{escaped, named};
-use crate::cli::print::{self, number, plain, text, time};
-use crate::cli::table::{Table, all_pages, joined};
-use crate::cli::{Failure, Format, Host, ask, output, secret};
+use crate::client::{escaped, named};
+use crate::print::{self, number, plain, text, time};
+use crate::untyped::{Table, all_pages, joined};
+use crate::{Failure, Format, Host, ask, output, secret};
 
 const TABLE: Table<8> = Table {
     headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "PARTITIONS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
@@ -15,7 +15,7 @@ const TABLE: Table<8> = Table {
 };
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// Add a user, with a password or with a link to set one
     Add(Add),
     /// List the users
@@ -47,7 +47,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct User {
+pub struct User {
     /// E-mail address with which the user signs in
     #[arg(value_parser = named)]
     email: String,
@@ -56,7 +56,7 @@ pub(in crate::cli) struct User {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Add {
+pub struct Add {
     /// administrator, operator, auditor, viewer, partition-admin, partition-operator, or a custom
     /// role; see `palisade role list`
     #[arg(long)]
@@ -85,7 +85,7 @@ pub(in crate::cli) struct Add {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Edit {
+pub struct Edit {
     /// New role
     #[arg(long)]
     role: Option<String>,

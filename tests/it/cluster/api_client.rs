@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use palisade::cli::Answer;
-use palisade::runtime::storage::data_dir::LOCAL_TOKEN;
+use cli::Answer;
+use config::LOCAL_TOKEN;
 use serde_json::Value;
 
 /// Longer than a host keeps a command waiting for a leader.

@@ -3,8 +3,6 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use palisade::config;
-
 use super::{Cluster, Host, free_address};
 use crate::support::wait_until;
 use crate::wire_cluster::binary;

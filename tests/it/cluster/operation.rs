@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use palisade::runtime::storage::data_dir::LOCAL_TOKEN;
+use config::LOCAL_TOKEN;
 use serde_json::{Value, json};
 
 use super::{Cluster, Request, block_body};

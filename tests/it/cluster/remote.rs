@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use palisade::cli::Client;
+use cli::Client;
 
 use super::Cluster;
 use super::people::ADA;

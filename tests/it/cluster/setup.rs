@@ -5,8 +5,6 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use palisade::config;
-
 use super::membership::issue_token;
 use super::people::ADA;
 use super::{Cluster, Host, free_address};

@@ -20,7 +20,7 @@ use warp::reply::{Reply, Response};
 
 use super::search;
 use crate::app::{App, stopped};
-use crate::audit::{Format, Pseudonyms};
+use crate::audit::{self, Format, Pseudonyms};
 use crate::authorize::VerifiedCredential;
 use crate::error::{ApiError, Code};
 use crate::ports::Pieces;
@@ -80,7 +80,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     });
     let mut response =
         warp::reply::stream(stream::poll_fn(move |context| pieces.poll_recv(context))).into_response();
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(format.media_type()));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(audit::media_type(format)));
     Ok(context.stamp(response))
 }
 
@@ -159,7 +159,7 @@ impl Export {
 
     async fn write_records(&self, Records { mut query, format, pseudonyms }: Records) -> Result<(), Broken> {
         let mut applied = self.app.ports.reads.subscribe();
-        self.send(format.heading().into()).await?;
+        self.send(audit::heading(format).into()).await?;
         while query.from <= query.upto {
             // Entries behind this one may have changed the caller's rights.
             let upto = query.upto.min(*applied.borrow_and_update());
@@ -167,7 +167,7 @@ impl Export {
             query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
             let found = self.app.ports.audit.records(Query { upto, ..query.clone() }).await;
             let Found { records, next, sealed_upto, .. } = found.map_err(|_| Broken)?;
-            self.send(format.lines(records, sealed_upto, pseudonyms.as_ref()).into()).await?;
+            self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into()).await?;
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
                 sleep(PAUSE).await;

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::cli::print::plain;
-use crate::cli::{Failure, secret};
+use crate::print::plain;
+use crate::{Failure, secret};
 
 pub(super) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     let unusable =
         |why: String| Failure::Usage(format!("read '{}': {why}", plain(&path.display().to_string())));
-    let bytes = crate::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let bytes = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     secret::warn_if_readable_by_others(path);
-    parse(&String::from_utf8(bytes).map_err(|_| unusable(crate::text_file::NOT_UTF8.to_owned()))?)
+    parse(&String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?)
         .map_err(unusable)
 }
 

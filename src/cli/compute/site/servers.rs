@@ -6,14 +6,14 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::SiteArguments;
-use crate::cli::Failure;
-use crate::cli::client::named;
-use crate::cli::compute::tasks::{Wait, server_name, wait_until_task_ends};
-use crate::cli::compute::{parse_response, send, short_id, shown, switch};
-use crate::cli::print::{counted, plain};
+use crate::Failure;
+use crate::client::named;
+use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
+use crate::compute::{parse_response, send, short_id, shown, switch};
+use crate::print::{counted, plain};
 
 #[derive(Subcommand)]
-pub(in crate::cli) enum Command {
+pub enum Command {
     /// At the site: test-boot the newest recovery points of a source without a network
     ///
     /// `palisade site drill main --all` checks that a takeover would work. The source notices
@@ -42,7 +42,7 @@ pub(in crate::cli) enum Command {
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Chosen {
+pub struct Chosen {
     #[command(flatten)]
     site: SiteArguments,
     /// The virtual servers, by their names at the source

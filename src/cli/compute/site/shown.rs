@@ -4,14 +4,14 @@ use api::compute::{Site, SitePoint, SitePoints, SiteServer};
 use engine_protocol::bytes_in_words;
 use serde_json::Value;
 
-use crate::cli::compute::rows::TableLayout;
-use crate::cli::compute::{
+use crate::compute::rows::TableLayout;
+use crate::compute::{
     format_seconds, format_time, parse_items, parse_response, print_name_value_rows, problem_text,
     resource_path, short_id, text_or_empty,
 };
-use crate::cli::print::{counted, plain};
-use crate::cli::table::{items, pages};
-use crate::cli::{Failure, Format, Host, ask};
+use crate::print::{counted, plain};
+use crate::untyped::{items, pages};
+use crate::{Failure, Format, Host, ask};
 
 const SITE_TABLE: TableLayout<Site, 8> = TableLayout {
     headings: ["SITE", "ROLE", "STATE", "ADDRESS", "JOBS", "SERVERS", "NEWEST POINT", "USED"],

@@ -1,0 +1,91 @@
+//! Writes the data directory of a host that has seen millions of attacks: a real log, with which
+//! `palisade serve` can start.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use cli::output;
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
+use log_format::disk::StdDisk;
+use log_format::envelope::{Envelope, Recorded};
+use log_format::event::ChapterCut;
+use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, Salt, Term};
+use log_format::time::Timestamp;
+use log_format::wal::{
+    Batch, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions, WalSetup,
+};
+use palisade::runtime::storage::data_dir::DataDirectory;
+use projections::decide::chapters::ChapterLimits;
+
+use super::rows::Rows;
+
+/// The host's own address.
+const PEERS: u16 = 7_090;
+const CONSOLE: u16 = 7_091;
+/// Entries per batch: some megabytes, so that syncs take little of the time.
+const BATCH: usize = 16_384;
+const TERM: Term = Term::new(1);
+const SEED: u64 = 1;
+
+/// Creates a cluster of one host in a new folder, and writes its log.
+pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
+    let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let host = NewHost {
+        name: "seeded".to_owned(),
+        address: address(PEERS),
+        console: address(CONSOLE),
+        plain_console: true,
+        devices: Vec::new(),
+        playback: None,
+        firewall: FirewallSwitch::Off,
+    };
+    let now = actuators::system::now().since(Timestamp::ZERO);
+    let now = Timestamp::from_seconds(now.as_secs());
+    let cluster = NewCluster { id: ClusterId::new([0x5e; 16]), hosts: vec![host] };
+    let made = provision::provision(&cluster, folder)?;
+    let configuration = &made.first().context("a cluster has a host")?.configuration;
+    let config = config::load(configuration)?;
+    let incarnation = DataDirectory::open(&config.data).begin_incarnation(1)?;
+    let mut nonce = 0;
+    let setup = WalSetup {
+        identity: WalIdentity { cluster: config.cluster.id, host: config.host, incarnation },
+        options: WalOptions::default(),
+        stamps: Box::new(move || {
+            nonce += 1;
+            FileStamp { nonce, created_at: now }
+        }),
+    };
+    let mut wal = Wal::create(Arc::new(StdDisk), &config.data, setup, config.cluster.first_members())?;
+    let mut entries = Vec::new();
+    for (index, mut envelope) in (1..).map(LogIndex::new).zip(Rows::new(rows, SEED, now)) {
+        add_cut(&mut envelope, index);
+        entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data: envelope.encode()? });
+        if entries.len() == BATCH || index.get() == rows {
+            append(&mut wal, config.host, &entries)?;
+            entries.clear();
+        }
+    }
+    output::merge(&serde_json::json!({ "rows": rows, "configuration": configuration.to_string_lossy() }));
+    println!("{rows} attacks: palisade serve --config {}", configuration.display());
+    Ok(())
+}
+
+/// Cuts the log into chapters of the size that a leader chooses.
+fn add_cut(envelope: &mut Envelope, index: LogIndex) {
+    let (last, size) = (index.get() - 1, ChapterLimits::default().entries);
+    if 0 < last && last.is_multiple_of(size) {
+        let cut = ChapterCut { chapter: ChapterNumber::new(last / size), last: LogIndex::new(last) };
+        let (observed_at, salt) = (envelope.accepted_at, Salt::new([0x5a; 16]));
+        envelope.events.push(Recorded { observed_at, salt, event: cut.into() });
+    }
+}
+
+fn append(wal: &mut Wal<StdDisk>, host: HostId, entries: &[LogEntry]) -> anyhow::Result<()> {
+    let commit = entries.last().map(|entry| entry.index).unwrap_or_default();
+    let hard_state = HardState { term: TERM, vote: Some(host), commit };
+    let batch = Batch { hard_state, entries, conf_state: None, durability: Durability::Sync };
+    wal.append(&batch).context("write the log")?;
+    Ok(())
+}

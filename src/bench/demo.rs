@@ -1,0 +1,159 @@
+//! `palisade demo`: three real hosts on this machine, real attack traffic, the console.
+//!
+//! As root each host runs in a network namespace, the attack crosses a wire, and the kernel drops
+//! it. Without root everything runs on loopback: the registrars record the same traffic, and the
+//! hosts play it back and drop nothing. The demo changes nothing else on the machine and cleans up
+//! after itself.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it makes folders and waits")]
+
+/// Prints a line and ignores a closed pipe: the demo must still stop its hosts and remove its
+/// folder.
+macro_rules! println {
+    ($($text:tt)*) => { cli::print::try_line(format_args!($($text)*)) };
+}
+
+mod countries;
+mod hosts;
+mod servers;
+mod stage;
+mod traffic;
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use ::traffic::stop::Stop;
+use anyhow::Context;
+use clap::Args;
+use cli::Failure;
+use cli::address::seconds;
+
+use self::hosts::Hosts;
+use self::servers::{STAND_IN, Servers};
+use self::stage::Stage;
+use self::traffic::Traffic;
+
+/// How often the demo prints its progress.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Args)]
+pub struct Arguments {
+    /// Stop after this many seconds, or a time such as 5m [default: at Ctrl-C]
+    #[arg(long = "for", value_name = "SECONDS", value_parser = |text: &str| text.parse().or_else(|_| seconds(text)))]
+    seconds: Option<u64>,
+    /// Where the console listens; loopback addresses only
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:8443")]
+    console: SocketAddr,
+    /// Even as root, run on loopback and drop nothing
+    #[arg(long)]
+    unprivileged: bool,
+    /// Make no virtual server; as root, the demo has one
+    #[arg(long)]
+    no_servers: bool,
+    /// The template of the virtual server. A real telephone system needs root, and is first built
+    /// from Debian's packages, which takes some minutes
+    #[arg(long, value_name = "NAME", default_value = STAND_IN, value_parser = [STAND_IN, "asterisk", "kamailio"])]
+    #[arg(conflicts_with_all = ["no_servers", "unprivileged"])]
+    template: String,
+    /// Keep what was built for --template in this folder, for the next demo
+    #[arg(long, value_name = "FOLDER")]
+    cache: Option<PathBuf>,
+}
+
+pub fn run(arguments: &Arguments) -> Result<(), Failure> {
+    if !arguments.console.ip().is_loopback() {
+        let reason =
+            format!("--console: {} is not a loopback address such as 127.0.0.1:8443", arguments.console);
+        return Err(Failure::Usage(reason));
+    }
+    let stop = Stop::new();
+    stop.follow_signals().context("watch for signals")?;
+    let folder = Folder::make()?;
+    let ended = play(arguments, &folder.0, &stop);
+    stop.end();
+    ended.map_err(Failure::Failed)
+}
+
+fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
+    let stage = Stage::set(folder, arguments.console, arguments.unprivileged)?;
+    println!("{}", stage.description());
+    countries::give(stage.hosts(), folder)?;
+    // Before the hosts, so that it is dropped after them: a host would start its server again.
+    let servers = if arguments.no_servers { None } else { Servers::prepare(&stage, &arguments.template)? };
+    if let Some(servers) = &servers {
+        servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;
+    }
+    let mut hosts = Hosts::start(&stage, folder)?;
+    if !hosts.wait_for_leader(stop)? {
+        return hosts.stop();
+    }
+    let password = hosts.one_time_password()?;
+    let relay = stage.open_console(arguments.console, folder, stop)?;
+    println!("console            {}", stage.console_address());
+    println!("one-time password  {password}");
+    println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
+    let made = servers.as_ref().map(|servers| servers.make(&hosts));
+    let server = match made {
+        Some(Err(error)) if arguments.template == STAND_IN => {
+            println!("no virtual server: {error:#}");
+            None
+        }
+        made => made.transpose()?,
+    };
+    let traffic = Traffic::start(&stage, server, stop)?;
+    watch(arguments, &mut hosts, server.map(|_| &traffic), stop)?;
+    stop.end();
+    traffic.end();
+    hosts.show_kernel(&stage);
+    let left = hosts.stop();
+    drop(relay);
+    left
+}
+
+/// Prints the progress until a signal or the time limit ends the demo. `calling` is the traffic of
+/// the virtual server, if there is one.
+fn watch(
+    arguments: &Arguments,
+    hosts: &mut Hosts,
+    calling: Option<&Traffic>,
+    stop: &Stop,
+) -> anyhow::Result<()> {
+    let started = Instant::now();
+    let limit = arguments.seconds.map(Duration::from_secs);
+    if limit.is_none() {
+        println!("Ctrl-C ends the demo.");
+    }
+    let mut last = [None, None];
+    while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
+        hosts.report_ended()?;
+        let lines = [
+            Some(hosts.progress()),
+            calling.and_then(|traffic| servers::progress(hosts, traffic.registered())),
+        ];
+        for line in lines.iter().filter(|line| !last.contains(*line)).flatten() {
+            println!("{:>4} s  {line}", started.elapsed().as_secs());
+        }
+        last = lines;
+    }
+    Ok(())
+}
+
+/// The demo's folder; removed when dropped.
+struct Folder(PathBuf);
+
+impl Folder {
+    fn make() -> anyhow::Result<Self> {
+        let path = std::env::temp_dir().join(format!("palisade-demo-{}", std::process::id()));
+        std::fs::create_dir(&path).with_context(|| format!("create the folder {}", path.display()))?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        if let Err(error) = std::fs::remove_dir_all(&self.0) {
+            eprintln!("palisade: remove {}: {error}", self.0.display());
+        }
+    }
+}

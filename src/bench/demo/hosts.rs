@@ -1,0 +1,302 @@
+//! The demo's three host processes.
+
+#![expect(
+    clippy::indexing_slicing,
+    reason = "indexing a JSON value gives null where nothing is, and never panics"
+)]
+
+use std::os::unix::process::ExitStatusExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use cli::print::text;
+use serde_json::Value;
+use traffic::stop::Stop;
+
+use super::stage::Stage;
+
+/// How long the hosts may take to agree on a leader: several elections.
+const LEADER_WITHIN: Duration = Duration::from_secs(30);
+/// How often the cluster's status is read.
+const POLL_EVERY: Duration = Duration::from_millis(200);
+/// How long a host may take to stop.
+const STOP_WITHIN: Duration = Duration::from_secs(15);
+/// Lines of a host's log shown when it fails.
+const LAST_LINES: usize = 20;
+/// Blocks in a line of progress, the newest first.
+const MAX_SHOWN: usize = 8;
+
+struct Host {
+    configuration: PathBuf,
+    log: PathBuf,
+    process: Child,
+    /// Whether it ended while the demo went on.
+    has_ended: bool,
+}
+
+/// The three processes; killed when dropped, if they have not ended.
+pub(super) struct Hosts<'a> {
+    stage: &'a Stage,
+    program: PathBuf,
+    hosts: Vec<Host>,
+}
+
+impl<'a> Hosts<'a> {
+    /// Starts them.
+    pub(super) fn start(stage: &'a Stage, folder: &Path) -> anyhow::Result<Self> {
+        let program = std::env::current_exe().context("find this program")?;
+        let mut hosts = Self { stage, program, hosts: Vec::new() };
+        for (number, provisioned) in stage.hosts().iter().enumerate() {
+            let log = folder.join(format!("host{}.log", number + 1));
+            let output = std::fs::File::create(&log).with_context(|| format!("write {}", log.display()))?;
+            let process = stage
+                .command(number, &hosts.program)
+                .args(["serve", "--config"])
+                .arg(&provisioned.configuration)
+                .stdin(Stdio::null())
+                .stdout(Stdio::null())
+                .stderr(output)
+                .spawn()
+                .context("start a host")?;
+            let configuration = provisioned.configuration.clone();
+            hosts.hosts.push(Host { configuration, log, process, has_ended: false });
+        }
+        Ok(hosts)
+    }
+
+    /// Waits until the hosts have a leader and all of them answer. `false`: the demo was stopped
+    /// first.
+    pub(super) fn wait_for_leader(&mut self, stop: &Stop) -> anyhow::Result<bool> {
+        let started = Instant::now();
+        while !self.is_whole() {
+            self.check_alive()?;
+            if stop.wait(POLL_EVERY) {
+                return Ok(false);
+            }
+            if LEADER_WITHIN < started.elapsed() {
+                bail!(
+                    "the hosts elected no leader within {} s\n{}",
+                    LEADER_WITHIN.as_secs(),
+                    self.last_lines()
+                );
+            }
+        }
+        Ok(true)
+    }
+
+    fn is_whole(&self) -> bool {
+        let Some(cluster) = self.cluster(0) else { return false };
+        let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
+        !cluster["leader"].is_null()
+            && hosts.iter().filter(|host| host["status"] == "active").count() == self.hosts.len()
+    }
+
+    /// A new password for the first host's console.
+    pub(super) fn one_time_password(&self) -> anyhow::Result<String> {
+        let output = self.palisade(0, &["user", "one-time-password"]).output().context("get a password")?;
+        anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    /// The command that prints another password.
+    pub(super) fn password_command(&self) -> String {
+        self.command_line(&["user", "one-time-password"])
+    }
+
+    /// A command at the first host, to be typed.
+    pub(super) fn command_line(&self, words: &[&str]) -> String {
+        let command = self.palisade(0, words);
+        let words = std::iter::once(command.get_program()).chain(command.get_args());
+        words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The first host that runs.
+    pub(super) fn answering(&self) -> usize {
+        self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default()
+    }
+
+    /// The state of the demo in one line.
+    pub(super) fn progress(&self) -> String {
+        let asked = self.answering();
+        let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
+        let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
+        let messages: u64 = hosts.iter().filter_map(|host| host["sensor"]["sip_messages"].as_u64()).sum();
+        let Some(blocks) = self.blocked(asked) else { return format!("{messages} SIP messages seen") };
+        let list: Vec<String> = blocks
+            .iter()
+            .take(MAX_SHOWN)
+            .map(|block| {
+                let enforced = block["enforced_on"].as_array().map_or(0, Vec::len);
+                format!(
+                    "{} ({}, {}, dropped on {enforced} of {})",
+                    text(&block["address"]),
+                    text(&block["type"]),
+                    text(&block["sanction"]),
+                    hosts.len(),
+                )
+            })
+            .collect();
+        if list.is_empty() {
+            "no address is blocked".to_owned()
+        } else {
+            format!(
+                "blocked: {}{}",
+                list.join(", "),
+                if MAX_SHOWN < blocks.len() { ", and more" } else { "" }
+            )
+        }
+    }
+
+    fn cluster(&self, host: usize) -> Option<Value> {
+        let output = self.palisade(host, &["cluster", "status", "--format", "jsonl"]).output().ok()?;
+        serde_json::from_slice(&output.stdout).ok()
+    }
+
+    fn blocked(&self, host: usize) -> Option<Vec<Value>> {
+        let limit = (MAX_SHOWN + 1).to_string();
+        let output =
+            self.palisade(host, &["blocks", "--limit", &limit, "--format", "jsonl"]).output().ok()?;
+        let lines = String::from_utf8(output.stdout).ok()?;
+        Some(lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
+    }
+
+    pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {
+        let mut command = self.stage.command(host, &self.program);
+        command.args(words);
+        if let Some(host) = self.hosts.get(host) {
+            command.arg("--config").arg(&host.configuration);
+        }
+        command.stdin(Stdio::null());
+        command
+    }
+
+    /// Says once of each host that it has ended. The others go on, as in a real cluster; it fails
+    /// when none is left.
+    pub(super) fn report_ended(&mut self) -> anyhow::Result<()> {
+        for (number, host) in (1..).zip(&mut self.hosts).filter(|(_, host)| !host.has_ended) {
+            if let Ok(Some(status)) = host.process.try_wait() {
+                host.has_ended = true;
+                let console = if number == 1 { ", and the console with it" } else { "" };
+                println!("host{number} ended ({status}){console}; its log is {}", host.log.display());
+            }
+        }
+        anyhow::ensure!(
+            self.hosts.iter().any(|host| !host.has_ended),
+            "all hosts ended\n{}",
+            self.last_lines()
+        );
+        Ok(())
+    }
+
+    /// Fails if a host has ended.
+    fn check_alive(&mut self) -> anyhow::Result<()> {
+        for number in 0..self.hosts.len() {
+            let ended = self.hosts.get_mut(number).and_then(|host| host.process.try_wait().ok().flatten());
+            if let Some(status) = ended {
+                bail!("host{} ended: {status}\n{}", number + 1, self.last_lines());
+            }
+        }
+        Ok(())
+    }
+
+    /// The last lines of each host's log.
+    fn last_lines(&self) -> String {
+        let mut text = String::new();
+        for host in &self.hosts {
+            let log = std::fs::read_to_string(&host.log).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            let last = lines.get(lines.len().saturating_sub(LAST_LINES)..).unwrap_or_default();
+            text.push_str(&format!("--- {}\n{}\n", host.log.display(), last.join("\n")));
+        }
+        text
+    }
+
+    /// Prints the blocked addresses and drop counters in each host's kernel.
+    pub(super) fn show_kernel(&self, stage: &Stage) {
+        let Stage::Wire { .. } = stage else { return };
+        for number in 0..self.hosts.len() {
+            // The other hosts learn of its counters only with the next ping.
+            let cluster = self.cluster(number).unwrap_or_default();
+            println!("\nhost{}: nft list ruleset", number + 1);
+            let output = stage.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
+            match output {
+                Ok(output) => {
+                    let rules = String::from_utf8_lossy(&output.stdout);
+                    kernel_lines(&rules).iter().for_each(|line| println!("  {line}"));
+                    println!("  {}", text(&cluster["hosts"][number]["firewall"]["reason"]));
+                }
+                Err(error) => println!("  {error}"),
+            }
+        }
+    }
+
+    /// Stops the hosts with the signal that an operator would use.
+    pub(super) fn stop(mut self) -> anyhow::Result<()> {
+        // The id of a process that has ended may be another's by now.
+        for host in self.hosts.iter().filter(|host| !host.has_ended) {
+            let pid = i32::try_from(host.process.id()).ok().and_then(rustix::process::Pid::from_raw);
+            if let Some(pid) = pid {
+                let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM); // It may be gone.
+            }
+        }
+        let started = Instant::now();
+        let mut failed = Vec::new();
+        for (number, host) in self.hosts.iter_mut().enumerate().filter(|(_, host)| !host.has_ended) {
+            loop {
+                match host.process.try_wait().context("wait for a host")? {
+                    Some(status) if status.success() || was_ended(status) => break,
+                    Some(status) => {
+                        failed.push(format!("host{}: {status}", number + 1));
+                        break;
+                    }
+                    None if STOP_WITHIN < started.elapsed() => bail!("host{} does not stop", number + 1),
+                    None => std::thread::park_timeout(Duration::from_millis(20)),
+                }
+            }
+        }
+        anyhow::ensure!(
+            failed.is_empty(),
+            "hosts failed while stopping: {}\n{}",
+            failed.join(", "),
+            self.last_lines()
+        );
+        Ok(())
+    }
+}
+
+impl Drop for Hosts<'_> {
+    fn drop(&mut self) {
+        for host in &mut self.hosts {
+            let _ = host.process.kill(); // It may have ended.
+            let _ = host.process.wait();
+        }
+    }
+}
+
+/// A host that gets the signal before it has installed its handler is killed by it.
+fn was_ended(status: ExitStatus) -> bool {
+    status.signal() == Some(rustix::process::Signal::TERM.as_raw())
+}
+
+/// The addresses in each set of a rule set, and the counters that are not zero.
+fn kernel_lines(rules: &str) -> Vec<String> {
+    let mut name = "";
+    let mut lines = Vec::new();
+    for line in rules.lines().map(str::trim) {
+        let mut words = line.split_whitespace();
+        match (words.next(), words.next()) {
+            (Some("set" | "counter"), Some(named)) => name = named,
+            (Some("packets"), Some("0")) => {}
+            (Some("packets"), Some(_)) => lines.push(format!("{name}: dropped {line}")),
+            // These sets hold addresses that a country block spares.
+            (Some(_), _) if name.starts_with("home") => {}
+            (Some(_), _) if line.contains("expires") => {
+                lines.push(format!("{name}: {}", line.trim_start_matches("elements = ")));
+            }
+            (Some(_), _) | (None, _) => {}
+        }
+    }
+    lines
+}

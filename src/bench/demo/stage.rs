@@ -1,0 +1,237 @@
+//! The demo's network: namespaces with a wire between them, or loopback.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread::JoinHandle;
+
+use anyhow::Context;
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
+use log_format::ids::ClusterId;
+use traffic::namespaces::{Leftovers, Namespaces, Place};
+use traffic::relay;
+use traffic::stop::Stop;
+use traffic::tap::{AddressMap, Tap};
+
+/// Hosts of the demo.
+const HOSTS: u8 = 3;
+/// Port of peers in namespaces.
+const PEER_PORT: u16 = 7100;
+/// Port of the console inside a namespace.
+const INNER_CONSOLE_PORT: u16 = 8443;
+
+/// The demo's network and the folders of its hosts.
+pub(super) enum Stage {
+    /// Namespaces, as root.
+    Wire {
+        /// The namespaces; gone when dropped.
+        namespaces: Namespaces,
+        /// Where the console is shown.
+        console: SocketAddr,
+        /// The hosts' folders.
+        hosts: Vec<Provisioned>,
+    },
+    /// Loopback, without privileges.
+    Loopback {
+        /// Where the console is shown.
+        console: SocketAddr,
+        /// The hosts' folders.
+        hosts: Vec<Provisioned>,
+        /// What each host's sensor plays back.
+        recordings: Vec<PathBuf>,
+    },
+}
+
+impl Stage {
+    /// Creates the network and the hosts' folders.
+    pub(super) fn set(folder: &Path, console: SocketAddr, unprivileged: bool) -> anyhow::Result<Self> {
+        if unprivileged || !rustix::process::geteuid().is_root() {
+            return Self::set_loopback(folder, console);
+        }
+        let leftovers = Leftovers::find()?;
+        if !leftovers.names.is_empty() {
+            eprint!("{leftovers}");
+        }
+        let namespaces = Namespaces::create().context("make the demo's network namespaces")?;
+        let hosts: Vec<NewHost> =
+            (1..).zip(Place::HOSTS).map(|(number, place)| wire_host(number, place)).collect();
+        let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
+        Ok(Self::Wire { namespaces, console, hosts })
+    }
+
+    fn set_loopback(folder: &Path, console: SocketAddr) -> anyhow::Result<Self> {
+        let recordings: Vec<PathBuf> =
+            (1..=HOSTS).map(|number| folder.join(format!("wire{number}.pcap"))).collect();
+        recordings.iter().try_for_each(|path| make_fifo(path))?;
+        let hosts = (1..=HOSTS)
+            .zip(&recordings)
+            .map(|(number, recording)| loopback_host(number, console, recording))
+            .collect::<anyhow::Result<_>>()?;
+        let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
+        Ok(Self::Loopback { console, hosts, recordings })
+    }
+
+    /// The kind of demo, in a sentence.
+    pub(super) fn description(&self) -> &'static str {
+        match self {
+            Self::Wire { .. } => {
+                "three hosts in network namespaces of their own; the attack crosses a wire and the kernel drops it"
+            }
+            Self::Loopback { .. } => {
+                "three hosts on loopback that drop nothing: without root they can neither capture nor drop packets, so\n\
+                 they play back recorded traffic; run as root to see the kernel drop the attackers"
+            }
+        }
+    }
+
+    /// The hosts' folders.
+    pub(super) fn hosts(&self) -> &[Provisioned] {
+        match self {
+            Self::Wire { hosts, .. } | Self::Loopback { hosts, .. } => hosts,
+        }
+    }
+
+    /// URL of the console.
+    pub(super) fn console_address(&self) -> String {
+        match self {
+            Self::Wire { console, .. } | Self::Loopback { console, .. } => format!("http://{console}/"),
+        }
+    }
+
+    /// A command that runs in this host's network.
+    pub(super) fn command(&self, host: usize, program: &Path) -> Command {
+        match (self, Place::HOSTS.get(host)) {
+            (Self::Wire { namespaces, .. }, Some(place)) => namespaces.run_in(*place, program),
+            (Self::Wire { .. } | Self::Loopback { .. }, _) => Command::new(program),
+        }
+    }
+
+    /// Starts a thread in this place's network.
+    pub(super) fn spawn(
+        &self,
+        place: Place,
+        run: impl FnOnce() + Send + 'static,
+    ) -> anyhow::Result<JoinHandle<()>> {
+        let door = match self {
+            Self::Wire { namespaces, .. } => Some(namespaces.door(place)?),
+            Self::Loopback { .. } => None,
+        };
+        let thread = move || match door.map_or(Ok(()), |door| door.enter()) {
+            Ok(()) => run(),
+            Err(error) => eprintln!("palisade: {:#}", anyhow::Error::from(error)),
+        };
+        Ok(std::thread::Builder::new().name(place.to_string()).spawn(thread)?)
+    }
+
+    /// The addresses of the hosts' registrars.
+    pub(super) fn registrar(&self, host: u8) -> SocketAddr {
+        match self {
+            Self::Wire { .. } => SocketAddr::from(([10, 77, 0, 10 + host], 5060)),
+            Self::Loopback { .. } => {
+                // The port follows from the process id, so that two demos can run at once.
+                let own = u16::try_from(std::process::id() % 4_096).unwrap_or_default();
+                SocketAddr::from(([127, 77, 0, 10 + host], 15_060 + own))
+            }
+        }
+    }
+
+    /// An address from which traffic is sent.
+    pub(super) fn source(&self, number: u8) -> IpAddr {
+        match self {
+            Self::Wire { .. } => IpAddr::from([10, 77, 0, number]),
+            Self::Loopback { .. } => IpAddr::from([127, 77, 0, number]),
+        }
+    }
+
+    /// Adds the attackers' addresses to their namespace.
+    pub(super) fn add_attackers(&self, numbers: &[u8]) -> anyhow::Result<()> {
+        match self {
+            Self::Wire { namespaces, .. } => {
+                let addresses = numbers.iter().map(|number| self.source(*number));
+                Ok(namespaces.add_addresses(Place::Attacker, addresses)?)
+            }
+            Self::Loopback { .. } => Ok(()),
+        }
+    }
+
+    /// Records a registrar's traffic for the host's sensor; `None` where the sensor sees the wire.
+    pub(super) fn tap(&self, host: u8) -> anyhow::Result<Option<Tap>> {
+        let Self::Loopback { recordings, .. } = self else { return Ok(None) };
+        let recorded = |number: u8| IpAddr::V4(Ipv4Addr::new(198, 51, 100, number));
+        let mut map = AddressMap::default()
+            .endpoint(self.registrar(host), SocketAddr::new(IpAddr::from([192, 0, 2, 10 + host]), 5060));
+        for number in 20..=u8::MAX {
+            map = map.address(self.source(number), recorded(number));
+        }
+        let path = recordings.get(usize::from(host - 1)).context("a recording for each host")?;
+        Ok(Some(Tap::open(map, std::slice::from_ref(path))?))
+    }
+
+    /// Makes the first host's console reachable from outside its namespace.
+    pub(super) fn open_console(
+        &self,
+        console: SocketAddr,
+        folder: &Path,
+        stop: &Stop,
+    ) -> anyhow::Result<Vec<JoinHandle<()>>> {
+        let Self::Wire { .. } = self else { return Ok(Vec::new()) };
+        let listener = TcpListener::bind(console)
+            .with_context(|| format!("show the console on {console} (choose another with --console)"))?;
+        let path = folder.join("console.sock");
+        let target = SocketAddr::from(([127, 0, 0, 1], INNER_CONSOLE_PORT));
+        let (inner_path, inner_stop, outer_stop) = (path.clone(), stop.clone(), stop.clone());
+        let inner =
+            self.spawn(Place::Host1, move || report(relay::inner(&inner_path, target, &inner_stop)))?;
+        let outer = std::thread::Builder::new()
+            .name("console relay".to_owned())
+            .spawn(move || report(relay::outer(&listener, &path, &outer_stop)))?;
+        Ok(vec![inner, outer])
+    }
+}
+
+/// Prints the failure of a traffic program. The demo continues without it.
+pub(super) fn report<T, E: std::error::Error + Send + Sync + 'static>(result: Result<T, E>) {
+    if let Err(error) = result {
+        eprintln!("palisade: demo: {:#}", anyhow::Error::from(error));
+    }
+}
+
+fn new_cluster(hosts: Vec<NewHost>) -> anyhow::Result<NewCluster> {
+    let mut id = [0; 16];
+    getrandom::fill(&mut id).map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
+    Ok(NewCluster { id: ClusterId::new(id), hosts })
+}
+
+fn wire_host(number: u8, place: Place) -> NewHost {
+    let address = place.ipv4().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4);
+    NewHost {
+        name: format!("host{number}"),
+        address: SocketAddr::new(address, PEER_PORT),
+        console: SocketAddr::from(([127, 0, 0, 1], INNER_CONSOLE_PORT)),
+        plain_console: true,
+        devices: vec!["eth0".to_owned()],
+        playback: None,
+        firewall: FirewallSwitch::On,
+    }
+}
+
+fn loopback_host(number: u8, console: SocketAddr, recording: &Path) -> anyhow::Result<NewHost> {
+    // Finds a free port by binding it briefly; the host binds it a moment later.
+    let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+    Ok(NewHost {
+        name: format!("host{number}"),
+        address: free()?,
+        console: if number == 1 { console } else { free()? },
+        plain_console: true,
+        devices: Vec::new(),
+        playback: Some(recording.to_owned()),
+        // Even as root, the demo must not change this machine's firewall.
+        firewall: FirewallSwitch::Off,
+    })
+}
+
+fn make_fifo(path: &Path) -> anyhow::Result<()> {
+    let status = Command::new("/usr/bin/mkfifo").arg("-m600").arg(path).stdin(Stdio::null()).status()?;
+    anyhow::ensure!(status.success(), "make the FIFO {}", path.display());
+    Ok(())
+}

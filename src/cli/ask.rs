@@ -1,0 +1,155 @@
+//! Requests to a host's API, with the types of `api-types`. An error becomes the right failure.
+
+use std::ops::Deref;
+
+use anyhow::Context;
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+
+use crate::{Answer, Failure, Host, output, print};
+
+/// An answer, or a part of one, that is printed as JSON too. It reads as a `T`, and is written as
+/// the host sent it, with the members that this version does not know.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Received<T> {
+    pub typed: T,
+    json: Value,
+}
+
+impl<T> Deref for Received<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.typed
+    }
+}
+
+/// For an answer that the command has made itself, such as from a host's files.
+impl<T: Serialize> From<T> for Received<T> {
+    fn from(typed: T) -> Self {
+        Self { json: serde_json::to_value(&typed).unwrap_or_default(), typed }
+    }
+}
+
+impl<T> Serialize for Received<T> {
+    fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        self.json.serialize(out)
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Received<T> {
+    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        let json = Value::deserialize(json)?;
+        Ok(Self { typed: T::deserialize(&json).map_err(D::Error::custom)?, json })
+    }
+}
+
+pub fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
+    read(block_on(host.client()?.ask("GET", path, None))?)
+}
+
+/// Sends a change. Its answer becomes a part of the command's result; with `IgnoredAny` as `T` it
+/// is not read.
+pub fn send<T: DeserializeOwned>(
+    host: &Host,
+    method: &str,
+    path: &str,
+    body: &impl Serialize,
+) -> Result<T, Failure> {
+    read_change(block_on(host.client()?.ask(method, path, Some(&request(body)?)))?)
+}
+
+/// The same for a change without a body.
+pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) -> Result<T, Failure> {
+    read_change(block_on(host.client()?.ask(method, path, None))?)
+}
+
+/// The same for a change that is refused if the version has changed since it was read.
+pub fn send_if_unchanged<T: DeserializeOwned>(
+    host: &Host,
+    (method, path): (&str, &str),
+    body: &impl Serialize,
+    version: u64,
+) -> Result<T, Failure> {
+    read_change(block_on(host.client()?.ask_if_unchanged((method, path), &request(body)?, version))?)
+}
+
+/// The body of a request, for a caller that uses the `Client` itself.
+pub fn request(body: &impl Serialize) -> Result<Value, Failure> {
+    Ok(serde_json::to_value(body).context("write the request")?)
+}
+
+/// Reads a successful answer.
+pub fn read<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
+    parse(&checked(answer)?)
+}
+
+/// Reads the answer to a change, and adds it to the command's result.
+pub fn read_change<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
+    parse(&checked(answer).inspect(output::merge)?)
+}
+
+fn parse<T: DeserializeOwned>(body: &Value) -> Result<T, Failure> {
+    Ok(T::deserialize(body).context("read the host's answer")?)
+}
+
+/// Warns that an answer may be out of date.
+pub fn lagging(behind: &str) -> String {
+    let reason = match behind {
+        "0" | "unknown" => "it has no contact with the leader".to_owned(),
+        "1" => "it is 1 entry behind".to_owned(),
+        entries => format!("it is {entries} entries behind"),
+    };
+    format!("this host has not caught up with the cluster: {reason}, so this answer may be out of date")
+}
+
+pub fn block_on<T, E>(work: impl Future<Output = Result<T, E>>) -> Result<T, Failure>
+where
+    Failure: From<E>,
+{
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    Ok(runtime.map_err(anyhow::Error::from)?.block_on(work)?)
+}
+
+/// The body of a successful answer.
+pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
+    if let Some(behind) = &answer.behind {
+        eprintln!("{}", lagging(behind));
+    }
+    let text =
+        |key: &str| answer.body.get(key).and_then(serde_json::Value::as_str).unwrap_or_default().to_owned();
+    match (answer.status, text("code").as_str()) {
+        (200..=299, _) => Ok(answer.body),
+        (_, "no_leader") if answer.body.get("removed") == Some(&true.into()) => Err(Failure::Removed),
+        (_, "no_leader") => Err(Failure::NoLeader),
+        (_, "outcome_unknown") => Err(Failure::Failed(anyhow::anyhow!(
+            "no confirmation came in time, so the change may or may not be in effect; check with `palisade blocks`, \
+             `palisade cluster status` or `palisade audit list`, and repeat it if needed"
+        ))),
+        (status, "") => Err(Failure::Failed(anyhow::anyhow!(
+            "the server answered {status}, but not as Palisade does; is this the address of a console?"
+        ))),
+        (400 | 422, _) => Err(Failure::Usage(text("detail"))),
+        (403 | 404 | 409 | 412, _) => Err(Failure::Refused(text("detail"))),
+        (_, "site_unreachable") => Err(Failure::Failed(anyhow::anyhow!(print::plain(&text("detail"))))),
+        (status, code) => {
+            Err(Failure::Failed(anyhow::anyhow!("the host answered {status} {code}: {}", text("detail"))))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api_types::List;
+
+    use super::*;
+
+    #[test]
+    fn json_keeps_the_members_that_the_type_lacks() {
+        let sent = r#"{"newer":true,"total":2}"#;
+        let list: Received<List<u8>> = serde_json::from_str(sent).unwrap();
+        assert_eq!((list.total, list.items.len()), (2, 0));
+        assert_eq!(serde_json::to_string(&list).unwrap(), sent);
+    }
+}

@@ -1,0 +1,53 @@
+//! The commands that ask a host's API or set a host up, and what all commands print with. One file
+//! for each subcommand. It knows the API only by `api-types`, and nothing of a running host's code.
+
+#![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
+#![expect(missing_docs, reason = "clap makes help texts of doc comments")]
+
+#[macro_use]
+pub mod print;
+
+pub mod access;
+pub mod address;
+pub mod alerts;
+pub mod ask;
+pub mod attacks;
+pub mod check;
+pub mod client;
+pub mod cluster;
+pub mod compute;
+mod endpoints;
+mod failure;
+pub mod feeds;
+pub mod finding;
+pub mod geo;
+pub mod history;
+pub mod host;
+pub mod license;
+pub mod lists;
+pub mod mail;
+pub mod notifications;
+pub mod output;
+pub mod partition;
+pub mod partners;
+pub mod progress;
+pub mod projections;
+pub mod role;
+pub mod secret;
+pub mod selftest;
+pub mod settings;
+pub mod setup;
+pub mod status;
+pub mod table;
+pub mod token;
+pub mod top;
+pub mod untyped;
+pub mod user;
+pub mod when;
+
+pub use self::ask::{Received, block_on, checked};
+pub use self::client::{Answer, Client, ClientError};
+pub use self::failure::Failure;
+pub use self::host::Host;
+pub use self::output::Format;
+pub use self::untyped::{ask, ask_if_unchanged};

@@ -1,0 +1,310 @@
+//! The table of all commands, and the commands that need the code of a host: they run it, or read
+//! its files. The others are in the packages `cli` and `bench`.
+
+#![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
+
+mod audit;
+mod backtest;
+mod capture;
+mod completion;
+mod diff;
+mod doctor;
+mod engines;
+mod explain;
+mod help;
+mod log;
+mod manual;
+mod options;
+mod panic_open;
+mod policy;
+mod recover;
+#[cfg(test)]
+mod reference;
+mod replay;
+mod serve;
+mod support;
+#[cfg(test)]
+mod walk;
+
+use std::process::ExitCode;
+
+use ::bench::{bench, demo};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::{
+    Failure, access, address, alerts, attacks, check, cluster, compute, feeds, geo, history, license, lists,
+    mail, notifications, output, partition, partners, projections, role, selftest, settings, setup, status,
+    token, top, user,
+};
+use log_format::event::AddressList;
+use palisade::runtime;
+
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("PALISADE_COMMIT"), ")");
+
+/// Protect VoIP hosting clusters from SIP attacks, and run their virtual servers
+#[derive(Parser)]
+#[command(name = "palisade", version = VERSION, max_term_width = 100)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Run three hosts on this machine, with attack traffic and the console
+    Demo(demo::Arguments),
+    /// Set up this machine as a host, of a new cluster or of an existing one
+    Setup(setup::Arguments),
+    /// Check a configuration against this machine, without starting the host
+    Check(check::Arguments),
+    /// Run this host
+    Serve(serve::Arguments),
+    /// Run the engine service, which has root and runs this host's virtual servers
+    Engines(engines::Arguments),
+    /// Run the SIP registrar of the template `registrar`
+    #[command(hide = true)]
+    Registrar,
+    /// Show the hosts, what is dropped, and what needs attention
+    Status(status::Arguments),
+    /// List attacks, the newest first
+    Attacks(attacks::Arguments),
+    /// Show who attacks most, who is attacked most, and from where
+    Top(top::Arguments),
+    /// Show everything that the log says of an address, the oldest first
+    History(history::Arguments),
+    /// Find attacks in capture files
+    Capture(capture::Arguments),
+    /// Read a host's log
+    #[command(subcommand)]
+    Log(log::Command),
+    /// Rebuild the cluster's state from a host's log, as of any time
+    Replay(replay::Arguments),
+    /// Show what changed between two times
+    Diff(diff::Arguments),
+    /// Show who would have been blocked with other settings
+    Backtest(backtest::Arguments),
+    /// Show who did what, export the audit log, or verify an export
+    #[command(subcommand)]
+    Audit(audit::Command),
+    /// Create a cluster, show its hosts, or add, drain and remove hosts
+    #[command(subcommand)]
+    Cluster(cluster::Command),
+    /// Show the state that a host keeps in memory, or rebuild it from the log
+    #[command(subcommand)]
+    Projections(projections::Command),
+    /// List what needs an administrator, or silence an alert
+    Alerts(alerts::Arguments),
+    /// Block addresses on every host
+    Block(address::Block),
+    /// List the blocked addresses
+    Blocks(address::List),
+    /// Unblock addresses on every host
+    Unblock(address::Unblock),
+    /// Add networks to the allowlist, or manage the list
+    #[command(mut_arg("confirm", |confirm| confirm.hide(true)), mut_subcommand("import", import_to_allow))]
+    Allow(lists::Arguments),
+    /// Add networks to the denylist, or manage the list
+    Deny(lists::Arguments),
+    /// Subscribe to public blocklists (feeds), or manage them
+    #[command(subcommand)]
+    Feeds(feeds::Command),
+    /// List the phones, trunks and business partners that have standing, or remove one
+    #[command(subcommand)]
+    Partners(partners::Command),
+    /// Explain why an address is blocked, or why not
+    Explain(explain::Arguments),
+    /// Create, run, clone, move and export virtual servers
+    #[command(subcommand)]
+    Vps(compute::vps::Command),
+    /// Prepare a host for virtual servers, and list, grow, adopt and remove pools
+    #[command(subcommand)]
+    Storage(compute::storage::Command),
+    /// Show the hosts' memory for virtual servers, and set how far it may be overbooked
+    #[command(subcommand)]
+    Capacity(compute::quotas::Capacity),
+    /// Manage the networks of virtual servers
+    #[command(subcommand)]
+    Network(compute::network::Command),
+    /// Manage the images from which containers are made
+    #[command(subcommand)]
+    Image(compute::image::Command),
+    /// List the templates of virtual servers
+    #[command(subcommand)]
+    Template(compute::storage::Templates),
+    /// Keep recovery points of virtual servers on other hosts, or at a site
+    #[command(subcommand)]
+    Replication(compute::replication::Command),
+    /// Pair with another cluster that keeps copies and can take over alone
+    #[command(subcommand)]
+    Site(compute::site::Command),
+    /// Back virtual servers up, and restore them
+    #[command(subcommand)]
+    Backup(compute::backup::Command),
+    /// List the tasks that make, copy and move virtual servers, or cancel one
+    Tasks(compute::tasks::Arguments),
+    /// Show or change the cluster's settings
+    #[command(subcommand)]
+    Settings(settings::Command),
+    /// Set up and test the mail server, and show what waits in the outbox
+    #[command(subcommand)]
+    Mail(mail::Command),
+    /// Choose which mails are sent, and where
+    #[command(subcommand)]
+    Notifications(notifications::Command),
+    /// Show or update the country database
+    #[command(subcommand)]
+    Geo(geo::Command),
+    /// Refresh the licence from the licence server, or replace it
+    UpdateLicense(license::Update),
+    /// Show, issue or remove a licence; a cluster needs none
+    #[command(subcommand)]
+    License(license::Command),
+    /// Recover a host whose log is damaged or whose cluster is lost
+    Recover(recover::Arguments),
+    /// Manage users and their sessions, or print a one-time password
+    #[command(subcommand)]
+    User(user::Command),
+    /// Manage customers: add, suspend, resume and remove their partitions
+    #[command(subcommand)]
+    Partition(partition::Command),
+    /// Show what the servers of customers have used in a month, for billing
+    Usage(compute::usage::Arguments),
+    /// Manage roles: what users may do
+    #[command(subcommand)]
+    Role(role::Command),
+    /// Manage API tokens for scripts and other machines
+    #[command(subcommand)]
+    Token(token::Command),
+    /// Explain a user's rights
+    #[command(subcommand)]
+    Access(access::Command),
+    /// Measure the performance of this machine
+    #[command(subcommand)]
+    Bench(bench::Command),
+    /// Test whether a host's firewall protects its telephone systems
+    Selftest(selftest::Arguments),
+    /// Stop dropping packets on this host, at once and without the cluster
+    PanicOpen(panic_open::Arguments),
+    /// Check this machine: privileges, kernel, capture, clock, disk, secret files
+    Doctor(doctor::Arguments),
+    /// Open this machine to remote support for a limited time, or close it
+    #[command(subcommand)]
+    Support(support::Command),
+    /// Print a script that completes commands and names in a shell
+    Completions(completion::Script),
+    /// Propose the next word of a command line, for that script
+    #[command(hide = true)]
+    Complete(completion::Typed),
+    /// Write the manual pages of these commands
+    Manual(manual::Manual),
+}
+
+/// `allow` shares its options with `deny`, but allowing locks out no caller.
+fn import_to_allow(import: clap::Command) -> clap::Command {
+    import.mut_arg("confirm", |confirm| confirm.help("Also take the lines that need a confirmation"))
+}
+
+/// Runs the command line of this process.
+pub(crate) fn run() -> ExitCode {
+    palisade::panics::abort_on_panic();
+    let ended = work().unwrap_or_else(|| dispatch(parse()));
+    output::end(ended.is_ok());
+    match ended {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            failure.print();
+            ExitCode::from(failure.exit_code())
+        }
+    }
+}
+
+/// Runs a worker of a host, if this process is one. It is no command for people, and does without
+/// the memory that the description of all commands takes.
+fn work() -> Option<Result<(), Failure>> {
+    let mut arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
+    arguments.next().filter(|command| command == runtime::WORKER)?;
+    Some(runtime::work(&arguments.collect::<Vec<_>>()).map_err(Failure::Failed))
+}
+
+/// All commands, with their examples and the options that all of them take.
+fn program() -> clap::Command {
+    fn complete(command: clap::Command, above: &str) -> clap::Command {
+        let path = format!("{above} {}", command.get_name());
+        let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
+        command.mut_subcommands(|below| complete(below, &path))
+    }
+    let program = Arguments::command().mut_subcommands(|command| complete(command, ""));
+    help::add_groups(options::add_to_program(program))
+}
+
+/// Reads the command and its output format. Ends the process for a help text or a wrong usage.
+fn parse() -> Command {
+    let (program, mut words) = (program(), std::env::args_os());
+    let (name, words) = (words.next(), Vec::from_iter(words));
+    let ordered = options::Line::read(&program, &words).ordered();
+    let matches = program.get_matches_from(name.into_iter().chain(ordered));
+    output::begin(options::chosen_format(&matches));
+    Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command
+}
+
+fn dispatch(command: Command) -> Result<(), Failure> {
+    match command {
+        Command::Demo(arguments) => demo::run(&arguments),
+        Command::Setup(arguments) => setup::run(&arguments),
+        Command::Check(arguments) => check::run(&arguments),
+        Command::Serve(arguments) => serve::run(&arguments),
+        Command::Engines(arguments) => engines::run(&arguments),
+        Command::Registrar => engines::registrar(),
+        Command::Status(arguments) => status::run(&arguments),
+        Command::Attacks(arguments) => attacks::run(&arguments),
+        Command::Top(arguments) => top::run(&arguments),
+        Command::History(arguments) => history::run(&arguments),
+        Command::Capture(arguments) => capture::run(&arguments),
+        Command::Log(command) => log::run(&command),
+        Command::Replay(arguments) => replay::run(&arguments),
+        Command::Diff(arguments) => diff::run(&arguments),
+        Command::Backtest(arguments) => backtest::run(&arguments),
+        Command::Projections(command) => projections::run(&command),
+        Command::Audit(command) => audit::run(&command),
+        Command::Cluster(command) => cluster::run(command),
+        Command::Block(arguments) => address::block(&arguments),
+        Command::Blocks(arguments) => address::list(&arguments),
+        Command::Unblock(arguments) => address::unblock(&arguments),
+        Command::Allow(arguments) => lists::run(AddressList::Allow, &arguments),
+        Command::Deny(arguments) => lists::run(AddressList::Deny, &arguments),
+        Command::Feeds(command) => feeds::run(&command),
+        Command::Alerts(arguments) => alerts::run(&arguments),
+        Command::Partners(command) => partners::run(&command),
+        Command::Explain(arguments) => explain::run(&arguments),
+        Command::Vps(command) => compute::vps::run(&command),
+        Command::Storage(command) => compute::storage::run(&command),
+        Command::Capacity(command) => compute::quotas::capacity(&command),
+        Command::Network(command) => compute::network::run(&command),
+        Command::Image(command) => compute::image::run(&command),
+        Command::Template(command) => compute::storage::templates(&command),
+        Command::Replication(command) => compute::replication::run(&command),
+        Command::Site(command) => compute::site::run(&command),
+        Command::Backup(command) => compute::backup::run(&command),
+        Command::Tasks(arguments) => compute::tasks::run(&arguments),
+        Command::Settings(command) => settings::run(&command),
+        Command::Mail(command) => mail::run(&command),
+        Command::Notifications(command) => notifications::run(&command),
+        Command::Geo(command) => geo::run(&command),
+        Command::UpdateLicense(arguments) => license::update(&arguments),
+        Command::License(command) => license::run(&command),
+        Command::Recover(arguments) => recover::run(&arguments),
+        Command::User(command) => user::run(&command),
+        Command::Partition(command) => partition::run(&command),
+        Command::Usage(arguments) => compute::usage::run(&arguments),
+        Command::Role(command) => role::run(&command),
+        Command::Token(command) => token::run(&command),
+        Command::Access(command) => access::run(&command),
+        Command::Bench(command) => bench::run(&command),
+        Command::Selftest(arguments) => selftest::run(&arguments),
+        Command::PanicOpen(arguments) => panic_open::run(&arguments),
+        Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Support(command) => support::run(&command),
+        Command::Completions(arguments) => completion::script(&arguments),
+        Command::Complete(arguments) => completion::propose(&arguments, &program()),
+        Command::Manual(arguments) => manual::manual(&arguments, program()),
+    }
+}

@@ -1,0 +1,75 @@
+//! `palisade audit`: who did what, as a list or as a file that can be verified.
+
+mod export;
+mod list;
+mod search;
+mod verify;
+
+use clap::{Args, Subcommand};
+use cli::{Failure, Host, ask, output};
+use serde_json::{Value, json};
+
+#[derive(Subcommand)]
+pub(super) enum Command {
+    /// List who did what, the newest first
+    List(list::Arguments),
+    /// Export the audit log up to this second, with proof
+    ///
+    /// The proof covers whole chapters of the log. Another format, a search, --records, --follow or
+    /// --pseudonymise gives only the records, which `palisade audit verify` cannot check.
+    Export(export::Arguments),
+    /// Verify an export, without access to the cluster
+    Verify(verify::Arguments),
+    /// Show or set how long records are listed and exported
+    ///
+    /// Older records are hidden. Their events stay on the disks, because the cluster's state and
+    /// its seals are made of them.
+    Retention(Retention),
+}
+
+#[derive(Args)]
+pub(super) struct Retention {
+    /// The new time: 90d or more, or for-ever
+    #[arg(value_name = "DAYS", value_parser = days)]
+    days: Option<Days>,
+    #[command(flatten)]
+    host: Host,
+}
+
+/// `None`: for ever.
+#[derive(Clone, Copy)]
+struct Days(Option<u32>);
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::List(arguments) => list::run(arguments),
+        Command::Export(arguments) => export::run(arguments),
+        Command::Verify(arguments) => verify::run(arguments),
+        Command::Retention(arguments) => retention(arguments),
+    }
+}
+
+fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
+    if let Some(Days(days)) = days {
+        ask(host, "PUT", "/audit/retention", Some(&json!({ "days": days })))?;
+    }
+    match ask(host, "GET", "/audit/retention", None)
+        .inspect(output::merge)?
+        .get("days")
+        .and_then(Value::as_u64)
+    {
+        Some(days) => {
+            println!("audit records are listed and exported for {days} days; their events stay on disk")
+        }
+        None => println!("audit records are kept for ever"),
+    }
+    Ok(())
+}
+
+fn days(text: &str) -> Result<Days, &'static str> {
+    if matches!(text, "for-ever" | "forever") {
+        return Ok(Days(None));
+    }
+    let days = text.strip_suffix('d').unwrap_or(text).parse();
+    days.map(|days| Days(Some(days))).map_err(|_| "not a number of days such as 365d, or for-ever")
+}

@@ -1,0 +1,119 @@
+//! `palisade audit export`: from a running host, or from a data directory.
+
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use actuators::system::{now, random};
+use anyhow::Context;
+use api::audit::{Format, Pseudonyms};
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use cli::output::{self, Lines};
+use cli::{Failure, Host, ask, block_on, checked};
+use log_format::disk::StdDisk;
+use log_format::ids::LogIndex;
+use log_format::verify::LogView;
+use palisade::audit::{self, StoredLog, Survey};
+use projections::audit::{Index, Log, kept_since};
+use serde_json::Value;
+
+use super::search::Search;
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// Read this data directory instead of asking a running host
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "server", "ca", "token_file", "follow"])]
+    data: Option<PathBuf>,
+    /// First log index; to resume, one more than the last record's seq
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    from: u64,
+    #[command(flatten)]
+    search: Search,
+    /// Output format; json is an array of the records, without their proof
+    #[arg(long, default_value = "jsonl", value_parser = formats())]
+    format: Format,
+    /// Only the records, without their proof
+    #[arg(long)]
+    records: bool,
+    /// Keep printing new records
+    #[arg(long, conflicts_with = "until")]
+    follow: bool,
+    /// Replace people, addresses and free text by pseudonyms that hold within this export
+    #[arg(long)]
+    pseudonymise: bool,
+    #[command(flatten)]
+    host: Host,
+}
+
+impl Arguments {
+    fn has_proof(&self) -> bool {
+        let is_plain = self.records || self.follow || self.pseudonymise || self.search.is_filtered();
+        self.format == Format::Jsonl && !is_plain && !output::is_array()
+    }
+}
+
+fn formats() -> impl TypedValueParser<Value = Format> {
+    let names = PossibleValuesParser::new(Format::ALL.map(Format::name).into_iter().chain(["json"]));
+    names
+        .try_map(|name| Format::from_name(if name == "json" { "jsonl" } else { &name }).ok_or("not a format"))
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    if let Some(data) = &arguments.data {
+        return Ok(read(data, arguments)?);
+    }
+    match arguments.host.stopped()?.filter(|_| !arguments.follow) {
+        Some(data) => {
+            eprintln!("the host does not run, so the export is read from {}", data.display());
+            Ok(read(&data, arguments)?)
+        }
+        None => fetch(arguments),
+    }
+}
+
+fn fetch(arguments: &Arguments) -> Result<(), Failure> {
+    let Arguments { from, search, format, follow, pseudonymise, host, .. } = arguments;
+    let format = if arguments.has_proof() && may_prove(host)? { "proof" } else { format.name() };
+    let search = search.parameters();
+    let path = format!(
+        "/audit/export?{search}&format={format}&from={from}&follow={follow}&pseudonymise={pseudonymise}"
+    );
+    let answer = block_on(host.client()?.fetch_file(&path, &mut Lines));
+    checked(answer.context("the export is not complete (--from N resumes it)")?).map(drop)
+}
+
+fn may_prove(host: &Host) -> Result<bool, Failure> {
+    let me = ask(host, "GET", "/me", None)?;
+    let has_all = me.get("all_partitions") != Some(&Value::Bool(false));
+    if !has_all {
+        eprintln!("these are the records of your partitions; their proof needs a user with all partitions");
+    }
+    Ok(has_all)
+}
+
+fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
+    let view =
+        LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let log = StoredLog::written(&StdDisk, data, &view)?;
+    let survey = Survey::of(&log)?;
+    let mut query = arguments.search.query(LogIndex::new(arguments.from));
+    query.keep_since(kept_since(survey.days, now()));
+    if arguments.has_proof() {
+        let sealed = audit::prove(&log, &survey, &query, &mut BufWriter::new(Lines))?.sealed;
+        if sealed < log.last().min(query.upto) {
+            eprintln!("entries from {} on are not sealed yet; the export marks them", sealed.next());
+        }
+        return Ok(());
+    }
+    let pseudonyms = arguments.pseudonymise.then(random).transpose()?.map(Pseudonyms::new);
+    let (format, mut index) = (arguments.format, Index::default());
+    Lines.write_all(api::audit::heading(format).as_bytes())?;
+    loop {
+        let found = index.find(&log, &query, &survey.hosts)?;
+        Lines.write_all(
+            api::audit::lines(format, found.records, found.sealed_upto, pseudonyms.as_ref()).as_bytes(),
+        )?;
+        let Some(next) = found.next else { return Ok(()) };
+        query.from = next;
+    }
+}

@@ -1,0 +1,83 @@
+//! The options with which `audit list` and `audit export` choose records.
+
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use cli::client::escaped;
+use log_format::ids::LogIndex;
+use projections::audit::{Filter, Outcome, Query, Sought};
+
+use crate::commands::log::{self, Until};
+
+#[derive(Args, Clone)]
+pub(super) struct Search {
+    /// An address or network, or a part of an action or target, such as unblock
+    #[arg(value_name = "SEARCH")]
+    sought: Option<String>,
+    /// Only what this user did, also with tokens: an e-mail address or a name
+    #[arg(long, value_name = "EMAIL")]
+    user: Option<String>,
+    /// From then on: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade prints
+    /// it, or a log index
+    #[arg(long, value_name = "T", value_parser = log::since)]
+    since: Option<Until>,
+    /// Up to then, in the same forms; a day counts to its end, but today means last midnight
+    #[arg(long, value_name = "T", value_parser = log::until)]
+    pub(super) until: Option<Until>,
+    /// Only records with this result
+    #[arg(long, value_parser = PossibleValuesParser::new(Outcome::ALL.map(Outcome::name)))]
+    result: Option<String>,
+    /// Leave out what the cluster did by itself
+    #[arg(long)]
+    no_automatic: bool,
+}
+
+impl Search {
+    /// Whether it leaves out records within its times.
+    pub(super) fn is_filtered(&self) -> bool {
+        self.sought.is_some() || self.user.is_some() || self.result.is_some() || self.no_automatic
+    }
+
+    /// Whether it names its beginning.
+    pub(super) fn has_beginning(&self) -> bool {
+        self.since.is_some()
+    }
+
+    /// As parameters of the API.
+    pub(super) fn parameters(&self) -> String {
+        let [since, until] = [self.since, self.until].map(|place| place.map(|place| place.to_string()));
+        let mut text = format!("automatic={}", !self.no_automatic);
+        for (name, value) in [
+            ("q", &self.sought),
+            ("user", &self.user),
+            ("result", &self.result),
+            ("since", &since),
+            ("until", &until),
+        ] {
+            text.extend(value.as_ref().map(|value| format!("&{name}={}", escaped(value))));
+        }
+        text
+    }
+
+    /// As a query of a data directory.
+    pub(super) fn query(&self, from: LogIndex) -> Query {
+        let filter = Filter {
+            user: self.user.as_deref().map(str::to_lowercase),
+            sought: self.sought.as_deref().map(Sought::parse),
+            result: Outcome::ALL.into_iter().find(|result| self.result.as_deref() == Some(result.name())),
+            is_without_automatic: self.no_automatic,
+            ..Filter::default()
+        };
+        let mut query = Query::onwards(from, filter);
+        match self.since {
+            Some(Until::Index(index)) => query.from = from.max(index),
+            Some(Until::Time(time)) => query.keep_since(time),
+            None => {}
+        }
+        match self.until {
+            Some(Until::Index(index)) => query.upto = index,
+            Some(Until::Time(time)) => query.filter.until = Some(time),
+            None => {}
+        }
+        query
+    }
+}

@@ -1,0 +1,104 @@
+//! `palisade audit verify`: says what a file proves, and what it does not.
+
+#![expect(clippy::disallowed_methods, reason = "this shell reads the export")]
+
+use std::fs::File;
+use std::io::BufReader;
+use std::path::PathBuf;
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use cli::print::plain;
+use cli::{Failure, output};
+use node::witness;
+use palisade::audit::{self, Recent, Signer, Verified};
+use serde_json::{Value, json};
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// File from `palisade audit export` or `palisade log export`
+    file: PathBuf,
+    /// Hash of a seal that you kept elsewhere. Fails if the export does not contain it
+    #[arg(long, value_name = "HASH")]
+    seal: Option<String>,
+    /// A host's key that you kept elsewhere. Fails if it did not sign the whole file
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+}
+
+pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failure> {
+    let name = file.display();
+    let opened = File::open(file).with_context(|| format!("open {name}"))?;
+    let verified = audit::verify(BufReader::new(opened), &witness::is_signed)
+        .with_context(|| format!("verify {name}"))?;
+    if let Some(seal) = seal.as_ref().filter(|seal| !verified.seals.contains(seal)) {
+        return Err(anyhow!("{name} does not contain the seal {seal}: it is from another log").into());
+    }
+    if let Some(key) = key.as_ref().filter(|key| verified.signer.as_ref().is_none_or(|own| own.key != **key))
+    {
+        return Err(anyhow!("{name} is not signed with the key {key}: another host wrote it, or none").into());
+    }
+    if output::is_json() {
+        output::indented(&as_json(&verified));
+        return Ok(());
+    }
+    let Verified { cluster, class, chapters, events, erased, witnessed, sealed, sealed_at, .. } = &verified;
+    let events = events + verified.recent.map_or(0, |recent| recent.events);
+    println!("sound: {events} {class} events of cluster {}", plain(cluster));
+    for earlier in &verified.earlier {
+        println!("continues cluster {earlier} after a forced recovery");
+    }
+    if let Some(recent) = verified.recent {
+        print_records(&verified, recent);
+    }
+    let Some(newest) = verified.seals.last() else {
+        println!("no chapter was sealed yet");
+        return Ok(());
+    };
+    println!("{chapters} chapters up to entry {sealed}, accepted at {sealed_at}; {erased} chapters erased");
+    println!("{witnessed} signatures");
+    for (host, keys) in &verified.keys {
+        println!("host {host} signed with {}", keys.join(" and "));
+    }
+    println!("newest seal {newest}");
+    Ok(())
+}
+
+fn print_records(verified: &Verified, Recent { records, committed, upto, .. }: Recent) {
+    let Verified { sealed, range: (from, until), .. } = *verified;
+    if 1 < from || until < upto {
+        println!("a part of the log: the chapters with entries {from} to {until}");
+    }
+    println!("sealed up to entry {sealed}: {} records", verified.records - records);
+    if sealed < upto.min(until) {
+        println!("not sealed yet, up to entry {}: {records} records", upto.min(until));
+    }
+    if committed < upto.min(until) {
+        println!("the data directory did not say yet whether a majority has the entries after {committed}");
+    }
+    match &verified.signer {
+        Some(Signer { key, host }) => {
+            let host = host.map_or("a host".to_owned(), |host| format!("host {host}"));
+            println!("what is not sealed rests on the word of {host}, which signed this file with key {key}");
+        }
+        None => println!(
+            "the file is NOT signed: what is not sealed has only a checksum, which anybody can renew"
+        ),
+    }
+}
+
+fn as_json(verified: &Verified) -> Value {
+    let Verified { cluster, earlier, class, chapters, events, erased, witnessed, keys, .. } = verified;
+    let Verified { seals, sealed, sealed_at, range: (from, until), records, recent, signer, .. } = verified;
+    let unsealed = recent.map(|Recent { events, records, committed, upto }| {
+        json!({ "events": events, "records": records, "committed": committed, "upto": upto })
+    });
+    json!({
+        "sound": true, "cluster": cluster, "earlier_clusters": earlier, "class": class,
+        "from": from, "until": until, "chapters": chapters, "erased": erased,
+        "events": events + recent.map_or(0, |recent| recent.events), "records": records,
+        "sealed_index": sealed, "sealed_at": seals.last().map(|_| sealed_at.to_string()),
+        "seal": seals.last(), "witnessed": witnessed, "keys": keys, "unsealed": unsealed,
+        "signer": signer.as_ref().map(|Signer { key, host }| json!({ "key": key, "host": host })),
+    })
+}

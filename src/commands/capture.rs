@@ -1,0 +1,351 @@
+//! `palisade capture`: plays captures through the live detection engine and prints its verdicts.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it measures the time that a capture takes"
+)]
+
+mod recording;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use actuators::geo::Database;
+use clap::Args;
+use cli::{Failure, Format, output};
+use log_format::event::{Rule, Sanction, Scope};
+use recording::Recording;
+use sensors::{Countries, Engine, Finding, Frame, LinkType, Note, Policy, Statistics, Verdict};
+use serde_json::json;
+
+use super::policy;
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Capture files in pcap or pcapng format, also compressed with gzip
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Policy file with other settings than the defaults (TOML)
+    #[arg(long, value_name = "FILE")]
+    policy: Option<PathBuf>,
+    /// Second policy file: show only the sources that the two policies treat differently
+    #[arg(long, value_name = "FILE")]
+    against: Option<PathBuf>,
+    /// Country database (.mmdb), to show the country of each source
+    #[arg(long, value_name = "FILE")]
+    countries: Option<PathBuf>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let read = |path: &Option<PathBuf>| path.as_deref().map_or_else(|| Ok(Policy::default()), policy::read);
+    let first = read(&arguments.policy)?;
+    let countries = arguments.countries.as_deref().map(read_countries).transpose()?;
+    let second = arguments.against.is_some().then(|| read(&arguments.against)).transpose()?;
+    let format = arguments.format;
+    let mut ended = Ok(());
+    for path in &arguments.files {
+        let played = match &second {
+            None => play(path, first.clone(), |finding| print(finding, countries.as_ref(), format))
+                .and_then(|played| summarize(path, format, played)),
+            Some(second) => compare(path, &first, second, format),
+        };
+        // After a damaged file the next one is played. The last failure is returned, the others
+        // are printed here.
+        if played.is_err()
+            && let Err(earlier) = std::mem::replace(&mut ended, played)
+        {
+            earlier.print();
+        }
+    }
+    ended
+}
+
+/// Seed of the proof filter. It need not be secret: a finished file cannot attack the filter.
+const SECRET: [u8; 16] = *b"palisade capture";
+
+/// The result of playing a capture.
+struct Played {
+    attacks: u64,
+    statistics: Statistics,
+    unjudged: Unjudged,
+    elapsed: f64,
+    /// Why the file could not be read to its end.
+    damage: Option<anyhow::Error>,
+}
+
+/// Packets that could not be judged: truncated, or of an unsupported link type.
+#[derive(Default, Clone, Copy)]
+struct Unjudged {
+    cut: u64,
+    of_unknown_link: u64,
+    /// The number of that link type.
+    link: i32,
+}
+
+impl Unjudged {
+    fn count(&mut self, frame: &Frame<'_>) {
+        self.cut += u64::from(frame.bytes.len() < frame.original_length as usize);
+        if let LinkType::Other(link) = frame.link {
+            (self.of_unknown_link, self.link) = (self.of_unknown_link + 1, link);
+        }
+    }
+
+    /// Prints how many there are, if any, and how to record better.
+    fn print(self, path: &Path, packets: u64) {
+        let Self { cut, of_unknown_link, link } = self;
+        let path = path.display();
+        if 0 < cut {
+            println!(
+                "{path}: {cut} of {packets} packets were cut when they were recorded, so attacks may be missing; \
+                 record whole packets, as with 'tcpdump -s 0'"
+            );
+        }
+        if 0 < of_unknown_link {
+            println!(
+                "{path}: {of_unknown_link} of {packets} packets were not read, as link type {link} is not supported; \
+                 record on another device, as with 'tcpdump -i any'"
+            );
+        }
+    }
+}
+
+fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result<Played, Failure> {
+    let started = Instant::now();
+    let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
+    let mut file = Recording::open(path).map_err(unreadable)?;
+    let (mut unjudged, mut damage) = (Unjudged::default(), None);
+    let mut engine = Engine::new(policy, SECRET);
+    let mut findings = Vec::new();
+    let mut attacks: u64 = 0;
+    let mut report_all = |findings: &mut Vec<Finding>| {
+        for finding in findings.drain(..) {
+            attacks += u64::from(matches!(finding, Finding::Attack(_)));
+            report(&finding);
+        }
+    };
+    while let Some(frame) = file.next() {
+        let frame = match frame {
+            Ok(frame) => frame,
+            Err(error) => {
+                damage = Some(error);
+                break;
+            }
+        };
+        unjudged.count(&frame);
+        engine.frame(&frame, &mut findings);
+        report_all(&mut findings);
+    }
+    engine.end(&mut findings);
+    report_all(&mut findings);
+    let elapsed = started.elapsed().as_secs_f64();
+    Ok(Played { attacks, statistics: engine.statistics(), unjudged, elapsed, damage })
+}
+
+fn read_countries(path: &Path) -> Result<Countries, Failure> {
+    let refuse = |error: anyhow::Error| Failure::Usage(format!("--countries: {error:#}"));
+    Database::open(path).map(|database| database.countries).map_err(refuse)
+}
+
+fn print(finding: &Finding, countries: Option<&Countries>, format: Format) {
+    let source = match finding {
+        Finding::Attack(verdict) => verdict.observed.source,
+        Finding::Note(note) => note.observed.source,
+    };
+    let country = countries.map(|countries| countries.of(source).map(|country| country.to_string()));
+    match format {
+        Format::Json => {
+            let mut object = match finding {
+                Finding::Attack(verdict) => verdict_json(verdict),
+                Finding::Note(note) => note_json(note),
+            };
+            if let (Some(country), Some(fields)) = (country, object.as_object_mut()) {
+                fields.insert("country".to_owned(), country.into());
+            }
+            output::item(&object);
+        }
+        Format::Text => {
+            let text = match finding {
+                Finding::Attack(verdict) => verdict_text(verdict),
+                Finding::Note(note) => note_text(note),
+            };
+            match country {
+                Some(country) => println!("{}  {text}", country.as_deref().unwrap_or("--")),
+                None => println!("{text}"),
+            }
+        }
+    }
+}
+
+/// The strongest sanction of each source, and by which rule.
+type Sanctioned = BTreeMap<IpAddr, (Sanction, Rule)>;
+
+/// Prints the sources that two policies treat differently.
+fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Result<(), Failure> {
+    let of = |policy: &Policy| -> Result<(Sanctioned, Played), Failure> {
+        let mut sanctioned = Sanctioned::new();
+        let played = play(path, policy.clone(), |finding| {
+            if let Finding::Attack(Verdict { observed, .. }) = finding {
+                let new = (observed.sanction, observed.rule);
+                let known = sanctioned.entry(observed.source).or_insert(new);
+                if known.0 < new.0 {
+                    *known = new;
+                }
+            }
+        })?;
+        Ok((sanctioned, played))
+    };
+    let ((before, played), (after, _)) = (of(first)?, of(second)?);
+    let sources: BTreeSet<&IpAddr> = before.keys().chain(after.keys()).collect();
+    let mut differences = 0;
+    for source in sources {
+        let (old, new) = (before.get(source), after.get(source));
+        if old.map(|(sanction, _)| sanction) != new.map(|(sanction, _)| sanction) {
+            differences += 1;
+            print_difference(*source, old, new, format);
+        }
+    }
+    let Played { unjudged, statistics, damage, .. } = played;
+    match format {
+        Format::Json => output::item(&json!({
+            "type": "summary", "file": path, "differences": differences,
+            "cut": unjudged.cut, "of_unknown_link": unjudged.of_unknown_link,
+        })),
+        Format::Text => {
+            println!("{}: sources treated differently: {differences}", path.display());
+            unjudged.print(path, statistics.packets);
+        }
+    }
+    damage.map_or(Ok(()), |error| Err(error.into()))
+}
+
+fn print_difference(
+    source: IpAddr,
+    before: Option<&(Sanction, Rule)>,
+    after: Option<&(Sanction, Rule)>,
+    format: Format,
+) {
+    let sanction = |held: Option<&(Sanction, Rule)>| held.map(|(sanction, _)| sanction.name());
+    let rule = |held: Option<&(Sanction, Rule)>| held.map(|(_, rule)| rule.name());
+    match format {
+        Format::Json => output::item(&json!({
+            "type": "difference", "source": source,
+            "before": sanction(before), "before_rule": rule(before),
+            "after": sanction(after), "after_rule": rule(after),
+        })),
+        Format::Text => {
+            let text = |held| match (sanction(held), rule(held)) {
+                (Some(sanction), Some(rule)) => format!("{sanction} ({rule})"),
+                _ => "nothing".to_owned(),
+            };
+            println!("{source:<39} {} -> {}", text(before), text(after));
+        }
+    }
+}
+
+fn note_json(note: &Note) -> serde_json::Value {
+    let observed = &note.observed;
+    json!({
+        "type": "note",
+        "kind": observed.kind.name(),
+        "source": observed.source,
+        "source_port": observed.source_port,
+        "victim": observed.victim,
+        "attack": observed.attack.name(),
+        "rule": observed.rule.map(log_format::event::Rule::name),
+        "account": observed.account.visible(),
+        "user_agent": observed.user_agent.visible(),
+        "count": observed.count,
+        "line": observed.line.visible(),
+        "packet": note.packet,
+        "at": note.at.to_string(),
+    })
+}
+
+fn note_text(note: &Note) -> String {
+    let observed = &note.observed;
+    format!(
+        "{}  {:<39} {:<8} note: {}  packet {}  {} {}",
+        note.at,
+        observed.source.to_string(),
+        observed.attack.name(),
+        observed.kind.name(),
+        note.packet,
+        observed.account.visible(),
+        observed.user_agent.visible(),
+    )
+}
+
+fn verdict_json(verdict: &Verdict) -> serde_json::Value {
+    let observed = &verdict.observed;
+    let mut object = json!({
+        "type": "attack",
+        "source": observed.source,
+        "source_port": observed.source_port,
+        "victim": observed.victim,
+        "attack": observed.attack.name(),
+        "rule": observed.rule.name(),
+        "evidence": observed.evidence.name(),
+        "sanction": observed.sanction.name(),
+        "scope": observed.scope.name(),
+        "seconds": verdict.seconds,
+        "user_agent": observed.user_agent.visible(),
+        "known_user_agent": observed.known_user_agent,
+        "packet": verdict.packet,
+        "at": verdict.at.to_string(),
+        "count": observed.count,
+        "account": observed.account.visible(),
+        "line": observed.line.visible(),
+    });
+    if let (Scope::AddressPort(port), Some(fields)) = (observed.scope, object.as_object_mut()) {
+        fields.insert("port".to_owned(), port.into());
+    }
+    if let (Scope::Prefix(length), Some(fields)) = (observed.scope, object.as_object_mut()) {
+        fields.insert("prefix_length".to_owned(), length.into());
+    }
+    object
+}
+
+fn verdict_text(verdict: &Verdict) -> String {
+    let observed = &verdict.observed;
+    let agent = observed.user_agent.visible();
+    let mark = if observed.known_user_agent { " (known)" } else { "" };
+    format!(
+        "{}  {:<39} {:<8} {:<18} {:<10} {:<10} {:>6} s  packet {}  {agent}{mark}",
+        verdict.at,
+        observed.source.to_string(),
+        observed.attack.name(),
+        observed.rule.name(),
+        observed.evidence.name(),
+        observed.sanction.name(),
+        verdict.seconds,
+        verdict.packet,
+    )
+}
+
+/// Prints the last line of a file; fails if the file could not be read to its end.
+fn summarize(path: &Path, format: Format, played: Played) -> Result<(), Failure> {
+    let Played { attacks, statistics, unjudged, elapsed, damage } = played;
+    let Statistics { packets, sip_messages, malformed, fragments, reassembled, sources, notes, .. } =
+        statistics;
+    match format {
+        Format::Json => output::item(&json!({
+            "type": "summary", "file": path, "packets": packets, "sip_messages": sip_messages,
+            "malformed": malformed, "fragments": fragments, "reassembled": reassembled, "sources": sources,
+            "attacks": attacks, "notes": notes, "elapsed_seconds": elapsed,
+            "cut": unjudged.cut, "of_unknown_link": unjudged.of_unknown_link,
+        })),
+        Format::Text => {
+            println!(
+                "{}: {packets} packets, {sip_messages} SIP messages ({malformed} malformed), {fragments} fragments ({reassembled} packets reassembled), {sources} sources, {attacks} attacks, {notes} notes, {elapsed:.3} s",
+                path.display()
+            );
+            unjudged.print(path, packets);
+        }
+    }
+    damage.map_or(Ok(()), |error| Err(error.into()))
+}

@@ -1,0 +1,198 @@
+//! `palisade completions` prints a script for a shell. That script calls `palisade complete`, which
+//! proposes commands, options, values and the names that a host knows.
+
+mod names;
+
+use std::ffi::OsString;
+use std::io::Write;
+
+use anyhow::Context;
+use clap::{Arg, Args, Command, ValueEnum};
+use cli::Failure;
+use cli::print::Output;
+
+use super::options::{self, Line};
+
+/// The exit code with which the scripts let their shell complete the name of a file.
+const WANTS_FILE: u8 = 10;
+/// Parts of the names of values that are files.
+const FILES: [&str; 6] = ["FILE", "DIR", "FOLDER", "PATH", "SOURCE", "DESTINATION"];
+
+#[derive(Args)]
+pub(super) struct Script {
+    /// Shell that will read the script
+    #[arg(value_enum)]
+    shell: Shell,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Shell {
+    Bash,
+    Zsh,
+    Fish,
+}
+
+#[derive(Args)]
+pub(super) struct Typed {
+    /// The words behind `palisade`, up to the one that is being typed
+    #[arg(last = true)]
+    words: Vec<OsString>,
+}
+
+/// What may stand where the user types.
+#[derive(Debug, PartialEq)]
+enum Wanted {
+    /// Words, some with a tab and a description behind them.
+    Words(Vec<String>),
+    Names(names::Kind),
+    File,
+}
+
+pub(super) fn script(Script { shell }: &Script) -> Result<(), Failure> {
+    let script = match shell {
+        Shell::Bash => include_str!("completion/palisade.bash"),
+        Shell::Zsh => include_str!("completion/palisade.zsh"),
+        Shell::Fish => include_str!("completion/palisade.fish"),
+    };
+    Ok(Output.write_all(script.as_bytes()).context("print the script")?)
+}
+
+pub(super) fn propose(Typed { words }: &Typed, program: &Command) -> Result<(), Failure> {
+    let mut words = rejoined(words);
+    let last = words.pop().unwrap_or_default().to_string_lossy().into_owned();
+    // In `--host=pr` and `pbx1,pb`, only the end is completed.
+    let option = last.split_once('=').map(|(option, _)| option).filter(|option| option.starts_with("--"));
+    words.extend(option.map(OsString::from));
+    let (kept, begun) = last.split_at(last.rfind(['=', ',']).map_or(0, |place| place + 1));
+    let proposals = match wanted(program, &words, begun) {
+        Wanted::Words(words) => words,
+        Wanted::Names(kind) => names::fetch(kind, &words),
+        Wanted::File => return Err(Failure::Command(WANTS_FILE)),
+    };
+    proposals.iter().filter(|word| word.starts_with(begun)).for_each(|word| println!("{kept}{word}"));
+    Ok(())
+}
+
+/// Bash makes words of their own of `=` and `:`. This drops the first, and rejoins the second.
+fn rejoined(typed: &[OsString]) -> Vec<OsString> {
+    let (mut words, mut is_open) = (Vec::<OsString>::new(), false);
+    for (place, word) in typed.iter().enumerate() {
+        let follows_option = words.last().is_some_and(|last| last.as_encoded_bytes().starts_with(b"--"));
+        let is_joint = word == ":" || word == "=" && !follows_option;
+        match words.last_mut() {
+            Some(last) if is_joint || is_open => last.push(word),
+            _ if word == "=" => words.extend((place + 1 == typed.len()).then(OsString::new)),
+            _ => words.push(word.clone()),
+        }
+        is_open = is_joint;
+    }
+    words
+}
+
+fn wanted(program: &Command, before: &[OsString], begun: &str) -> Wanted {
+    let Line { command, names, rest, .. } = Line::read(program, before);
+    let (mut open_option, mut filled) = (None, 0);
+    for word in rest.iter().map(|word| word.to_string_lossy()) {
+        match word.strip_prefix("--") {
+            Some("") => return Wanted::Words(Vec::new()),
+            Some(long) => {
+                let option = options::find(command, long).or_else(|| options::find(program, long));
+                open_option = option.filter(|option| option.get_action().takes_values());
+            }
+            None => filled += usize::from(open_option.take().is_none() && !word.starts_with('-')),
+        }
+    }
+    let repeated = || command.get_positionals().last().filter(|last| is_repeated(last));
+    match open_option.or_else(|| command.get_positionals().nth(filled).or_else(repeated)) {
+        _ if open_option.is_none() && begun.starts_with('-') => Wanted::Words(option_words(command)),
+        _ if rest.is_empty() && command.has_subcommands() => {
+            let listed = command.get_subcommands().filter(|below| !below.is_hide_set());
+            Wanted::Words(listed.map(|below| described(below.get_name(), below.get_about())).collect())
+        }
+        Some(argument) => values(argument, &names.join(" ")),
+        None => Wanted::Words(Vec::new()),
+    }
+}
+
+fn is_repeated(argument: &Arg) -> bool {
+    matches!(argument.get_action(), clap::ArgAction::Append)
+}
+
+fn option_words(command: &Command) -> Vec<String> {
+    let shown = command.get_arguments().filter(|option| !option.is_hide_set());
+    let words =
+        shown.filter_map(|option| Some(described(&format!("--{}", option.get_long()?), option.get_help())));
+    words.chain(["--help\tPrint help".to_owned()]).collect()
+}
+
+fn described(word: &str, about: Option<&clap::builder::StyledStr>) -> String {
+    let about = about.map(ToString::to_string).unwrap_or_default();
+    format!("{word}\t{}", about.lines().next().unwrap_or_default())
+}
+
+fn values(argument: &Arg, path: &str) -> Wanted {
+    let value = argument.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
+    let listed =
+        Vec::from_iter(argument.get_possible_values().iter().map(|value| value.get_name().to_owned()));
+    match names::kind(path, argument.get_id().as_str(), value) {
+        Some(kind) if listed.is_empty() => Wanted::Names(kind),
+        None if FILES.iter().any(|part| value.contains(part)) => Wanted::File,
+        Some(_) | None => Wanted::Words(listed),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::names::Kind;
+    use super::*;
+
+    #[test]
+    fn names_are_wanted_where_a_command_takes_an_existing_thing() {
+        let program = crate::commands::program();
+        for (line, kind) in [
+            ("vps show", Kind::Servers),
+            ("--config a.toml vps --yes stop --grace 5 --when-idle", Kind::Servers),
+            ("tasks --vps", Kind::Servers),
+            ("vps move pbx1 --to", Kind::Hosts),
+            ("vps create pbx1 --on", Kind::Hosts),
+            ("cluster drain", Kind::Hosts),
+            ("replication run", Kind::ReplicationJobs),
+            ("vps clone a b --replicate", Kind::ReplicationJobs),
+            ("backup job show", Kind::BackupJobs),
+            ("tasks wait", Kind::Tasks),
+            ("blocks --partition", Kind::Partitions),
+        ] {
+            assert_eq!(wanted(&program, &words(line), ""), Wanted::Names(kind), "{line}");
+        }
+        for line in ["vps create", "vps clone pbx1", "replication add", "mail set --host", "vps exec a --"] {
+            assert_eq!(wanted(&program, &words(line), ""), Wanted::Words(Vec::new()), "{line}");
+        }
+        for line in ["--config", "vps --config", "capture a.pcap", "deny import"] {
+            assert_eq!(wanted(&program, &words(line), ""), Wanted::File, "{line}");
+        }
+    }
+
+    #[test]
+    fn commands_options_and_values_are_proposed() {
+        let program = crate::commands::program();
+        for (line, begun, word) in [
+            ("vps", "", "create\t"),
+            ("allow", "", "list\t"),
+            ("block", "-", "--for\t"),
+            ("blocks --format", "", "jsonl"),
+        ] {
+            let Wanted::Words(found) = wanted(&program, &words(line), begun) else { panic!("{line}") };
+            assert!(found.iter().any(|found| found.starts_with(word)), "{line}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn words_that_bash_has_split_are_rejoined() {
+        let split = words("--server = https : //a : 8443 --env A = b --to =");
+        assert_eq!(rejoined(&split), words("--server https://a:8443 --env A=b --to "));
+    }
+
+    fn words(line: &str) -> Vec<OsString> {
+        line.split(' ').map(OsString::from).collect()
+    }
+}

@@ -1,0 +1,442 @@
+//! `palisade doctor`: checks this machine, and gives the remedy for each problem.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
+#![expect(
+    clippy::indexing_slicing,
+    reason = "indexing a JSON value gives null where nothing is, and never panics"
+)]
+
+mod privileges;
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Instant, SystemTime};
+
+use actuators::firewall::{self, Capability, DeviceName, Enforcement, Preview, UseFastPath};
+use actuators::system;
+use actuators::xdp::{FastPath, FastPathState};
+use anyhow::Context;
+use clap::Args;
+use cli::cluster::span;
+use cli::finding::{Finding, Health, report};
+use cli::print::{counted, text};
+use cli::{Client, Failure, Format, block_on, check, checked, selftest};
+use config::secret_files::SecretFiles;
+use config::{Config, FirewallConfig};
+use log_format::time::Timestamp;
+use palisade::runtime::{firewall_layout, no_report, suited_to_bridges};
+use serde_json::Value;
+
+/// The start of 2026: no correct clock is before it.
+const EARLIEST_CLOCK: u64 = 1_767_225_600;
+/// With less free space the log may fill the disk within a day of attacks.
+const LOW_SPACE: u64 = 2 << 30;
+/// Slower syncs delay every block on the other hosts.
+const SLOW_SYNC_MS: u128 = 50;
+/// Number of measured syncs.
+const SYNCS: usize = 20;
+/// What a program without the console says.
+pub(super) const NO_CONSOLE: &str = "this program was built without the console; install the package, or Node 20 or \
+    newer and then run `make build` or `cargo install --force`";
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Check this configuration too: its data directory, firewall devices and telephone systems
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let config = arguments.config.as_deref().map(config::load).transpose()?;
+    let data = config
+        .as_ref()
+        .map_or_else(std::env::temp_dir, |config| check::nearest_folder(&config.data).to_owned());
+    let covered = config.as_ref().filter(|config| config.firewall.enabled).map(covered).transpose()?;
+    let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
+    let this = hosts.iter().find(|host| host["this"] == true);
+    let mut findings = vec![
+        firewall_finding(covered.as_ref()),
+        fast_path_finding(config.as_ref().map(|config| &config.firewall), covered.as_ref()),
+        capture_finding(),
+        kernel_finding(),
+        clock_finding(this),
+        space_finding(&data),
+        sync_finding(&data),
+        console_finding(),
+    ];
+    findings.extend(privileges::findings(config.as_ref()));
+    findings.extend(this.map(protection_of));
+    findings.extend(config.as_ref().map(secrets_finding));
+    findings.extend(config.as_ref().and_then(keys_finding));
+    for kind in ["tls", "ports", "twin", "version", "webhook"] {
+        findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
+    }
+    findings.extend(config.as_ref().and_then(webhook_finding));
+    findings.extend(config.as_ref().and_then(mail_finding));
+    let listen = config.as_ref().and_then(|config| Some(config.hep.as_ref()?.listen));
+    // `check` only knows that reports can be received.
+    findings.extend(config.iter().flat_map(check::findings).map(|finding| match (&finding, listen) {
+        (Finding { subject: "reports", health: Health::Good, .. }, Some(listen)) => {
+            reports_finding(listen, this, system::now())
+        }
+        _ => finding,
+    }));
+    report(&findings, arguments.format)
+}
+
+/// The devices that the firewall of a configuration would cover on this machine.
+fn covered(config: &Config) -> anyhow::Result<Preview> {
+    let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
+    Ok(firewall::preview(&suited_to_bridges(layout, config))?)
+}
+
+/// The cluster's hosts as this one sees them; `None` if it does not run.
+fn hosts(config: &Config) -> Option<Vec<Value>> {
+    let client = Client::new(config).ok()?;
+    checked(block_on(client.ask("GET", "/cluster", None)).ok()?).ok()?["hosts"].as_array().cloned()
+}
+
+/// A host's alert of this kind.
+fn alert(host: &Value, subject: &'static str) -> Option<Finding> {
+    let alert = host["alerts"].as_array()?.iter().find(|alert| alert["kind"] == subject)?;
+    let detail = format!("{}: {}", text(&host["name"]), text(&alert["detail"]));
+    Some(Finding { subject, health: Health::Limited, detail })
+}
+
+/// Whether reports of telephone systems reach the running host.
+fn reports_finding(listen: SocketAddr, this: Option<&Value>, now: Timestamp) -> Finding {
+    let subject = "reports";
+    let limited = |detail| Finding { subject, health: Health::Limited, detail };
+    let Some(host) = this.filter(|host| host["reports"].is_object()) else {
+        return limited(format!("no report has come on {listen} that is known: start or restart the host"));
+    };
+    let (reports, listen) = (&host["reports"], text(&host["reports"]["listen"]));
+    match Timestamp::parse(text(&reports["last_at"])) {
+        Some(last) if alert(host, "no-reports").is_none() => {
+            let count = counted(reports["received"].as_u64().unwrap_or_default(), "report", "reports");
+            let detail = format!("{count} received on {listen}, the last {} ago", span(now.since(last)));
+            Finding { subject, health: Health::Good, detail }
+        }
+        last => limited(no_report(listen, last)),
+    }
+}
+
+fn console_finding() -> Finding {
+    let (health, detail) =
+        if console::is_built() { (Health::Good, "built in") } else { (Health::Limited, NO_CONSOLE) };
+    Finding { subject: "console", health, detail: detail.to_owned() }
+}
+
+/// Says so if the running host's cluster has no webhook.
+fn webhook_finding(config: &Config) -> Option<Finding> {
+    let answer = block_on(Client::new(config).ok()?.ask("GET", "/settings/firewall", None)).ok()?;
+    let is_off = answer.status == 200 && answer.body["webhook"].as_str().is_none_or(str::is_empty);
+    let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
+    is_off.then_some(Finding { subject: "webhook", health: Health::Off, detail })
+}
+
+/// Whether the running host's cluster has a mail server that takes its mail.
+fn mail_finding(config: &Config) -> Option<Finding> {
+    let read = |path| {
+        block_on(Client::new(config).ok()?.ask("GET", path, None)).ok().filter(|read| read.status == 200)
+    };
+    let queue = read("/outbox?per=1")?.body["mail"].take();
+    let failed = queue["failed"].as_u64().unwrap_or_default();
+    let (health, detail) = match queue["error"].as_str() {
+        _ if read("/mail/server")?.body["server"].is_null() => {
+            (Health::Off, "no mail is sent until `palisade mail set` names a server".to_owned())
+        }
+        Some(error) => (Health::Limited, format!("mails wait (`palisade mail queue`): {error}")),
+        None if 0 < failed => (
+            Health::Limited,
+            format!("{} failed (`palisade mail queue`)", counted(failed, "mail has", "mails have")),
+        ),
+        None => (Health::Good, "a mail server is set".to_owned()),
+    };
+    Some(Finding { subject: "mail", health, detail })
+}
+
+fn secrets_finding(config: &Config) -> Finding {
+    let (health, detail) = match SecretFiles::of(config).exposed() {
+        Some(detail) => (Health::Limited, detail),
+        None => (Health::Good, "only their owner can read keys, tokens and data".to_owned()),
+    };
+    Finding { subject: "secrets", health, detail }
+}
+
+/// Why the running host lacks keys of secrets, or cannot delete them.
+fn keys_finding(config: &Config) -> Option<Finding> {
+    let tasks = block_on(Client::new(config).ok()?.ask("GET", "/tasks", None)).ok()?.body;
+    let task = tasks["items"].as_array()?.iter().find(|task| task["name"] == "secret_keys")?;
+    Some(Finding { subject: "keys", health: Health::Bad, detail: task["problem"].as_str()?.to_owned() })
+}
+
+fn protection_of(host: &Value) -> Finding {
+    let tests = host["protection"].as_array().into_iter().flatten();
+    let outcomes: Vec<&str> = tests.filter_map(|test| test["outcome"].as_str()).collect();
+    let health = if outcomes.contains(&"unprotected") {
+        Health::Bad
+    } else if outcomes.is_empty() || outcomes.iter().any(|outcome| *outcome != "passed") {
+        Health::Limited
+    } else {
+        Health::Good
+    };
+    let detail = match outcomes.is_empty() {
+        true => "no telephone system has been tested yet; run `palisade selftest`".to_owned(),
+        false => selftest::protection(host).join("; "),
+    };
+    Finding { subject: "protection", health, detail }
+}
+
+fn firewall_finding(covered: Option<&Preview>) -> Finding {
+    let subject = "firewall";
+    match firewall::doctor() {
+        Ok(Capability::Enforces { nft }) => {
+            let detail = format!("attackers can be dropped ({nft})");
+            let Some(Preview { mode, .. }) = covered else {
+                return Finding { subject, health: Health::Good, detail };
+            };
+            let health = match mode {
+                Enforcement::Enforcing { .. } => Health::Good,
+                Enforcement::Partial { .. } | Enforcement::WatchOnly { .. } => Health::Limited,
+            };
+            Finding { subject, health, detail: format!("{detail}; {mode}") }
+        }
+        Ok(Capability::Watches(reason)) => {
+            let detail =
+                format!("watch-only: {reason}; run as root or grant CAP_NET_ADMIN to drop attackers");
+            Finding { subject, health: Health::Limited, detail }
+        }
+        Err(error) => Finding {
+            subject,
+            health: Health::Bad,
+            detail: format!("{:#}; install the package nftables", anyhow::Error::from(error)),
+        },
+    }
+}
+
+/// Whether the XDP program can drop, or only nftables, and why. Loads the program for the test and
+/// unloads it, without attaching it to a device.
+fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview>) -> Finding {
+    let subject = "fast-path";
+    if let Some(reason) = firewall.and_then(why_nftables_alone) {
+        return Finding { subject, health: Health::Limited, detail: reason.to_owned() };
+    }
+    let names = |devices: &[DeviceName]| devices.iter().map(DeviceName::get).collect::<Vec<_>>().join(", ");
+    match (FastPath::open().state(), covered) {
+        (FastPathState::Loaded { .. }, Some(Preview { without_ethernet, fast_path, .. }))
+            if !without_ethernet.is_empty() =>
+        {
+            let alone = names(without_ethernet);
+            let detail = format!("only nftables drops on {alone}: frames there have no Ethernet header");
+            let on = if fast_path.is_empty() {
+                String::new()
+            } else {
+                format!("; XDP drops on {}", names(fast_path))
+            };
+            Finding { subject, health: Health::Limited, detail: detail + &on }
+        }
+        (FastPathState::Loaded { .. }, Some(Preview { fast_path, .. })) if fast_path.is_empty() => {
+            let detail = "XDP drops nowhere: this machine has none of firewall.devices".to_owned();
+            Finding { subject, health: Health::Limited, detail }
+        }
+        (FastPathState::Loaded { .. }, covered) => {
+            let on =
+                covered.map_or_else(|| "firewall.devices".to_owned(), |covered| names(&covered.fast_path));
+            let detail = format!("XDP drops before nftables and the sensors, on {on}");
+            Finding { subject, health: Health::Good, detail }
+        }
+        (state @ (FastPathState::Off | FastPathState::Unavailable { .. }), _) => {
+            let advice = "only nftables drops; XDP needs root, or CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN";
+            Finding { subject, health: Health::Limited, detail: format!("{state}; {advice}") }
+        }
+    }
+}
+
+/// Why a configuration does not use the fast path; `None` if it does.
+fn why_nftables_alone(firewall: &FirewallConfig) -> Option<&'static str> {
+    match firewall {
+        FirewallConfig { enabled: false, .. } => Some("nothing is dropped: firewall.enabled is false"),
+        FirewallConfig { fast_path: UseFastPath::Off, .. } => {
+            Some("only nftables drops: firewall.fast_path is \"off\"")
+        }
+        FirewallConfig { devices, .. } if devices.is_empty() => {
+            Some("only nftables drops: XDP needs devices in firewall.devices")
+        }
+        FirewallConfig { .. } => None,
+    }
+}
+
+fn capture_finding() -> Finding {
+    let subject = "capture";
+    match sensors::LiveCapture::open("any", &sensors::Policy::default().sip_ports) {
+        Ok(capture) => {
+            let detail = format!("packets can be captured, with a buffer of {} MiB", capture.buffer_mib());
+            Finding { subject, health: Health::Good, detail }
+        }
+        Err(error) => {
+            let detail = format!("{:#}; run as root or grant CAP_NET_RAW", anyhow::Error::from(error));
+            Finding { subject, health: Health::Limited, detail }
+        }
+    }
+}
+
+fn kernel_finding() -> Finding {
+    let subject = "kernel";
+    let release = system::kernel_release();
+    let mut numbers =
+        release.split(|c: char| !c.is_ascii_digit()).map(|part| part.parse::<u32>().unwrap_or(0));
+    let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+    if version < (5, 10) {
+        let detail =
+            format!("{release} is older than 5.10, the oldest supported kernel; upgrade the distribution");
+        return Finding { subject, health: Health::Bad, detail };
+    }
+    Finding { subject, health: Health::Good, detail: release }
+}
+
+fn clock_finding(this: Option<&Value>) -> Finding {
+    let subject = "clock";
+    let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
+    if seconds < EARLIEST_CLOCK {
+        let detail = "the time is before 2026; set it, and keep it right with NTP".to_owned();
+        return Finding { subject, health: Health::Bad, detail };
+    }
+    if let Some(behind_the_log) = this.and_then(|host| alert(host, subject)) {
+        return behind_the_log;
+    }
+    Finding { subject, health: Health::Good, detail: Timestamp::from_seconds(seconds).to_string() }
+}
+
+fn space_finding(data: &Path) -> Finding {
+    let subject = "space";
+    match palisade::runtime::storage::data_dir::free_space(data) {
+        Ok(free) if free < LOW_SPACE => Finding {
+            subject,
+            health: Health::Bad,
+            detail: format!(
+                "{} MiB free at {}; the log needs {} MiB",
+                free >> 20,
+                data.display(),
+                LOW_SPACE >> 20
+            ),
+        },
+        Ok(free) => Finding {
+            subject,
+            health: Health::Good,
+            detail: format!("{} GiB free at {}", free >> 30, data.display()),
+        },
+        Err(error) => {
+            Finding { subject, health: Health::Bad, detail: format!("{:#}", anyhow::Error::from(error)) }
+        }
+    }
+}
+
+fn sync_finding(data: &Path) -> Finding {
+    let subject = "disk";
+    match sync_times(data) {
+        Ok(times) => {
+            let slowest = times.last().copied().unwrap_or_default();
+            let median = times.get(times.len() / 2).copied().unwrap_or_default();
+            let detail =
+                format!("a 4 KiB write and sync takes {median} µs, at worst {slowest} µs of {SYNCS}");
+            let health = if SLOW_SYNC_MS * 1_000 < median { Health::Limited } else { Health::Good };
+            Finding { subject, health, detail }
+        }
+        Err(error) => Finding { subject, health: Health::Bad, detail: format!("{error:#}") },
+    }
+}
+
+/// Microseconds of single syncs, sorted.
+fn sync_times(data: &Path) -> anyhow::Result<Vec<u128>> {
+    use std::os::unix::fs::FileExt;
+    let path = data.join(format!(".palisade-doctor-{}", std::process::id()));
+    let file = fs::File::create(&path).with_context(|| format!("write into {}", data.display()))?;
+    file.write_all_at(&[0; 4096], 0)?;
+    file.sync_all()?;
+    let measured: std::io::Result<Vec<u128>> = (0..SYNCS)
+        .map(|number| {
+            let started = Instant::now();
+            file.write_all_at(&[u8::try_from(number).unwrap_or(0); 4096], 0)?;
+            file.sync_data()?;
+            Ok(started.elapsed().as_micros())
+        })
+        .collect();
+    fs::remove_file(&path)?;
+    let mut times = measured?;
+    times.sort_unstable();
+    Ok(times)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_reason_for_no_fast_path_names_the_key() {
+        let config = FirewallConfig {
+            on_stop: config::OnStop::Keep,
+            devices: vec!["eth0".to_owned()],
+            table: "palisade".to_owned(),
+            enabled: true,
+            fast_path: UseFastPath::Auto,
+            never_block: std::collections::BTreeSet::new(),
+            never_block_names: std::collections::BTreeSet::new(),
+        };
+        let check = |config: FirewallConfig, expected: Option<&str>| {
+            let why = why_nftables_alone(&config);
+            assert_eq!(why.is_some(), expected.is_some(), "{why:?}");
+            assert!(why.unwrap_or_default().contains(expected.unwrap_or_default()), "{why:?}");
+        };
+        check(config.clone(), None);
+        check(FirewallConfig { fast_path: UseFastPath::Off, ..config.clone() }, Some("firewall.fast_path"));
+        check(FirewallConfig { devices: Vec::new(), ..config.clone() }, Some("firewall.devices"));
+        check(FirewallConfig { enabled: false, ..config }, Some("firewall.enabled"));
+    }
+
+    #[test]
+    fn reports_are_good_only_while_they_come() {
+        let line = |host: Option<Value>| {
+            let now = Timestamp::parse("2026-01-02T10:02:00Z").unwrap();
+            let finding = reports_finding(([127, 0, 0, 1], 9060).into(), host.as_ref(), now);
+            (finding.health, finding.detail)
+        };
+        let host = |last: Option<&str>, kind: &str| {
+            let reports = json!({ "listen": "127.0.0.1:9060", "received": 7, "last_at": last });
+            Some(json!({ "reports": reports, "alerts": [{ "kind": kind }] }))
+        };
+        let last = Some("2026-01-02T10:00:00Z");
+        let good = "7 reports received on 127.0.0.1:9060, the last 2 min ago".to_owned();
+        assert_eq!(line(host(last, "clock")), (Health::Good, good));
+        for host in [None, Some(json!({})), host(None, "clock"), host(last, "no-reports")] {
+            let (health, detail) = line(host);
+            assert!(health == Health::Limited && detail.starts_with("no report has come on 127"), "{detail}");
+        }
+    }
+
+    #[test]
+    fn only_passed_tests_prove_protection() {
+        let finding = |outcomes: &[&str]| {
+            let tests: Vec<Value> = outcomes
+                .iter()
+                .map(|outcome| json!({ "system": "192.0.2.1:5060", "outcome": outcome }))
+                .collect();
+            protection_of(&json!({ "protection": tests }))
+        };
+        assert_eq!(finding(&["passed", "passed"]).health, Health::Good);
+        assert_eq!(finding(&["passed", "unanswered"]).health, Health::Limited);
+        assert_eq!(finding(&["unanswered", "unprotected"]).health, Health::Bad);
+        let none = finding(&[]);
+        assert!(
+            none.health == Health::Limited && none.detail.contains("`palisade selftest`"),
+            "{}",
+            none.detail
+        );
+    }
+}

@@ -1,0 +1,67 @@
+//! What confines the processes of a host, for `palisade doctor`.
+
+use api::ports::{Guard, ProcessView};
+use cli::finding::{Finding, Health};
+use cli::{Client, block_on, checked};
+use config::Config;
+use palisade::runtime::confinement;
+
+/// What the kernel offers, and a line for each process if the host runs.
+pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
+    let running = config.and_then(processes).unwrap_or_default();
+    [kernel(confinement::offered())].into_iter().chain(running.iter().map(process)).collect()
+}
+
+fn processes(config: &Config) -> Option<Vec<ProcessView>> {
+    let answer = block_on(Client::new(config).ok()?.ask("GET", "/processes", None)).ok()?;
+    serde_json::from_value(checked(answer).ok()?.get_mut("items")?.take()).ok()
+}
+
+fn kernel(guards: [Guard; 2]) -> Finding {
+    let (health, detail) = match guards.map(|guard| guard == Guard::InForce) {
+        [true, true] => (Health::Good, "the kernel has seccomp and Landlock"),
+        [true, false] => (
+            Health::Limited,
+            "the kernel has seccomp, but no Landlock: that needs Linux 5.19, with landlock in its option lsm",
+        ),
+        [false, _] => (Health::Limited, "the kernel has no seccomp filters, or a container forbids them"),
+    };
+    Finding { subject: "sandbox", health, detail: detail.to_owned() }
+}
+
+fn process(process: &ProcessView) -> Finding {
+    let ProcessView { name, id, capabilities, seccomp, landlock } = process;
+    let kept = if capabilities.is_empty() { "no capabilities".to_owned() } else { capabilities.join(", ") };
+    let guards = [("seccomp", seccomp), ("Landlock", landlock)].into_iter();
+    let guards = guards.filter_map(|(name, guard)| match guard {
+        Guard::InForce => Some(name.to_owned()),
+        Guard::Unavailable => Some(format!("no {name}")),
+        Guard::Unused => None,
+    });
+    let is_limited = [seccomp, landlock].contains(&&Guard::Unavailable);
+    Finding {
+        subject: "process",
+        health: if is_limited { Health::Limited } else { Health::Good },
+        detail: format!("{name} ({id}): {kept}; {}", guards.collect::<Vec<_>>().join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_guard_is_named_and_limits_the_process() {
+        let view = |landlock| ProcessView {
+            name: "sensor eth0".to_owned(),
+            id: 7,
+            capabilities: Vec::new(),
+            seccomp: Guard::InForce,
+            landlock,
+        };
+        let said = [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
+        assert_eq!(said.each_ref().map(|line| line.health), [Health::Good, Health::Limited, Health::Good]);
+        assert_eq!(said[1].detail, "sensor eth0 (7): no capabilities; seccomp, no Landlock");
+        assert_eq!(kernel([Guard::InForce, Guard::Unavailable]).health, Health::Limited);
+    }
+}

@@ -1,0 +1,118 @@
+//! The options that every command takes, also in front of its name.
+
+use std::ffi::OsString;
+
+use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use cli::Format;
+
+/// The commands without `--format`, and why they have no result.
+pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
+    ("demo", "runs until it is stopped"),
+    ("serve", "runs until it is stopped; its log has --log-format"),
+    ("engines", "runs until it is stopped"),
+    ("registrar", "runs until it is stopped"),
+    ("vps exec", "passes a program's output through"),
+    ("vps shell", "is a terminal"),
+    ("vps console", "is a terminal"),
+    ("support note", "prints nothing"),
+    ("completions", "prints a script for a shell"),
+    ("complete", "prints words for that script"),
+];
+
+/// The options with a value that may stand in front of a command.
+const MOVABLE: [&str; 5] = ["--config", "--format", "--server", "--ca", "--token-file"];
+const YES: &str = "--yes";
+
+/// Describes the options in the program's own help.
+pub(super) fn add_to_program(program: Command) -> Command {
+    program.args([
+        config().help("Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]"),
+        format().help("Output format; with json and jsonl, notes go to standard error"),
+        yes().help("Do not ask for confirmation"),
+    ])
+}
+
+/// Gives a command the options that it does not declare itself. `--config` and `--yes` then have no
+/// effect, so its help leaves them out.
+pub(super) fn add_missing(command: Command, path: &str) -> Command {
+    if command.is_subcommand_required_set() {
+        return command;
+    }
+    let has_result = WITHOUT_RESULT.iter().all(|(without, _)| *without != path);
+    let wanted = [Some(config().hide(true)), Some(yes().hide(true)), has_result.then(format)];
+    let is_missing = |new: &Arg| find(&command, new.get_id().as_str()).is_none();
+    let missing = Vec::from_iter(wanted.into_iter().flatten().filter(is_missing));
+    command.args(missing)
+}
+
+/// The option with this long name or alias.
+pub(super) fn find<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
+    let is_alias = |option: &Arg| option.get_all_aliases().is_some_and(|aliases| aliases.contains(&long));
+    command.get_arguments().find(|option| option.get_long() == Some(long) || is_alias(option))
+}
+
+fn config() -> Arg {
+    Arg::new("config").long("config").value_name("FILE").value_parser(value_parser!(OsString))
+}
+
+fn yes() -> Arg {
+    Arg::new("yes").long("yes").action(ArgAction::SetTrue)
+}
+
+fn format() -> Arg {
+    let option = Arg::new("format").long("format").value_name("FORMAT").help("Output format");
+    option.value_parser(value_parser!(Format)).default_value("text")
+}
+
+/// A command line, taken apart.
+pub(super) struct Line<'a> {
+    /// The command that its first words name.
+    pub(super) command: &'a Command,
+    pub(super) names: Vec<&'a str>,
+    /// The options in front of the names and between them, with their values.
+    pub(super) options: Vec<OsString>,
+    pub(super) rest: &'a [OsString],
+}
+
+impl<'a> Line<'a> {
+    /// `words` do not include the program's name.
+    pub(super) fn read(program: &'a Command, words: &'a [OsString]) -> Self {
+        let mut line = Self { command: program, names: Vec::new(), options: Vec::new(), rest: words };
+        while let Some((word, after)) = line.rest.split_first().filter(|_| line.command.has_subcommands()) {
+            let text = word.to_string_lossy();
+            if let Some(below) = line.command.find_subcommand(word) {
+                line.names.push(below.get_name());
+                (line.command, line.rest) = (below, after);
+            } else if text == YES || text.split_once('=').is_some_and(|(name, _)| MOVABLE.contains(&name)) {
+                line.options.push(word.clone());
+                line.rest = after;
+            } else if let Some((value, after)) = after.split_first().filter(|_| MOVABLE.contains(&&*text)) {
+                line.options.extend([word.clone(), value.clone()]);
+                line.rest = after;
+            } else {
+                break;
+            }
+        }
+        line
+    }
+
+    /// The words with the options behind the command's name, where the command declares them. They
+    /// are not global options of clap, since commands have other values and conflicts for them.
+    pub(super) fn ordered(self) -> Vec<OsString> {
+        // Without a whole command, the error is to be about the command.
+        let is_whole = !self.command.is_subcommand_required_set();
+        let options = self.options.into_iter().filter(|_| is_whole);
+        self.names.into_iter().map(OsString::from).chain(options).chain(self.rest.iter().cloned()).collect()
+    }
+}
+
+/// The value of `--format` as it was typed, or its default; empty if there is none.
+pub(super) fn chosen_format(matches: &ArgMatches) -> &str {
+    match matches.subcommand() {
+        Some((_, below)) => chosen_format(below),
+        None => {
+            let value = matches.try_get_raw("format").ok().flatten().and_then(|mut values| values.next());
+            value.and_then(|value| value.to_str()).unwrap_or_default()
+        }
+    }
+}

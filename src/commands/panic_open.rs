@@ -1,0 +1,62 @@
+//! `palisade panic-open`: stops all drops on this host, even if neither host nor cluster answer.
+
+#![expect(clippy::disallowed_methods, reason = "a shell: reads the user's name and writes the order")]
+
+use std::path::PathBuf;
+
+use actuators::firewall::Firewall;
+use actuators::system;
+use anyhow::Context;
+use clap::Args;
+use cli::host::USUAL_CONFIG;
+use cli::{Failure, output};
+use log_format::event::{EnforcementMode, Text};
+use node::panic_open::{self, Switch};
+use palisade::runtime::firewall_layout;
+use palisade::runtime::storage::data_dir::DataDirectory;
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Drop blocked addresses again
+    #[arg(long)]
+    end: bool,
+    /// Reason, written to the log
+    #[arg(long, default_value = "", hide_default_value = true)]
+    note: String,
+    /// Configuration file of a host that runs on this machine
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    config: PathBuf,
+}
+
+pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Failure> {
+    let config = config::load(config)?;
+    let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
+    let mode = if *end { EnforcementMode::Block } else { EnforcementMode::Watch };
+    let by = Text::new(user.as_deref().unwrap_or("console").as_bytes());
+    let data = DataDirectory::open(&config.data);
+    // Earlier orders still have to reach the log. If they cannot be read, this order works without
+    // them.
+    let before = data.text(panic_open::FILE).unwrap_or_default();
+    let before = Some(before).filter(|text| !text.is_empty()).map(|text| Switch::read(&text));
+    let now = system::now();
+    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
+    data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
+    // A table in the kernel is then another host's.
+    output::merge(&serde_json::json!({ "open": !end, "firewall_enabled": config.firewall.enabled }));
+    if !config.firewall.enabled {
+        println!("this host drops nothing in any case: firewall.enabled is false");
+        return Ok(());
+    }
+    if *end {
+        println!(
+            "this host drops blocked addresses again within {} s, if it is running and not excluded from protection",
+            panic_open::LOOK_EVERY.as_secs()
+        );
+        return Ok(());
+    }
+    // Done here as well, because the host may be stopped or may hang.
+    let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
+    Firewall::take_out(&layout).map_err(anyhow::Error::from)?;
+    println!("this host drops nothing any more; `palisade panic-open --end` undoes that");
+    Ok(())
+}

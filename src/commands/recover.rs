@@ -1,0 +1,169 @@
+//! `palisade recover`: offline recovery of one host when the cluster cannot help. It lists the
+//! loss.
+
+use std::fs::File;
+use std::io::{Read, stdin};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use clap::Args;
+use cli::{Failure, output};
+use palisade::recover::state_file::MAX_STATE_BYTES;
+use palisade::recover::{self, Accepted, Forced, Others, RecoverError, Refusal, Restored};
+use serde_json::json;
+
+/// The flags are the order: the command asks no question.
+#[derive(Args)]
+#[command(group = clap::ArgGroup::new("host").required(true))]
+#[command(group = clap::ArgGroup::new("order").required(true).multiple(true))]
+pub(super) struct Arguments {
+    /// Data directory of the host. Stop the host first
+    #[arg(long, value_name = "DIR", group = "host")]
+    data: Option<PathBuf>,
+    /// Configuration file of the host, instead of --data. Needed for --force-new-cluster
+    #[arg(long, value_name = "FILE", group = "host")]
+    config: Option<PathBuf>,
+    /// Cut off the damaged end of the log. Its entries are lost for good. Only for a host that is
+    /// alone in its cluster, or together with --force-new-cluster
+    #[arg(long, group = "order")]
+    accept_tail_loss: bool,
+    /// Make a new cluster of this host alone. Entries that only the other hosts have are lost for
+    /// good, and those hosts cannot return
+    #[arg(long, group = "order")]
+    force_new_cluster: bool,
+    /// Give this new host the users, settings, lists and jobs of a lost cluster, from the file that
+    /// `restic dump --tag palisade-state latest state` prints. - reads standard input
+    #[arg(long, value_name = "FILE", group = "order", conflicts_with_all = ["data", "accept_tail_loss", "force_new_cluster"])]
+    from_state: Option<PathBuf>,
+}
+
+fn failure(error: RecoverError) -> Failure {
+    match error {
+        RecoverError::Refused(refusal) => Failure::Refused(refusal.to_string()),
+        RecoverError::Failed(error) => Failure::Failed(error),
+    }
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    if let Some((state, configuration)) = arguments.from_state.as_ref().zip(arguments.config.as_ref()) {
+        print_restored(
+            &recover::from_state(&config::load(configuration)?, &read_state(state)?).map_err(failure)?,
+        );
+        return Ok(());
+    }
+    let data = match (&arguments.data, &arguments.config) {
+        // Checked before anything is cut off.
+        (_, None) if arguments.force_new_cluster => {
+            let advice =
+                "--force-new-cluster needs the host's configuration: use --config FILE instead of --data";
+            return Err(Failure::Usage(advice.to_owned()));
+        }
+        (Some(data), _) => data.clone(),
+        (None, Some(file)) => config::load(file)?.data,
+        (None, None) => {
+            return Err(Failure::Usage("give the host with --data DIR or --config FILE".to_owned()));
+        }
+    };
+    if arguments.accept_tail_loss {
+        let others = if arguments.force_new_cluster { Others::GivenUp } else { Others::Count };
+        match recover::accept_tail_loss(&data, others) {
+            Ok(accepted) => print_cut(&accepted),
+            // An earlier attempt may have cut it already.
+            Err(RecoverError::Refused(Refusal::Sound)) if arguments.force_new_cluster => {
+                println!("the log is not damaged: nothing was cut off");
+            }
+            Err(error) => return Err(failure(error)),
+        }
+    }
+    if let Some(configuration) = arguments.config.as_ref().filter(|_| arguments.force_new_cluster) {
+        print_forced(&recover::force_new_cluster(configuration).map_err(failure)?, configuration);
+    }
+    Ok(())
+}
+
+#[expect(clippy::disallowed_methods, reason = "the command line is a shell")]
+fn read_state(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let read = || {
+        let input: Box<dyn Read> =
+            if path == Path::new("-") { Box::new(stdin()) } else { Box::new(File::open(path)?) };
+        let mut bytes = Vec::new();
+        input.take(MAX_STATE_BYTES as u64).read_to_end(&mut bytes).map(|_| bytes)
+    };
+    read().with_context(|| format!("read {}", path.display()))
+}
+
+fn print_restored(restored: &Restored) {
+    let Restored { previous, saved_at, users, jobs, left_out } = restored;
+    let unpaired = Vec::from_iter(left_out.iter().map(|(job, site)| json!({ "job": job, "site": site })));
+    output::merge(&json!({
+        "previous_cluster": previous.to_string(), "saved_at": saved_at.to_string(), "users": users,
+        "jobs_switched_off": jobs, "jobs_left_out": unpaired,
+    }));
+    println!("restored: the state of cluster {previous} as of {saved_at}");
+    println!("users: {users}");
+    for job in jobs {
+        println!("switched off: job {job}; switch it on when its servers and its target are back");
+    }
+    for (job, site) in left_out {
+        println!("left out: job {job}; pair the site {site} again, and add the job");
+    }
+    println!("Start the host. `palisade backup list` then has the backups of its repositories.");
+}
+
+fn print_cut(accepted: &Accepted) {
+    let Accepted { identity, loss, kept, written } = accepted;
+    let lost = loss.as_ref().map(|loss| {
+let copies = Vec::from_iter(loss.copies.iter().map(|copy| copy.to_string_lossy()));
+json!({ "damage": loss.damage.to_string(), "upto": loss.lost_upto.get(), "bytes": loss.bytes, "copies": copies })
+});
+    output::merge(&json!({ "kept": kept.get(), "log_index": written.get(), "lost": lost }));
+    println!("{identity}");
+    match loss {
+        Some(loss) => {
+            println!("damaged: {}", loss.damage);
+            if *kept < loss.lost_upto {
+                println!("lost: entries {} to {}, {} bytes", kept.next(), loss.lost_upto, loss.bytes);
+            } else {
+                println!(
+                    "lost: everything after entry {kept}, {} bytes; the number of entries cannot be read",
+                    loss.bytes
+                );
+            }
+            for copy in &loss.copies {
+                println!("copy of the damaged part: {}", copy.display());
+            }
+        }
+        None => println!("an earlier attempt cut the log after entry {kept}"),
+    }
+    println!("kept: entries up to {kept}; entry {written} records the recovery");
+}
+
+fn print_forced(forced: &Forced, configuration: &Path) {
+    let Forced { previous, cluster, host, kept, committed, written, removed, .. } = forced;
+    output::merge(&json!({
+        "previous_cluster": previous.to_string(), "cluster": cluster.to_string(), "host": host.to_string(),
+        "kept": kept.get(), "committed": committed.get(), "log_index": written.get(),
+        "removed_hosts": Vec::from_iter(removed.iter().map(ToString::to_string)),
+        "configuration": configuration.to_string_lossy(), "data": forced.data.to_string_lossy(),
+        "old_data": forced.old_data.to_string_lossy(), "ca_key": forced.ca_key.to_string_lossy(),
+    }));
+    println!("cluster {previous} continues as cluster {cluster}, with host {host} alone");
+    println!(
+        "kept: entries up to {kept}, of which {committed} were known to be acknowledged; entry {written} records the \
+         recovery"
+    );
+    println!("lost: entries from {} on that only other hosts had", kept.next());
+    for gone in removed {
+        println!(
+            "removed: host {gone}; never start it with its old data, let it join again into an empty folder"
+        );
+    }
+    println!("configuration: {} (before: {})", configuration.display(), forced.old_configuration.display());
+    println!("data: {}", forced.data.display());
+    println!(
+        "old data: {}; remove it once the host runs, because nothing erases the attack data and the secrets in it",
+        forced.old_data.display()
+    );
+    println!("new authority: keep a copy of {} offline", forced.ca_key.display());
+    println!("Run `palisade serve --config {}`, then let hosts join.", configuration.display());
+}

@@ -1,0 +1,166 @@
+//! `palisade replay`: rebuilds the state from a log and prints it, without a host, a lock or a
+//! write.
+
+use anyhow::{Context, anyhow};
+use clap::Args;
+use cli::host::Files;
+use cli::progress::{Extent, Progress, Unit};
+use cli::{Failure, Format, output};
+use log_format::disk::StdDisk;
+use log_format::ids::LogIndex;
+use log_format::seal::hex;
+use log_format::time::Timestamp;
+use log_format::verify::{self, LogView};
+use projections::projection::Folded;
+use serde_json::{Value, json};
+
+use super::log::{Until, until};
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    files: Files,
+    /// End of the replay: a log index, or a time such as yesterday, 2h (ago) or
+    /// 2026-01-02T03:04:05Z [default: the end of the log]
+    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    until: Option<Until>,
+    /// View to show, instead of the hashes of the state
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::PossibleValuesParser::new(api::offline::VIEWS))]
+    view: Option<String>,
+    /// Output format
+    #[arg(long, default_value = "text")]
+    format: Format,
+}
+
+/// The state that a log adds up to.
+pub(super) struct Replayed {
+    pub(super) folded: Folded,
+    /// The last entry that was read.
+    pub(super) index: LogIndex,
+    /// The time as of which views are shown: that of the last entry, or the requested one.
+    pub(super) now: Timestamp,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let data = &arguments.files.data()?;
+    let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    check_reached(&log, arguments.until, "--until")?;
+    let replayed = replay(&log, arguments.until)?;
+    let printed = match &arguments.view {
+        None => Value::Null,
+        Some(name) => {
+            let shown = api::offline::view(name, &replayed.folded.views, replayed.now);
+            shown.ok_or_else(|| anyhow!("there is no view '{name}'"))?.context("write the view")?
+        }
+    };
+    match (arguments.view.is_some(), arguments.format) {
+        (true, Format::Json) => output::document(&printed),
+        (true, Format::Text) => lines(&printed).iter().for_each(|line| println!("{line}")),
+        (false, Format::Json) => output::document(&projections(&replayed)),
+        (false, Format::Text) => print_progress(&replayed),
+    }
+    Ok(())
+}
+
+/// Refuses an entry that the log does not have yet, instead of showing the newest state for it.
+pub(super) fn check_reached(
+    log: &LogView<StdDisk>,
+    asked: Option<Until>,
+    option: &str,
+) -> Result<(), Failure> {
+    let commit = log.hard_state().commit;
+    match asked {
+        Some(Until::Index(wanted)) if commit < wanted => Err(Failure::Usage(format!(
+            "{option} {wanted}: this log is committed up to entry {commit}; use that or an earlier one"
+        ))),
+        Some(Until::Index(_) | Until::Time(_)) | None => Ok(()),
+    }
+}
+
+/// Replays every committed entry up to that time.
+pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> anyhow::Result<Replayed> {
+    let mut folded = Folded::default();
+    let mut index = LogIndex::default();
+    let commit = log.hard_state().commit;
+    let last = if let Some(Until::Index(wanted)) = until { wanted.min(commit) } else { commit };
+    let mut progress = Progress::new(Unit::Entries);
+    for entry in log.entries(LogIndex::new(1)) {
+        let entry = entry.context("read an entry")?;
+        progress.show("reading the log", Extent { done: entry.index.get(), total: Some(last.get()) });
+        if commit < entry.index {
+            break; // Uncommitted entries may still be replaced.
+        }
+        let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        if until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
+            break;
+        }
+        if let Some(envelope) = envelope {
+            folded.fold(entry.index, &envelope);
+        }
+        index = entry.index;
+    }
+    let now = match until {
+        Some(Until::Time(time)) => time,
+        Some(Until::Index(_)) | None => folded.views.last_accepted_at(),
+    };
+    Ok(Replayed { folded, index, now })
+}
+
+fn projections(replayed: &Replayed) -> Value {
+    let items = replayed.folded.progress().map(|progress| {
+        json!({
+            "name": progress.name,
+            "version": progress.version,
+            "applied": progress.applied.get(),
+            "state_hash": hex(&progress.state_hash),
+        })
+    });
+    json!({ "index": replayed.index.get(), "now": replayed.now.to_string(), "state_hash": state(replayed), "projections": items })
+}
+
+fn print_progress(replayed: &Replayed) {
+    println!("state after entry {}, {}", replayed.index, replayed.now);
+    for progress in replayed.folded.progress() {
+        println!(
+            "{:<14} applied {:>10}  state {}",
+            progress.to_string(),
+            progress.applied.get(),
+            hex(&progress.state_hash)
+        );
+    }
+    println!("whole state: {} (compare with `palisade cluster status --state-hash`)", state(replayed));
+}
+
+fn state(replayed: &Replayed) -> String {
+    hex(&::projections::state_hash(&replayed.folded.model, &replayed.folded.views))
+}
+
+/// One line for each item of a list, or for each member of an object.
+fn lines(printed: &Value) -> Vec<String> {
+    if let Some(items) = printed.get("items").and_then(Value::as_array) {
+        return items.iter().map(|item| members(item).join("  ")).collect();
+    }
+    members(printed)
+}
+
+pub(super) fn members(item: &Value) -> Vec<String> {
+    let members = item.as_object().into_iter().flatten();
+    let shown = members.filter(|(_, value)| !value.is_null() && !value.as_str().is_some_and(str::is_empty));
+    shown.map(|(name, value)| format!("{name} {}", plain(value))).collect()
+}
+
+pub(super) fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_is_printed_one_item_a_line_and_an_object_one_member_a_line() {
+        let list = json!({ "total": 1, "items": [{ "address": "192.0.2.1", "note": "", "until": null, "strikes": 2 }] });
+        assert_eq!(lines(&list), ["address 192.0.2.1  strikes 2"]);
+        assert_eq!(lines(&json!({ "version": 3, "mode": "block" })), ["version 3", "mode block"]);
+    }
+}

@@ -1,0 +1,295 @@
+//! `palisade support`: lets one SSH key into this machine for a limited time.
+//!
+//! The system's OpenSSH runs as a unit of its own, beside the host and without needing it. systemd
+//! ends the unit, with all its sessions, when the time is over; a reboot forgets it.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a shell: it writes files and runs systemd's and OpenSSH's programs"
+)]
+
+mod files;
+
+use std::fs::{self, DirBuilder, File};
+use std::io::Read;
+use std::net::{IpAddr, Ipv4Addr, TcpListener};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::process;
+use std::time::Duration;
+
+use actuators::system::{self, now};
+use anyhow::{Context, bail, ensure};
+use clap::{Args, Subcommand, ValueEnum};
+use cli::host::USUAL_CONFIG;
+use cli::{Failure, address, output};
+use log_format::ids::CommandId;
+use log_format::time::Timestamp;
+use palisade::support::{Note, Step};
+use projections::read::moment;
+use serde::{Deserialize, Serialize};
+
+const PORT: u16 = 2_244;
+const UNIT: &str = "palisade-support";
+/// The unit's runtime directory; systemd removes it at the end.
+const FOLDER: &str = "/run/palisade-support";
+const SSHD: &str = "/usr/sbin/sshd";
+/// Longer access deserves an account of its own.
+const LONGEST: Duration = Duration::from_secs(7 * 86_400);
+/// Bytes of a key file that are read: the longest RSA key has 3 KB.
+const LONGEST_KEY: u64 = 16_384;
+/// How often, and how many times, to check whether OpenSSH listens.
+const START_LOOK: Duration = Duration::from_millis(50);
+const START_LOOKS: usize = 1_200;
+
+#[derive(Subcommand)]
+pub(super) enum Command {
+    /// Let one SSH key sign in on port 2244, for a limited time
+    Open(Open),
+    /// Show whether remote support is open, and for which key
+    Status,
+    /// Close remote support now, and end its sessions
+    Close,
+    /// Record a step in the audit log; OpenSSH and systemd run this
+    #[command(hide = true)]
+    Note {
+        /// What happened
+        #[arg(value_enum)]
+        step: Reported,
+    },
+}
+
+#[derive(Args)]
+pub(super) struct Open {
+    /// File with the public SSH key of the person who helps
+    #[arg(long, value_name = "FILE")]
+    key: PathBuf,
+    /// How long, such as 30m or 4h; at most 7d
+    #[arg(long = "for", value_name = "TIME", value_parser = length)]
+    length: Duration,
+    /// Account of this machine to which the key signs in
+    #[arg(long, value_name = "NAME", default_value = "root", value_parser = files::account)]
+    user: String,
+    /// Configuration file of the host whose audit log records it
+    #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
+    config: PathBuf,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(super) enum Reported {
+    SignIn,
+    Close,
+}
+
+/// What is open; the file `opening` in [`FOLDER`].
+#[derive(Serialize, Deserialize)]
+struct Opening {
+    fingerprint: String,
+    account: String,
+    until: Timestamp,
+    /// The host's data directory.
+    data: PathBuf,
+}
+
+pub(super) fn run(command: &Command) -> Result<(), Failure> {
+    match command {
+        Command::Open(arguments) => open(arguments)?,
+        Command::Status if is_open() => Opening::read()?.print(),
+        Command::Close if is_open() => close()?,
+        Command::Status | Command::Close => {
+            output::set("open", &false);
+            println!("remote support is closed");
+        }
+        Command::Note { step } => report(*step)?,
+    }
+    Ok(())
+}
+
+fn open(arguments: &Open) -> Result<(), Failure> {
+    let (key, fingerprint) = read_key(&arguments.key)?;
+    let account = arguments.user.clone();
+    if output("id", &[&account]).is_err() {
+        return Err(Failure::Usage(format!("'{account}' is not an account of this machine, such as root")));
+    }
+    check_machine()?;
+    let data = config::load(&arguments.config)?.data;
+    if is_open() {
+        return Err(Failure::Refused(format!(
+            "{}; `palisade support close` ends that",
+            Opening::read()?.sentence()
+        )));
+    }
+    // OpenSSH would be content with IPv6 alone.
+    drop(TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).with_context(|| format!("listen on port {PORT}"))?);
+    let data = std::path::absolute(data).context("find host.data")?;
+    let opening = Opening { fingerprint, account, until: now().after(arguments.length), data };
+    // The note comes first: no access without a record.
+    let started = opening.write(&key).and_then(|()| opening.note(Step::Open, administrator(), None));
+    if let Err(error) = started.and_then(|()| start(arguments.length)) {
+        drop(output("systemctl", &["stop", UNIT]));
+        drop(fs::remove_dir_all(FOLDER));
+        return Err(error.into());
+    }
+    opening.print();
+    if let Ok(host_key) = output("ssh-keygen", &["-l", "-f", "/etc/ssh/ssh_host_ed25519_key.pub"]) {
+        output::set("host_key", &host_key.trim());
+        println!("host key: {}", host_key.trim());
+    }
+    Ok(())
+}
+
+/// The key's line and its fingerprint.
+fn read_key(path: &Path) -> Result<(String, String), Failure> {
+    let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
+    let mut bytes = Vec::new();
+    let read = File::open(path)
+        .and_then(|file| config::text_file::reader(file).take(LONGEST_KEY).read_to_end(&mut bytes));
+    read.map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+    let key = files::public_key(&String::from_utf8_lossy(&bytes)).map_err(wrong)?;
+    // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
+    let listed = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
+    match listed.as_deref().map(|listed| listed.split_whitespace().nth(1)) {
+        Ok(Some(fingerprint)) => Ok((key, fingerprint.to_owned())),
+        Ok(None) | Err(_) => {
+            check_machine()?;
+            Err(wrong("is damaged; ask for the key again, as a file"))
+        }
+    }
+}
+
+fn check_machine() -> anyhow::Result<()> {
+    ensure!(Path::new(SSHD).exists(), "remote support needs {SSHD}; install the package openssh-server");
+    ensure!(Path::new("/run/systemd/system").exists(), "remote support needs a machine that runs systemd");
+    ensure!(rustix::process::geteuid().is_root(), "remote support needs root; use sudo");
+    Ok(())
+}
+
+fn start(length: Duration) -> anyhow::Result<()> {
+    // OpenSSH's own unit makes this folder, and may be switched off.
+    DirBuilder::new().recursive(true).mode(0o755).create("/run/sshd").context("make /run/sshd")?;
+    let arguments = [
+        format!("--unit={UNIT}"),
+        "--description=Palisade remote support".to_owned(),
+        "--collect".to_owned(),
+        format!("--property=RuntimeMaxSec={}", length.as_secs()),
+        "--property=TimeoutStopSec=10".to_owned(),
+        format!("--property=RuntimeDirectory={UNIT}"),
+        format!("--property=BindReadOnlyPaths={FOLDER}/pam:/etc/pam.d/sshd"),
+        format!("--property=ExecStopPost={FOLDER}/palisade support note close"),
+    ];
+    let config = format!("{FOLDER}/sshd_config");
+    let arguments: Vec<&str> =
+        arguments.iter().map(String::as_str).chain([SSHD, "-D", "-e", "-f", &config]).collect();
+    output("systemd-run", &arguments)?;
+    for _ in 0..START_LOOKS {
+        // OpenSSH writes this file once it listens.
+        if file("sshd.pid").exists() {
+            return Ok(());
+        }
+        ensure!(is_open(), "OpenSSH has ended; `journalctl -u {UNIT}` says why");
+        std::thread::park_timeout(START_LOOK);
+    }
+    bail!("OpenSSH does not listen; see `journalctl -u {UNIT}`")
+}
+
+fn close() -> anyhow::Result<()> {
+    // The name is for the note; without it support is closed all the same.
+    drop(fs::write(file("closed-by"), administrator()));
+    output("systemctl", &["stop", UNIT])?;
+    output::set("open", &false);
+    println!("remote support is closed, and its sessions have ended");
+    Ok(())
+}
+
+fn report(step: Reported) -> anyhow::Result<()> {
+    let opening = Opening::read()?;
+    match step {
+        Reported::SignIn => {
+            let from = std::env::var("PAM_RHOST").ok().and_then(|from| from.split('%').next()?.parse().ok());
+            opening.note(Step::SignIn, "remote support".to_owned(), from)
+        }
+        Reported::Close => {
+            let by = fs::read_to_string(file("closed-by")).unwrap_or_else(|_| "systemd".to_owned());
+            opening.note(Step::Close, by, None)
+        }
+    }
+}
+
+impl Opening {
+    fn read() -> anyhow::Result<Self> {
+        let text = fs::read(file("opening")).with_context(|| format!("read {FOLDER}/opening"))?;
+        serde_json::from_slice(&text).with_context(|| format!("read {FOLDER}/opening"))
+    }
+
+    /// None of these files is secret, and OpenSSH reads the key as the account's user.
+    fn write(&self, key: &str) -> anyhow::Result<()> {
+        drop(fs::remove_dir_all(FOLDER));
+        fs::create_dir(FOLDER).with_context(|| format!("make {FOLDER}"))?;
+        fs::set_permissions(FOLDER, fs::Permissions::from_mode(0o755))?;
+        for (name, text) in [
+            ("opening", serde_json::to_string(self)?),
+            ("authorized_keys", key.to_owned()),
+            ("sshd_config", files::sshd_config(FOLDER, PORT, &self.account)),
+            ("pam", files::pam(FOLDER)),
+        ] {
+            fs::write(file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
+            fs::set_permissions(file(name), fs::Permissions::from_mode(0o644))?;
+        }
+        // A name that needs no quotes, wherever the program is.
+        Ok(std::os::unix::fs::symlink(std::env::current_exe()?, file("palisade"))?)
+    }
+
+    fn note(&self, step: Step, by: String, from: Option<IpAddr>) -> anyhow::Result<()> {
+        let detail = format!("key={} user={} until={}", self.fingerprint, self.account, self.until);
+        let from = from.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        let note = Note { id: CommandId::new(system::random()?), at: now(), step, by, from, detail };
+        note.leave(&self.data).context("leave a note for the audit log")
+    }
+
+    fn print(&self) {
+        let Self { fingerprint, account, until, data: _ } = self;
+        output::merge(&serde_json::json!({
+            "open": true, "port": PORT, "until": until.to_string(), "key": fingerprint, "user": account,
+        }));
+        println!("{}", self.sentence());
+    }
+
+    fn sentence(&self) -> String {
+        let Self { fingerprint, account, until, data: _ } = self;
+        format!(
+            "remote support is open on port {PORT} until {}: key {fingerprint} signs in as {account}",
+            moment(*until)
+        )
+    }
+}
+
+fn length(text: &str) -> Result<Duration, String> {
+    let length = Duration::from_secs(address::seconds(text)?);
+    if length <= LONGEST {
+        Ok(length)
+    } else {
+        Err("support is open for 7d at most; use a time such as 4h".to_owned())
+    }
+}
+
+/// Also while the unit starts or stops.
+fn is_open() -> bool {
+    let state = output("systemctl", &["show", "--property=ActiveState", "--value", UNIT]);
+    state.is_ok_and(|state| matches!(state.trim(), "activating" | "active" | "deactivating"))
+}
+
+fn administrator() -> String {
+    let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
+    user.unwrap_or_else(|| "root".to_owned())
+}
+
+fn file(name: &str) -> PathBuf {
+    Path::new(FOLDER).join(name)
+}
+
+fn output(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
+    let output =
+        process::Command::new(program).args(arguments).output().with_context(|| format!("run {program}"))?;
+    ensure!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}

@@ -1,0 +1,158 @@
+//! Walks all commands for their example, their JSON and the options that all of them take.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+
+use clap::{ArgMatches, Command, FromArgMatches as _};
+
+use super::options::{Line, WITHOUT_RESULT, chosen_format};
+use super::{Arguments, help, program};
+
+#[test]
+fn every_command_has_an_example_that_reaches_it() {
+    let (mut program, mut shown) = (program(), BTreeSet::new());
+    for (path, command) in commands(&program.clone()) {
+        let (examples, text) = (help::examples(command, &path), command.clone().render_help().to_string());
+        assert!(!examples.is_empty(), "src/commands/examples.txt has no line for `palisade {path}`");
+        for example in examples {
+            assert!(text.contains(example), "the help of {path} lacks `{example}`, or wraps it");
+            if !command.is_subcommand_required_set() {
+                assert_eq!(parse(&mut program, &words(example)).0, path);
+                shown.insert(example);
+            }
+        }
+    }
+    assert_eq!(shown, help::EXAMPLES.lines().collect(), "an example belongs to no command");
+}
+
+#[test]
+fn every_command_takes_json_and_jsonl_in_front_of_its_name_and_behind_it() {
+    let mut program = program();
+    for (path, example) in first_examples(&program) {
+        if WITHOUT_RESULT.iter().any(|(without, _)| *without == path) {
+            continue;
+        }
+        for format in ["json", "jsonl"] {
+            for line in placed(&example, &path, &["--format", format]) {
+                let (reached, matches) = parse(&mut program, &line);
+                assert_eq!((reached.as_str(), chosen_format(&matches)), (path.as_str(), format));
+            }
+        }
+    }
+    for (path, _) in WITHOUT_RESULT {
+        assert!(path.split(' ').try_fold(&program, |above, name| above.find_subcommand(name)).is_some());
+    }
+}
+
+#[test]
+fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
+    let mut program = program();
+    for (path, example) in first_examples(&program) {
+        for line in placed(&example, &path, &["--config", "other.toml", "--yes"]) {
+            let (reached, matches) = parse(&mut program, &line);
+            let own = path.split(' ').fold(&matches, |above, name| above.subcommand_matches(name).unwrap());
+            assert_eq!(
+                (reached, own.get_raw("config").unwrap().next().unwrap()),
+                (path.clone(), "other.toml".as_ref())
+            );
+            assert!(own.get_flag(if path == "cluster remove" { "confirm" } else { "yes" }), "{line:?}");
+        }
+    }
+}
+
+#[test]
+fn yes_does_not_confirm_a_change_that_would_lock_out() {
+    let (_, matches) = parse(&mut program(), &words("palisade --yes block 192.0.2.7"));
+    assert!(!matches.subcommand_matches("block").unwrap().get_flag("confirm"));
+}
+
+#[test]
+fn other_formats_and_the_words_of_a_guests_program_stay_as_they_are() {
+    let mut program = program();
+    for (line, format) in [
+        ("palisade --format=csv usage", "csv"),
+        ("palisade deny import a.csv --format csv", "csv"),
+        ("palisade audit export --format cef", "cef"),
+        ("palisade audit export", "jsonl"),
+        ("palisade vps exec pbx1 -- ls --format json --config", ""),
+    ] {
+        assert_eq!(chosen_format(&parse(&mut program, &words(line)).1), format, "{line}");
+    }
+}
+
+#[test]
+fn the_programs_help_has_every_command_in_one_group() {
+    let mut program = program();
+    let mut grouped = help::GROUPS.map(|(_, names)| names).concat();
+    let mut all =
+        Vec::from_iter(program.get_subcommands().filter(|own| !own.is_hide_set()).map(Command::get_name));
+    grouped.sort_unstable();
+    all.sort_unstable();
+    assert_eq!(grouped, all);
+    let text = program.render_help().to_string();
+    assert!(text.lines().next().unwrap().contains("virtual servers"));
+    assert_eq!(text.lines().find(|line| 100 < line.chars().count()), None);
+    for example in text.lines().filter(|line| line.starts_with("  palisade ")) {
+        parse(&mut program, &words(example));
+    }
+}
+
+/// All commands that a help lists, with their paths.
+fn commands(above: &Command) -> Vec<(String, &Command)> {
+    let mut all = Vec::new();
+    for command in above.get_subcommands().filter(|command| !command.is_hide_set()) {
+        let name = command.get_name();
+        all.push((name.to_owned(), command));
+        all.extend(commands(command).into_iter().map(|(path, below)| (format!("{name} {path}"), below)));
+    }
+    all
+}
+
+/// An example of each command that does something itself, without `--config`, `--format` and
+/// `--yes`.
+fn first_examples(program: &Command) -> Vec<(String, Vec<OsString>)> {
+    let acting = commands(program).into_iter().filter(|(_, command)| !command.is_subcommand_required_set());
+    let first = |(path, command): (String, &Command)| {
+        let mut example = words(help::examples(command, &path)[0]);
+        for (option, length) in [("--config", 2), ("--format", 2), ("--yes", 1)] {
+            if let Some(place) = example.iter().position(|word| word == option) {
+                example.drain(place..place + length);
+            }
+        }
+        (path, example)
+    };
+    acting.map(first).collect()
+}
+
+/// An example with options at each place: in front, between the names, and at the end.
+fn placed(example: &[OsString], path: &str, options: &[&str]) -> Vec<Vec<OsString>> {
+    let mut options = Vec::from_iter(options.iter().map(OsString::from));
+    // `recover` needs to be told its host.
+    if path == "recover" && options[0] != "--config" {
+        options.extend(words("palisade --config a.toml"));
+    }
+    let end = example.iter().position(|word| word == "--").unwrap_or(example.len());
+    let places = (0..=path.split(' ').count()).chain([end]);
+    places.map(|place| [&example[..place], &options, &example[place..]].concat()).collect()
+}
+
+/// The arguments that a shell passes to the program, up to a pipe or a redirection.
+fn words(example: &str) -> Vec<OsString> {
+    let parts = example.split(['|', '<', '>']).next().unwrap().split('"').enumerate();
+    let words = parts.flat_map(|(place, part)| match place % 2 {
+        0 => part.split_whitespace().collect(),
+        _ => vec![part],
+    });
+    words.skip(1).map(OsString::from).collect()
+}
+
+/// Parses as the program does; returns the path of the command that is reached.
+fn parse(program: &mut Command, words: &[OsString]) -> (String, ArgMatches) {
+    let ordered = Line::read(program, words).ordered();
+    let parsed = program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
+    let matches = parsed.unwrap_or_else(|error| panic!("{words:?}: {error}"));
+    assert!(Arguments::from_arg_matches(&matches).is_ok(), "{words:?}");
+    let names = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());
+    let path = Vec::from_iter(names.map(|(name, _)| name)).join(" ");
+    (path, matches)
+}

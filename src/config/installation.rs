@@ -1,0 +1,308 @@
+//! Moves a host's folder to where a service keeps its files.
+//!
+//! ```text
+//!  folder/palisade.toml, and the files that it names ──> /etc/palisade           people write
+//!  folder/ca.pem, host.pem, host.key, ca.key, …      ──> /var/lib/palisade/keys  the host writes
+//!  folder/data                                       ──> /var/lib/palisade/data  the host writes
+//! ```
+//!
+//! Everything is linked or copied first, and the configuration is written last, in one rename.
+//! Until then the host can start from its folder as before.
+
+#![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::{self, DirBuilder, File, Metadata};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, lchown};
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::{Context, anyhow, ensure};
+use log_format::disk::{Disk, StdDisk};
+use thiserror::Error;
+
+use crate::provision::{self, CONFIGURATION};
+use crate::secret_files::wrapping_key;
+use crate::{Config, ConfigError, rewrite};
+
+/// Where the service keeps what changes.
+pub const USUAL_STATE: &str = "/var/lib/palisade";
+/// Depth of folders that is followed; a data directory has three levels.
+const MAX_DEPTH: usize = 8;
+
+/// The places of an installed host. The owner of `state` is the host's user.
+pub struct Installation {
+    configuration: PathBuf,
+    state: PathBuf,
+}
+
+/// Why a host was not installed. Its folder is as before.
+#[derive(Debug, Error)]
+pub enum InstallError {
+    /// A host was set up here before.
+    #[error(
+        "{} exists already, from a host that was set up before; `palisade check` shows that host. To begin again, \
+         remove it from its cluster and delete its files",
+        .0.display()
+    )]
+    Used(PathBuf),
+    /// An earlier set-up has left its folder.
+    #[error("an earlier setup was interrupted; finish it with `palisade setup --from {}`, or delete that folder", .0.display())]
+    Unfinished(PathBuf),
+    /// The keys are in their place already.
+    #[error("this host has its keys in {} already; there is nothing to move", .0.display())]
+    Installed(PathBuf),
+    /// The host runs.
+    #[error("{} is in use: stop the host first", .0.display())]
+    Running(PathBuf),
+    /// The configuration cannot be used.
+    #[error(transparent)]
+    Configuration(#[from] ConfigError),
+    /// A file cannot be read, written or moved.
+    #[error(transparent)]
+    Failed(#[from] anyhow::Error),
+}
+
+/// A file or folder and its new name.
+struct Move {
+    from: PathBuf,
+    to: PathBuf,
+}
+
+impl Installation {
+    /// With this configuration file, and keys and data in the folder `state`.
+    pub fn new(configuration: &Path, state: &Path) -> anyhow::Result<Self> {
+        let absolute =
+            |path: &Path| std::path::absolute(path).with_context(|| format!("find '{}'", path.display()));
+        Ok(Self { configuration: absolute(configuration)?, state: absolute(state)? })
+    }
+
+    /// The configuration file.
+    pub fn configuration(&self) -> &Path {
+        &self.configuration
+    }
+
+    /// Makes both folders, and refuses a machine that has a host. Returns a folder in which a new
+    /// host can be prepared.
+    pub fn prepare(&self) -> Result<PathBuf, InstallError> {
+        let staging = self.folder().join("new-host");
+        unused([&self.configuration, &self.keys(), &self.data()])?;
+        if staging.exists() {
+            return Err(InstallError::Unfinished(staging));
+        }
+        self.make_folders()?;
+        Ok(staging)
+    }
+
+    /// Moves the stopped host in `folder` here. Returns its data directory if that stays where it
+    /// is, because the administrator put it elsewhere.
+    pub fn adopt(&self, folder: &Path) -> Result<Option<PathBuf>, InstallError> {
+        let folder = folder.canonicalize().with_context(|| format!("open {}", folder.display()))?;
+        let file = folder.join(CONFIGURATION);
+        let text = crate::text_file::read_toml(&file).with_context(|| format!("read {}", file.display()))?;
+        let config = crate::parse(&file, &text)?;
+        let is_in_place = self.configuration.canonicalize().is_ok_and(|own| own == file);
+        if is_in_place && config.cluster.key.starts_with(self.keys()) {
+            return Err(InstallError::Installed(self.keys()));
+        }
+        let stays = config.data.exists() && !is_inside(&config.data, &folder);
+        let data = if stays { config.data.canonicalize().context("find host.data")? } else { self.data() };
+        unused([&self.keys()])?;
+        unused(
+            [(&self.configuration, !is_in_place), (&data, !stays)]
+                .into_iter()
+                .filter_map(|(path, is_new)| is_new.then_some(path)),
+        )?;
+        let _lock = lock(&config.data)?;
+        let mut moves = self.keys_of(&config)?;
+        moves.extend(
+            (!stays && config.data.exists()).then(|| Move { from: config.data.clone(), to: data.clone() }),
+        );
+        let named = named_files(&text, &folder)
+            .into_iter()
+            .filter(|name| !moves.iter().any(|key| key.from == folder.join(name)));
+        let named: Vec<Move> =
+            named.map(|name| Move { from: folder.join(&name), to: self.folder().join(name) }).collect();
+        let (kept, named): (Vec<_>, Vec<_>) = named.into_iter().partition(|_| is_in_place);
+        unused(named.iter().map(|file| &file.to))?;
+        moves.extend(named);
+        let text = rewrite::with_places(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
+        let owned = kept.into_iter().map(|file| file.to).chain(stays.then(|| data.clone())).collect();
+        self.make_folders()?;
+        if let Err(error) = self.install(&moves, owned, &text) {
+            // Only copies: these names were unused before.
+            moves.iter().map(|moved| &moved.to).chain([&self.keys()]).for_each(|copy| drop(remove(copy)));
+            return Err(error.into());
+        }
+        let originals = moves.into_iter().map(|moved| moved.from).chain((!is_in_place).then_some(file));
+        for original in originals {
+            remove(&original)
+                .with_context(|| format!("the host is installed; now delete {}", original.display()))?;
+        }
+        drop(fs::remove_dir(&folder)); // It stays if it holds more.
+        Ok(stays.then_some(data))
+    }
+
+    /// Certificates and keys, with the files of an unfinished renewal, such as `host.key.new`.
+    fn keys_of(&self, config: &Config) -> anyhow::Result<Vec<Move>> {
+        let cluster = &config.cluster;
+        for needed in [&cluster.ca, &cluster.certificate, &cluster.key] {
+            ensure!(needed.is_file(), "{} is missing; copy the host's whole folder", needed.display());
+        }
+        let [ca, certificate, key, ca_key] = rewrite::KEY_FILES;
+        let files = [
+            (&cluster.ca, ca),
+            (&cluster.certificate, certificate),
+            (&cluster.key, key),
+            (&cluster.ca_key, ca_key),
+            (&wrapping_key(config), "secrets.key"),
+        ];
+        let mut moves = Vec::new();
+        for (path, new_name) in files {
+            let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
+            for entry in path.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten() {
+                let entry = entry?;
+                let found = entry.file_name();
+                let suffix = found.to_str().and_then(|found| found.strip_prefix(name));
+                let is_part = |suffix: &&str| {
+                    suffix.is_empty() || (suffix.starts_with('.') && suffix.ends_with(".new"))
+                };
+                let to = suffix.filter(is_part).map(|suffix| self.keys().join(format!("{new_name}{suffix}")));
+                moves.extend(to.map(|to| Move { from: entry.path(), to }));
+            }
+        }
+        Ok(moves)
+    }
+
+    fn install(&self, moves: &[Move], mut owned: Vec<PathBuf>, text: &str) -> anyhow::Result<()> {
+        let owner = self.state.metadata()?;
+        DirBuilder::new()
+            .mode(0o700)
+            .create(self.keys())
+            .with_context(|| format!("make {}", self.keys().display()))?;
+        for Move { from, to } in moves {
+            fs::create_dir_all(to.parent().unwrap_or(to))?;
+            copy(from, to, MAX_DEPTH)
+                .with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
+        }
+        let new = self.configuration.with_extension("new");
+        drop(fs::remove_file(&new));
+        provision::write_new(&new, text)?;
+        owned.extend(moves.iter().map(|moved| moved.to.clone()).chain([self.keys(), new.clone()]));
+        for path in owned {
+            give(&path, &owner, MAX_DEPTH)
+                .with_context(|| format!("change the owner of {}", path.display()))?;
+        }
+        rustix::fs::syncfs(File::open(&self.state)?)?;
+        rustix::fs::syncfs(File::open(self.folder())?)?;
+        fs::rename(&new, &self.configuration)
+            .with_context(|| format!("write {}", self.configuration.display()))?;
+        // After the rename nothing may fail: the caller would remove what the configuration names.
+        drop(StdDisk.sync_dir(self.folder()));
+        self.open_folder_to(&owner);
+        Ok(())
+    }
+
+    fn make_folders(&self) -> anyhow::Result<()> {
+        for folder in [self.folder(), &self.state] {
+            let made = DirBuilder::new().recursive(true).mode(0o750).create(folder);
+            let usable = made.and_then(|()| Ok(rustix::fs::access(folder, rustix::fs::Access::WRITE_OK)?));
+            usable.with_context(|| format!("write into {} (run this as root)", folder.display()))?;
+        }
+        Ok(())
+    }
+
+    /// A folder that `cluster init` made is root's alone. Folders with other names may hold more
+    /// than Palisade's files, and stay closed; `palisade check` reports that.
+    fn open_folder_to(&self, owner: &Metadata) {
+        let is_closed = |own: &Metadata| own.uid() != owner.uid() && own.mode() & 0o001 == 0;
+        if self.folder().ends_with("palisade") && self.folder().metadata().as_ref().is_ok_and(is_closed) {
+            drop(lchown(self.folder(), None, Some(owner.gid())));
+            let _ = rustix::fs::chmod(self.folder(), rustix::fs::Mode::from_raw_mode(0o750));
+        }
+    }
+
+    fn folder(&self) -> &Path {
+        self.configuration.parent().unwrap_or(Path::new("/"))
+    }
+
+    fn keys(&self) -> PathBuf {
+        self.state.join("keys")
+    }
+
+    fn data(&self) -> PathBuf {
+        self.state.join("data")
+    }
+}
+
+fn unused<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<(), InstallError> {
+    let used = paths.into_iter().find(|path| path.symlink_metadata().is_ok());
+    used.map_or(Ok(()), |path| Err(InstallError::Used(path.clone())))
+}
+
+/// Whether a directory is in the folder, and neither a link out of it nor a disk of its own.
+fn is_inside(data: &Path, folder: &Path) -> bool {
+    let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+    let is_below =
+        data.canonicalize().is_ok_and(|real| real == data && real != folder && real.starts_with(folder));
+    is_below && device(data) == device(folder)
+}
+
+/// Takes the lock that a running host holds.
+fn lock(data: &Path) -> Result<Option<impl Sized>, InstallError> {
+    match data.exists().then(|| StdDisk.lock(&data.join("LOCK"))).transpose() {
+        Err(error) if error.is_locked() => Err(InstallError::Running(data.to_owned())),
+        locked => Ok(locked.map_err(anyhow::Error::from)?),
+    }
+}
+
+/// The files in the folder that a key of the configuration names by a relative path.
+fn named_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
+    let sections = toml::from_str::<toml::Table>(text).unwrap_or_default();
+    let values = sections.values().filter_map(toml::Value::as_table).flat_map(toml::Table::values);
+    let is_below = |path: &PathBuf| {
+        path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+    };
+    let paths = values.filter_map(toml::Value::as_str).map(PathBuf::from).filter(is_below);
+    paths.filter(|path| folder.join(path).is_file()).collect()
+}
+
+/// Links files where it can, so that a large log needs neither time nor room.
+fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
+    let kind = from.symlink_metadata()?.file_type();
+    // Such as to a certificate that another program renews.
+    if kind.is_symlink() {
+        return Ok(std::os::unix::fs::symlink(from.canonicalize()?, to)?);
+    }
+    if !kind.is_dir() {
+        return Ok(fs::hard_link(from, to).or_else(|_| fs::copy(from, to).map(drop))?);
+    }
+    DirBuilder::new().mode(0o700).create(to)?;
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        copy(&from.join(&name), &to.join(&name), deeper(depth)?)?;
+    }
+    Ok(())
+}
+
+/// Follows no link. A folder comes after its contents, so its new owner cannot swap them meanwhile.
+fn give(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
+    let found = path.symlink_metadata()?;
+    if found.is_dir() {
+        for entry in fs::read_dir(path)? {
+            give(&entry?.path(), owner, deeper(depth)?)?;
+        }
+    }
+    if found.uid() != owner.uid() {
+        lchown(path, Some(owner.uid()), Some(owner.gid()))?;
+    }
+    Ok(())
+}
+
+fn deeper(depth: usize) -> anyhow::Result<usize> {
+    depth.checked_sub(1).ok_or_else(|| anyhow!("it has more than {MAX_DEPTH} levels of folders"))
+}
+
+fn remove(path: &Path) -> std::io::Result<()> {
+    if path.symlink_metadata()?.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
+}

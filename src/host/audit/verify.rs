@@ -1,0 +1,406 @@
+//! Verifies an export line by line.
+
+use std::collections::BTreeMap;
+use std::io::BufRead;
+
+use config::text_file::{self, NOT_UTF8};
+use log_format::chapter::Part;
+use log_format::event::{Class, Event, Kind, MembershipEvent};
+use log_format::ids::{ClusterId, LogIndex};
+use log_format::merkle::{Hash, Tree};
+use log_format::seal::{Seal, hex};
+use log_format::time::Timestamp;
+use log_format::verify::CheckSignature;
+use serde_json::Value;
+use thiserror::Error;
+
+use super::entries::Entries;
+use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name, unhex};
+
+/// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
+const MAX_LINE: u64 = 8 << 20;
+const NO_PROOF: &str = "these are records without their proof; take the file of `palisade audit export` without \
+    filters, or of /audit/export?format=proof";
+
+/// What a valid export proves.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Verified {
+    /// The cluster, in hexadecimal digits.
+    pub cluster: String,
+    /// The clusters before it, each of which continued as the next one after a forced recovery.
+    pub earlier: Vec<String>,
+    /// The class.
+    pub class: String,
+    /// Seals in an unbroken chain from the first.
+    pub chapters: u64,
+    /// Events, each proven by its chapter's seal. No event of these chapters is missing.
+    pub events: u64,
+    /// Chapters whose events of this class are erased.
+    pub erased: u64,
+    /// Valid signatures.
+    pub witnessed: u64,
+    /// The keys that signed, in hexadecimal digits, by host as the file claims.
+    pub keys: BTreeMap<u64, Vec<String>>,
+    /// All seals' hashes, in hexadecimal digits, in order.
+    pub seals: Vec<String>,
+    /// The last entry under a seal.
+    pub sealed: u64,
+    /// When the last command under a seal was accepted.
+    pub sealed_at: Timestamp,
+    /// The first and the last entry that were asked for.
+    pub range: (u64, u64),
+    /// Audit records, each of which says what its events say.
+    pub records: u64,
+    /// What follows the last seal; `None` in an export of one class.
+    pub recent: Option<Recent>,
+    /// The key that signed the whole file.
+    pub signer: Option<Signer>,
+}
+
+/// The end of the log, which only the file's digest covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Recent {
+    /// Its events in the file.
+    pub events: u64,
+    /// Its records in the file.
+    pub records: u64,
+    /// The last entry of which the host knew that a majority has it.
+    pub committed: u64,
+    /// The host's last entry.
+    pub upto: u64,
+}
+
+/// The key that signed a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Signer {
+    /// In hexadecimal digits.
+    pub key: String,
+    /// The host that announced it, if that event is in the file.
+    pub host: Option<u64>,
+}
+
+/// Why an export is not valid.
+#[derive(Debug, Error)]
+pub enum AuditError {
+    /// A line of the export cannot be read.
+    #[error("read line {line}")]
+    Read {
+        /// The line.
+        line: u64,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
+    /// A line is wrong.
+    #[error("line {line}: {what}")]
+    Wrong {
+        /// The line.
+        line: u64,
+        /// What is wrong.
+        what: String,
+    },
+    /// It ends too early.
+    #[error("the file ends after line {line} without its last line: a part is missing")]
+    Cut {
+        /// The last line.
+        line: u64,
+    },
+}
+
+/// Verifies an export.
+pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified, AuditError> {
+    let mut file = text_file::reader(file);
+    let mut reader = Reader::new(check);
+    let mut number = 0;
+    loop {
+        let mut bytes = Vec::new();
+        let read = std::io::Read::take(&mut file, MAX_LINE).read_until(b'\n', &mut bytes);
+        let length = read.map_err(|source| AuditError::Read { line: number + 1, source })?;
+        if length == 0 && number == 0 {
+            return Err(AuditError::Wrong { line: 1, what: "the file is empty".to_owned() });
+        }
+        if length == 0 {
+            return if reader.is_ended { Ok(reader.verified) } else { Err(AuditError::Cut { line: number }) };
+        }
+        number += 1;
+        let wrong = |what: String| AuditError::Wrong { line: number, what };
+        let not_ours = |error: serde_json::Error| match error.column() {
+            0 => wrong("its fields are not in the format of an export".to_owned()),
+            column => wrong(format!("column {column} is not in the format of an export")),
+        };
+        let text = str::from_utf8(&bytes).map_err(|_| wrong(NOT_UTF8.to_owned()))?.trim_ascii();
+        // Editors add empty lines; they prove nothing and hide nothing.
+        if text.is_empty() {
+            continue;
+        }
+        if reader.wanted.is_none() && text.starts_with("{\"seq\":") {
+            return Err(wrong(NO_PROOF.to_owned()));
+        }
+        let line = serde_json::from_str(text).map_err(not_ours)?;
+        reader.take_text(line, text).map_err(|what| wrong(what.to_owned()))?;
+    }
+}
+
+struct Reader<'a> {
+    check: CheckSignature<'a>,
+    wanted: Option<Wanted>,
+    seal: Option<Seal>,
+    /// The chapter's hash tree of each class that the file has.
+    trees: BTreeMap<Class, Tree>,
+    /// `None` in an export of one class.
+    entries: Option<Entries>,
+    /// `None` once the file has stated it.
+    digest: Option<LineDigest>,
+    last: Option<(u64, u16)>,
+    /// A cluster that ended before this chapter, until the chapter's event of that recovery is
+    /// found.
+    passed: Option<ClusterId>,
+    is_erased: bool,
+    is_ended: bool,
+    verified: Verified,
+}
+
+impl<'a> Reader<'a> {
+    fn new(check: CheckSignature<'a>) -> Self {
+        Self {
+            check,
+            wanted: None,
+            seal: None,
+            trees: BTreeMap::new(),
+            entries: None,
+            digest: Some(LineDigest::new()),
+            last: None,
+            passed: None,
+            is_erased: false,
+            is_ended: false,
+            verified: Verified::default(),
+        }
+    }
+
+    fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
+        // A key that stands twice would show one value to this reader and another to the next.
+        if matches!(line, Line::Record(_)) && !serde_json::to_string(&line).is_ok_and(|own| own == text) {
+            return Err("the record is not written as an export writes it");
+        }
+        self.take(line)?;
+        self.digest.iter_mut().for_each(|digest| digest.push(text));
+        Ok(())
+    }
+
+    fn take(&mut self, line: Line) -> Result<(), &'static str> {
+        if let Some(entries) =
+            self.entries.as_mut().filter(|_| !matches!(line, Line::Event(_) | Line::Record(_)))
+        {
+            entries.finish()?;
+        }
+        match line {
+            _ if self.is_ended => Err("a line follows the last line"),
+            Line::End { chapters, events } => self.take_end(chapters, events),
+            _ if self.digest.is_none() => Err("a line follows the digest"),
+            Line::Export { format, cluster, class, from, until } => {
+                self.begin(format, (cluster, class), LogIndex::new(from), LogIndex::new(until))
+            }
+            Line::Event(event) => self.take_event(&event),
+            Line::Record(record) => self.take_record(record),
+            Line::Digest { sha256, key, signature } => self.take_digest(&sha256, key, signature),
+            _ if self.verified.recent.is_some() => Err("only events and records can follow the last seal"),
+            Line::Seal { chapter, hash, bytes } => self.take_seal(chapter, &hash, &bytes),
+            Line::Erased { chapter } => self.take_erased(chapter),
+            Line::Witness { chapter, host, key, signature } => {
+                self.take_witness((chapter, host), &key, &signature)
+            }
+            Line::Unsealed { after, .. } if self.entries.is_none() || after != self.verified.sealed => {
+                Err("the unsealed part does not follow the last seal: a chapter is missing")
+            }
+            Line::Unsealed { committed, upto, .. } => {
+                self.verified.recent = Some(Recent { events: 0, records: 0, committed, upto });
+                self.finish_chapter()
+            }
+        }
+    }
+
+    fn begin(
+        &mut self,
+        format: u32,
+        (cluster, class): (String, String),
+        from: LogIndex,
+        until: LogIndex,
+    ) -> Result<(), &'static str> {
+        if self.wanted.is_some() {
+            return Err("the first line is repeated");
+        }
+        let class_found = [Class::Audit, Class::Control, Class::Attack]
+            .into_iter()
+            .find(|known| class_name(*known) == class)
+            .ok_or("the class is unknown")?;
+        let wanted = Wanted { class: class_found, from, until };
+        self.trees.insert(class_found, Tree::default());
+        match (format, class_found) {
+            (ONE_CLASS, _) => {}
+            (WITH_RECORDS, Class::Audit) => {
+                self.trees.insert(Class::Control, Tree::default());
+                self.entries = Some(Entries::new(wanted.first_values()));
+            }
+            _ => return Err("a newer version of Palisade wrote it; verify it with that version"),
+        }
+        (self.wanted, self.verified.range) = (Some(wanted), (from.get(), until.get()));
+        (self.verified.cluster, self.verified.class) = (cluster, class);
+        Ok(())
+    }
+
+    fn take_seal(&mut self, chapter: u64, hash: &str, bytes: &str) -> Result<(), &'static str> {
+        self.finish_chapter()?;
+        let seal = unhex(bytes).and_then(|bytes| Seal::decode(&bytes).ok()).ok_or("the seal is damaged")?;
+        if !seal.follows(self.seal.as_ref()) {
+            return Err("the seal does not follow the one before it: a chapter is missing or was replaced");
+        }
+        if seal.chapter.get() != chapter || hex(&seal.hash()) != hash {
+            return Err("the seal has another hash or number");
+        }
+        let before = self.seal.as_ref().map(|before| before.cluster);
+        self.passed = before.filter(|before| *before != seal.cluster);
+        self.verified.earlier.extend(self.passed.iter().map(ToString::to_string));
+        self.verified.chapters += 1;
+        self.verified.seals.push(hash.to_owned());
+        (self.verified.sealed, self.verified.sealed_at) = (seal.last.index.get(), seal.last_accepted);
+        (self.seal, self.is_erased, self.last) = (Some(seal), false, None);
+        self.trees.values_mut().for_each(|tree| *tree = Tree::default());
+        Ok(())
+    }
+
+    /// The chapter's events must be all that were sealed.
+    fn finish_chapter(&self) -> Result<(), &'static str> {
+        let wanted = self.wanted.ok_or("the first line is missing")?;
+        let Some(seal) = self.seal.as_ref().filter(|seal| wanted.touches(seal)) else {
+            return if self.trees.values().all(|tree| tree.leaves() == 0) {
+                Ok(())
+            } else {
+                Err("events of a chapter out of range")
+            };
+        };
+        if wanted.class == Kind::ClusterForced.class() && self.passed.is_some() {
+            return Err("another cluster begins before this chapter, without a forced recovery");
+        }
+        let is_sealed = |(class, tree): (&Class, &Tree)| {
+            let sealed = seal.parts.get(Part::Class(*class).place()).copied().unwrap_or_default();
+            (tree.leaves(), tree.root()) == (sealed.leaves, sealed.root)
+        };
+        if self.is_erased || self.trees.iter().all(is_sealed) {
+            return Ok(());
+        }
+        Err("the events before it are not the sealed ones: some were changed, removed or added")
+    }
+
+    fn take_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
+        let (range, mark) = match (self.verified.recent, &self.seal) {
+            (Some(recent), _) => (self.verified.sealed.saturating_add(1)..=recent.upto, Some(false)),
+            (None, Some(seal)) => (seal.first.index.get()..=seal.last.index.get(), None),
+            (None, None) => return Err("an event before the first seal"),
+        };
+        let place = (line.index, line.ordinal);
+        let is_inside = range.contains(&line.index) && line.sealed == mark;
+        if !is_inside || self.last.is_some_and(|last| place <= last) || self.is_erased {
+            return Err("the event is out of place");
+        }
+        let (event, leaf) = line.checked().ok_or("the event's columns do not match its payload")?;
+        let tree = self.trees.get_mut(&event.kind().class()).ok_or("the event is of another class")?;
+        if let Some(recent) = &mut self.verified.recent {
+            recent.events += 1;
+        } else {
+            tree.push(leaf);
+            self.verified.events += 1;
+        }
+        if let Event::Membership(MembershipEvent::ClusterForced(forced)) = &event {
+            self.passed.take_if(|passed| *passed == forced.previous);
+        }
+        self.last = Some(place);
+        self.entries.as_mut().map_or(Ok(()), |entries| entries.take_event(line, event, &self.verified.seals))
+    }
+
+    fn take_record(&mut self, record: Value) -> Result<(), &'static str> {
+        let entries = self.entries.as_mut().ok_or("an export of one class has no records")?;
+        entries.take_record(record, LogIndex::new(self.verified.sealed))?;
+        self.verified.records += 1;
+        self.verified.recent.iter_mut().for_each(|recent| recent.records += 1);
+        Ok(())
+    }
+
+    fn take_erased(&mut self, chapter: u64) -> Result<(), &'static str> {
+        let is_here = self.seal.as_ref().is_some_and(|seal| seal.chapter.get() == chapter);
+        let may_be = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
+        if !is_here || !may_be || self.last.is_some() {
+            return Err("events of this class cannot be erased, or not here");
+        }
+        self.is_erased = true;
+        self.verified.erased += 1;
+        Ok(())
+    }
+
+    fn take_witness(
+        &mut self,
+        (chapter, host): (u64, u64),
+        key: &str,
+        signature: &str,
+    ) -> Result<(), &'static str> {
+        let seal = self.seal.as_ref().filter(|seal| seal.chapter.get() == chapter);
+        let seal = seal.ok_or("a signature of another chapter")?;
+        self.check_signature(key, &seal.hash(), signature)?;
+        self.verified.witnessed += 1;
+        let keys = self.verified.keys.entry(host).or_default();
+        if !keys.iter().any(|known| known == key) {
+            keys.push(key.to_owned());
+        }
+        Ok(())
+    }
+
+    fn take_digest(
+        &mut self,
+        sha256: &str,
+        key: Option<String>,
+        signature: Option<String>,
+    ) -> Result<(), &'static str> {
+        let (Some(digest), Some(entries), Some(recent)) =
+            (self.digest.take(), &self.entries, self.verified.recent)
+        else {
+            return Err("the digest is out of place");
+        };
+        if hex(&digest.hash()) != sha256 {
+            return Err("the lines before it have another digest: some were changed, removed or added");
+        }
+        match (&key, signature) {
+            (Some(key), Some(signature)) => self.check_signature(key, &digest.hash(), &signature)?,
+            (None, None) => {}
+            _ => return Err("the signature is damaged"),
+        }
+        // A part of the log may lack the announcements.
+        let (from, until) = self.verified.range;
+        let mut used = self.verified.keys.values().flatten().chain(&key);
+        if from <= 1 && recent.upto <= until && used.any(|key| entries.host_of(key).is_none()) {
+            return Err("a signature is by a key that no host has announced");
+        }
+        self.verified.signer = key.map(|key| Signer { host: entries.host_of(&key), key });
+        Ok(())
+    }
+
+    fn take_end(&mut self, chapters: u64, events: u64) -> Result<(), &'static str> {
+        self.finish_chapter()?;
+        if self.seal.as_ref().is_some_and(|seal| seal.cluster.to_string() != self.verified.cluster) {
+            return Err("the last seal is not from the cluster in the first line");
+        }
+        if self.entries.is_some() && self.digest.is_some() {
+            return Err("the digest is missing: the end was cut off");
+        }
+        self.is_ended = true;
+        let counted = self.verified.events + self.verified.recent.map_or(0, |recent| recent.events);
+        if (self.verified.chapters, counted) != (chapters, events) {
+            return Err("the totals do not match: lines are missing or added");
+        }
+        Ok(())
+    }
+
+    fn check_signature(&self, key: &str, hash: &Hash, signature: &str) -> Result<(), &'static str> {
+        let key = unhex(key).and_then(|key| <[u8; 32]>::try_from(key).ok()).ok_or("the key is damaged")?;
+        let signature = unhex(signature).ok_or("the signature is damaged")?;
+        if (self.check)(&key, hash, &signature) { Ok(()) } else { Err("the signature is wrong") }
+    }
+}

@@ -1,0 +1,45 @@
+//! What a panic ends. A thread or task that dies unseen would leave a host that seems to work, so
+//! a panic aborts the process, and the service manager starts it again. Only work on one piece of
+//! input fails alone: a packet, a connection to the API, a job such as reading a feed.
+
+use std::cell::{Cell, RefCell};
+use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
+
+/// The name of threads that run single jobs. The task that waits for a job gets its panic as an
+/// error.
+pub(crate) const JOB: &str = "job";
+/// Characters kept of a panic's message, which may quote its input.
+const MAX_MESSAGE: usize = 300;
+
+thread_local! {
+    static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
+    static MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
+}
+
+/// Makes every panic abort the process, except those that cost one piece of input.
+pub fn abort_on_panic() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        if IS_CONTAINED.get() {
+            return MESSAGE.set(message(panic));
+        }
+        print(panic);
+        if std::thread::current().name() != Some(JOB) && !api::is_serving_a_connection() {
+            std::process::abort();
+        }
+    }));
+}
+
+/// Runs `work`, and returns the place and message of its panic instead of printing them.
+pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    let before = IS_CONTAINED.replace(true);
+    let done = panic::catch_unwind(AssertUnwindSafe(work));
+    IS_CONTAINED.set(before);
+    done.map_err(|_| MESSAGE.take())
+}
+
+fn message(panic: &PanicHookInfo<'_>) -> String {
+    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    let text: String = panic.payload_as_str().unwrap_or_default().chars().take(MAX_MESSAGE).collect();
+    format!("{place}: {text}")
+}

@@ -1,0 +1,431 @@
+//! Makes a new cluster of one host from the data of this host.
+//!
+//! ```text
+//!  old data directory ──copied, chapters linked──> new one: old chapters, old entries,
+//!        (unchanged)                               ClusterForced + HostRemoved for the others
+//!  new authority, certificate, keys                             │
+//!        └──────────────> palisade.toml names all of it, in one rename <┘
+//! ```
+//!
+//! Before that rename nothing has changed for the host, and the old configuration stays beside the
+//! new one. The chain of seals continues: chapters that were cut before are sealed for the old
+//! cluster, and the first chapter of the new one has the `ClusterForced` event. The new log begins
+//! after the old cluster's chapters. New hosts must fetch those chapters, because sealing them from
+//! entries would give them the new cluster's id.
+
+#![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
+
+use std::fs::{self, File};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, lchown};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use actuators::system;
+use anyhow::{Context, anyhow, ensure};
+use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
+use config::secret_files::SECRET_KEYS;
+use config::{Config, rewrite};
+use consensus::core::members_after;
+use consensus::core::membership::Change;
+use log_format::chapter;
+use log_format::disk::{Disk, NO_LINK, StdDisk, leave_to_owner};
+use log_format::event::{ClusterForced, Event, HostEvent, HostRemoved, MembershipEvent};
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, OriginSequence, Term};
+use log_format::reserve::SpaceLimits;
+use log_format::spool::{Spool, SpoolItem, SpoolOptions, SpoolRecord, SpoolSetup};
+use log_format::wal::{
+    self, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Recovered, Wal, WalIdentity,
+};
+use node::{SealOrder, panic_open, seal};
+
+use super::past::{self, Past};
+use super::{RecoverError, Refusal, beside};
+use crate::runtime::storage::data_dir::{DataDirectory, INCARNATION, METRICS_TOKEN};
+use crate::shared_files;
+
+/// Suffix of an unfinished data directory. The next attempt removes it.
+const MAKING: &str = ".recovering";
+/// Hexadecimal digits of the new cluster's id in the names of its files.
+const MARK: usize = 8;
+/// Bytes of entries copied at once.
+const PIECE: u64 = 1 << 20;
+/// Observations copied at once.
+const RECORDS: usize = 256;
+/// Small files that are copied: the host's identity, its panic-open order, the addresses of names
+/// in its configuration, the token for monitoring, and the position of the webhook.
+const OWN_FILES: [&str; 8] = [
+    "starts",
+    INCARNATION,
+    "tls/witness.key",
+    panic_open::FILE,
+    "names",
+    METRICS_TOKEN,
+    "webhook-told",
+    "direct-alerts.json",
+];
+
+/// The result of a forced recovery.
+#[derive(Debug)]
+pub struct Forced {
+    /// The cluster before.
+    pub previous: ClusterId,
+    /// The new cluster.
+    pub cluster: ClusterId,
+    /// Its one host.
+    pub host: HostId,
+    /// The last entry of the old cluster that is kept.
+    pub kept: LogIndex,
+    /// The last entry that this host knew to be committed.
+    pub committed: LogIndex,
+    /// The entry that records the recovery.
+    pub written: LogIndex,
+    /// The hosts that were removed.
+    pub removed: Vec<HostId>,
+    /// The new data directory.
+    pub data: PathBuf,
+    /// The old data directory.
+    pub old_data: PathBuf,
+    /// A copy of the old configuration.
+    pub old_configuration: PathBuf,
+    /// The new authority's key.
+    pub ca_key: PathBuf,
+}
+
+/// Makes a new cluster of the stopped host with this configuration, and switches the configuration
+/// to it.
+pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
+    let read = || {
+        config::text_file::read_toml(configuration)
+            .with_context(|| format!("read {}", configuration.display()))
+    };
+    let text = read()?;
+    let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
+    let cluster = ClusterId::new(system::random()?);
+    let mark: String = cluster.to_string().chars().take(MARK).collect();
+    let new_text = rewrite::for_another_cluster(&text, cluster, &mark).map_err(anyhow::Error::from)?;
+    let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
+    // The data continue, so the incarnation stays the one that the log knows.
+    let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
+    let identity =
+        |config: &Config| WalIdentity { cluster: config.cluster.id, host: config.host, incarnation };
+    // Holds the directory's lock until the new configuration is in place.
+    let (wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity(&config)))?;
+    let past = Past::fold(&config.data, &wal.reader())?;
+    let making = beside(&config.data, MAKING);
+    remove(&making)?;
+    let host = config.host;
+    if !past.members.voters.contains(&host) && !past.members.learners.contains(&host) {
+        return Err(Refusal::Removed(host).into());
+    }
+    let making_of = Making {
+        data: &making,
+        old: &config.data,
+        identity: (identity(&config), identity(&new)),
+        past: &past,
+    };
+    let (written, removed) = making_of.make(&wal, &found)?;
+    fs::rename(&making, &new.data).with_context(|| format!("make {}", new.data.display()))?;
+    sync_parent(&new.data)?;
+    make_identity(&new)?;
+    let old_configuration = beside(configuration, &format!(".before-{mark}"));
+    replace(configuration, &new_text, &old_configuration)?;
+    Ok(Forced {
+        previous: config.cluster.id,
+        cluster,
+        host,
+        kept: found.last.index,
+        committed: found.hard_state.commit,
+        written,
+        removed,
+        data: new.data,
+        old_data: config.data,
+        old_configuration,
+        ca_key: new.cluster.ca_key,
+    })
+}
+
+/// A new data directory that is not finished yet.
+struct Making<'a> {
+    data: &'a Path,
+    old: &'a Path,
+    /// The old identity and the new one.
+    identity: (WalIdentity, WalIdentity),
+    past: &'a Past,
+}
+
+impl Making<'_> {
+    fn make(&self, old: &Wal<StdDisk>, found: &Recovered) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
+        StdDisk.create_dir(self.data)?;
+        self.link_chapters(found.last.index)?;
+        let (_, founders) = wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
+        let mut wal = Wal::create(Arc::new(StdDisk), self.data, past::setup(self.identity.1), founders)?;
+        self.leave_to_chapters(&mut wal, found)?;
+        // A chapter that was cut and not sealed yet is sealed from its entries.
+        let cut = self.past.model.chapters().last_cut().map_or(LogIndex::default(), |(_, last)| last);
+        copy_entries(old, &mut wal, (found, cut))?;
+        self.seal_what_is_cut(&wal)?;
+        self.leave_to_chapters(&mut wal, found)?;
+        copy_entries(old, &mut wal, (found, found.last.index))?;
+        let said = self.write_down(&mut wal, found)?;
+        drop(wal);
+        self.copy_spool()?;
+        for name in OWN_FILES {
+            self.copy_own(name)?;
+        }
+        self.link_folder(shared_files::FOLDER)?;
+        self.link_folder(SECRET_KEYS)?;
+        Ok((said, self.others()))
+    }
+
+    /// The hosts that are removed.
+    fn others(&self) -> Vec<HostId> {
+        let host = self.identity.0.host;
+        let ConfState { voters, learners } = &self.past.members;
+        let members = self.past.model.members().map(|member| member.host);
+        let mut others: Vec<HostId> = voters.iter().chain(learners).copied().chain(members).collect();
+        others.retain(|other| *other != host);
+        others.sort_unstable();
+        others.dedup();
+        others
+    }
+
+    /// Links the chapters, because their files never change. Chapters after the end of the log are
+    /// left out: the host was still fetching them when it stopped.
+    fn link_chapters(&self, last: LogIndex) -> anyhow::Result<()> {
+        let chapters = chapter::directory(self.data);
+        StdDisk.create_dir(&chapters)?;
+        for seal in chapter::seals(&StdDisk, self.old)?.iter().take_while(|seal| seal.last.index <= last) {
+            let [from, to] = [self.old, self.data].map(|data| chapter::directory_of(data, seal.chapter));
+            StdDisk.create_dir(&to)?;
+            for file in chapter::file_names() {
+                link_or_copy(&from.join(file), &to.join(file))?;
+            }
+            StdDisk.sync_dir(&to)?;
+        }
+        Ok(StdDisk.sync_dir(&chapters)?)
+    }
+
+    /// Links files that the log names, because no other host has them any more.
+    fn link_folder(&self, folder: &str) -> anyhow::Result<()> {
+        let [from, to] = [self.old, self.data].map(|data| data.join(folder));
+        if !from.exists() {
+            return Ok(());
+        }
+        StdDisk.create_dir(&to)?;
+        for name in StdDisk.list(&from)? {
+            link_or_copy(&from.join(&name), &to.join(&name))?;
+        }
+        Ok(StdDisk.sync_dir(&to)?)
+    }
+
+    /// Seals the chapters that were cut, for the old cluster: it may have published their seals.
+    fn seal_what_is_cut(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
+        let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
+        let mut seals = history.seals()?;
+        loop {
+            let previous = seals.pop();
+            let chapter = ChapterNumber::new(previous.as_ref().map_or(0, |seal| seal.chapter.get()) + 1);
+            let first = previous.as_ref().map_or(LogIndex::default(), |seal| seal.last.index).next();
+            let Some(cut) = self.past.model.chapters().get(chapter) else {
+                return Ok(());
+            };
+            let order = SealOrder { chapter, first, last: cut.last, previous };
+            let log = (self.identity.0.cluster, &history);
+            seals.push(seal::seal(&StdDisk, self.data, log, &order, &mut || {})?);
+        }
+    }
+
+    /// Makes the log begin after the existing chapters, which belong to the old cluster.
+    fn leave_to_chapters(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<()> {
+        let seals = chapter::seals(&StdDisk, self.data)?;
+        if let Some(seal) = seals.last().filter(|seal| wal.reader().base().index < seal.last.index) {
+            wal.reset(seal.last, &seal.members, committed(found, seal.last.index))?;
+        }
+        Ok(())
+    }
+
+    /// Appends the record of the recovery and each change of members, so that a replay has the same
+    /// members.
+    fn write_down(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
+        let (WalIdentity { cluster, host, .. }, last) = (self.identity.0, found.last.index);
+        let term = Term::new(found.hard_state.term.max(found.last.term).get().saturating_add(1));
+        let others = self.others();
+        let mut members: Vec<HostId> = others.iter().copied().chain([host]).collect();
+        members.sort_unstable();
+        let by = past::operator();
+        let forced = ClusterForced { host, previous: cluster, members, last, by: by.clone() };
+        let removed = self.past.model.members().map(|member| member.host).filter(|other| *other != host);
+        let removed =
+            removed.map(|host| Event::Host(HostEvent::Removed(HostRemoved { host, by: by.clone() })));
+        let order = Event::Membership(MembershipEvent::ClusterForced(forced));
+        let events = std::iter::once(order).chain(removed).collect();
+        let first = LogPosition { term, index: last.next() };
+        let mut entries = vec![past::entry((first, host), self.past.model.last_accepted_at(), events)?];
+        let conf_state = self.change_members((host, term), &mut entries)?;
+        past::commit(wal, (host, term), &entries, Some(&conf_state))
+    }
+
+    fn change_members(
+        &self,
+        (host, term): (HostId, Term),
+        entries: &mut Vec<LogEntry>,
+    ) -> anyhow::Result<ConfState> {
+        let mut members = self.past.members.clone();
+        let promoted = members.learners.contains(&host).then_some(Change::Promote(host));
+        let leave = members.voters.iter().chain(&members.learners).filter(|other| **other != host);
+        let changes: Vec<Change> =
+            promoted.into_iter().chain(leave.map(|other| Change::Remove(*other))).collect();
+        for change in changes {
+            let index = entries.last().map_or(LogIndex::default(), |entry| entry.index).next();
+            let entry = change.entry(LogPosition { term, index }).context("encode a change of members")?;
+            members = members_after(members, &entry);
+            entries.push(entry);
+        }
+        ensure!(
+            members == ConfState::new([host], []),
+            "the remaining members are {members:?} instead of this host alone"
+        );
+        Ok(members)
+    }
+
+    /// Copies the observations that no leader has accepted yet.
+    fn copy_spool(&self) -> anyhow::Result<()> {
+        if !self.old.join("spool").exists() {
+            return Ok(());
+        }
+        let (before, after) = self.identity;
+        let open = |data, identity| {
+            let given_upto = OriginSequence::default();
+            let (options, limits) = (SpoolOptions::default(), SpaceLimits::NONE);
+            let setup = SpoolSetup { identity, options, given_upto, limits, stamps: past::stamps() };
+            Spool::open(Arc::new(StdDisk), data, setup).map(|(spool, _)| spool)
+        };
+        let (old, mut new) = (open(self.old, before)?, open(self.data, after)?);
+        let taken = self.past.model.acknowledged(before.host, before.incarnation);
+        let mut records: Vec<SpoolRecord> = Vec::new();
+        for item in old.pending(taken.next()) {
+            match item? {
+                SpoolItem::Record(record) => records.push(record),
+                SpoolItem::Dropped(_) => {}
+            }
+            if RECORDS <= records.len() {
+                new.append(&std::mem::take(&mut records))?;
+            }
+        }
+        if !records.is_empty() {
+            new.append(&records)?;
+        }
+        Ok(())
+    }
+
+    fn copy_own(&self, name: &str) -> anyhow::Result<()> {
+        let (from, to) = (self.old.join(name), self.data.join(name));
+        if !from.exists() {
+            return Ok(());
+        }
+        if let Some(directory) = to.parent() {
+            StdDisk.create_dir(directory)?;
+        }
+        fs::copy(&from, &to).with_context(|| format!("copy {}", from.display()))?;
+        give_to_host(&to)?;
+        sync_parent(&to)
+    }
+}
+
+/// Copies the entries that the new log does not have yet, up to `last`.
+fn copy_entries(
+    old: &Wal<StdDisk>,
+    new: &mut Wal<StdDisk>,
+    (found, last): (&Recovered, LogIndex),
+) -> anyhow::Result<()> {
+    let reader = old.reader();
+    let mut next = new.reader().last().index.next();
+    while next <= last {
+        let entries = reader.entries(next, last.next(), PIECE)?;
+        let upto = entries.last().ok_or_else(|| anyhow!("entry {next} is not in the log"))?.index;
+        new.append(&Batch {
+            hard_state: committed(found, upto),
+            entries: &entries,
+            conf_state: None,
+            durability: Durability::Sync,
+        })?;
+        next = upto.next();
+    }
+    Ok(())
+}
+
+/// All copied entries count as committed.
+fn committed(found: &Recovered, commit: LogIndex) -> HardState {
+    HardState { term: found.hard_state.term, vote: None, commit }
+}
+
+/// Creates a new authority and this host's certificate. The old cluster's certificates are not
+/// trusted.
+fn make_identity(config: &Config) -> anyhow::Result<()> {
+    let own = config.cluster.hosts.get(&config.host).context("the configuration does not name this host")?;
+    let host = NewHost {
+        name: config.name.clone(),
+        address: own.address,
+        console: config.console.listen,
+        plain_console: false,
+        devices: Vec::new(),
+        playback: None,
+        firewall: FirewallSwitch::On,
+    };
+    let cluster = NewCluster { id: config.cluster.id, hosts: vec![host] };
+    provision::provision_alone(&cluster, config.host, &config.cluster)?;
+    let files = &config.cluster;
+    for path in [&files.ca, &files.certificate, &files.key, &files.ca_key] {
+        give_to_host(path)?;
+    }
+    Ok(())
+}
+
+/// Syncs a new file, and gives it to the owner of its folder: root may recover a host that runs as
+/// another user.
+pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
+    let file = File::options().read(true).custom_flags(NO_LINK).open(path)?;
+    leave_to_owner(&file, path).with_context(|| format!("change the owner of {}", path.display()))?;
+    Ok(file.sync_all()?)
+}
+
+/// Replaces the configuration in one step. The old one stays under another name.
+fn replace(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
+    let new = beside(configuration, ".new");
+    remove(&new)?;
+    provision::write_new(&new, text)?;
+    let before = fs::metadata(configuration)?;
+    fs::set_permissions(&new, before.permissions())?;
+    if rustix::process::geteuid().is_root() {
+        lchown(&new, Some(before.uid()), Some(before.gid()))?;
+    }
+    link_or_copy(configuration, old)?;
+    fs::rename(&new, configuration).with_context(|| format!("replace {}", configuration.display()))?;
+    sync_parent(configuration)
+}
+
+/// Links a file, or copies it where links are impossible. A missing file is skipped.
+fn link_or_copy(from: &Path, to: &Path) -> anyhow::Result<()> {
+    if !from.exists() || fs::hard_link(from, to).is_ok() {
+        return Ok(());
+    }
+    // Another file system, or one without hard links.
+    fs::copy(from, to).with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
+    give_to_host(to)
+}
+
+fn remove(path: &Path) -> anyhow::Result<()> {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    match removed {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(error).with_context(|| format!("remove {}", path.display()))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn sync_parent(path: &Path) -> anyhow::Result<()> {
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    Ok(File::open(folder)?.sync_all()?)
+}

@@ -1,0 +1,123 @@
+//! The state that a stopped host's log adds up to, and the entries that a recovery appends.
+
+use std::sync::Arc;
+
+use actuators::system;
+use anyhow::{Context, anyhow};
+use consensus::core::members_after;
+use log_format::disk::StdDisk;
+use log_format::envelope::{Envelope, Recorded};
+use log_format::event::{Actor, Event, Text};
+use log_format::history::History;
+use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term};
+use log_format::time::Timestamp;
+use log_format::wal::{
+    self, Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Stamps, Wal,
+    WalIdentity, WalOptions, WalReader, WalSetup,
+};
+use log_format::{chapter, verify};
+use projections::decide::Model;
+
+/// Author of a recovery in the log: anyone who can write to the host's files.
+const OPERATOR: &[u8] = b"operator of the host";
+
+/// The state that a whole log adds up to.
+pub(super) struct Past {
+    pub(super) model: Model,
+    /// The members after the last entry.
+    pub(super) members: ConfState,
+}
+
+impl Past {
+    /// Replays chapters and log, including uncommitted entries.
+    pub(super) fn fold(data: &std::path::Path, log: &WalReader<StdDisk>) -> anyhow::Result<Self> {
+        let history = History::new(Arc::new(StdDisk), data, log.clone());
+        let seals = history.seals()?;
+        let (sealed, mut members) = match seals.last() {
+            Some(seal) => (seal.last.index, seal.members.clone()),
+            None => {
+                let founders = wal::beginning(&StdDisk, data)?;
+                (LogIndex::default(), founders.map(|(_, founders)| founders).unwrap_or_default())
+            }
+        };
+        let mut model = Model::default();
+        for entry in history.iter(LogIndex::new(1), log.last().index.next()) {
+            let entry = entry.context(
+                "read the log; if another host has the damaged part, start this host to repair it",
+            )?;
+            if let Some(envelope) =
+                verify::decode(&entry).with_context(|| format!("entry {}", entry.index))?
+            {
+                model.evolve(entry.index, &envelope);
+            }
+            if sealed < entry.index {
+                members = members_after(members, &entry);
+            }
+        }
+        Ok(Self { model, members })
+    }
+}
+
+/// When the last command in the log was accepted.
+pub(super) fn last_accepted(data: &std::path::Path, log: &WalReader<StdDisk>) -> anyhow::Result<Timestamp> {
+    let mut last = chapter::seals(&StdDisk, data)?.last().map_or(Timestamp::ZERO, |seal| seal.last_accepted);
+    for entry in log.iter(log.first_index(), log.last().index.next()) {
+        if let Some(envelope) = verify::decode(&entry?)? {
+            last = last.max(envelope.accepted_at);
+        }
+    }
+    Ok(last)
+}
+
+/// An entry with these events, with a time after all accepted commands.
+pub(super) fn entry(
+    (at, host): (LogPosition, HostId),
+    after: Timestamp,
+    events: Vec<Event>,
+) -> anyhow::Result<LogEntry> {
+    let observed_at = system::now();
+    let recorded = |event| Recorded { observed_at, salt: Salt::default(), event };
+    entry_of(at, &envelope(host, after, events.into_iter().map(recorded).collect())?)
+}
+
+/// A command of this host, accepted now and later than `after`.
+pub(super) fn envelope(host: HostId, after: Timestamp, events: Vec<Recorded>) -> anyhow::Result<Envelope> {
+    Ok(Envelope {
+        command: CommandId::new(system::random()?),
+        origin: Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
+        accepted_at: system::now().max(Timestamp::from_nanos(after.nanos().saturating_add(1))),
+        events,
+    })
+}
+
+pub(super) fn entry_of(at: LogPosition, envelope: &Envelope) -> anyhow::Result<LogEntry> {
+    Ok(LogEntry { index: at.index, term: at.term, kind: EntryKind::Normal, data: envelope.encode()? })
+}
+
+/// Appends entries as committed, because this host is alone. `conf_state` sets new members.
+pub(super) fn commit(
+    wal: &mut Wal<StdDisk>,
+    (host, term): (HostId, Term),
+    entries: &[LogEntry],
+    conf_state: Option<&ConfState>,
+) -> anyhow::Result<LogIndex> {
+    let last = entries.last().ok_or_else(|| anyhow!("nothing to write"))?.index;
+    let hard_state = HardState { term, vote: Some(host), commit: last };
+    wal.append(&Batch { hard_state, entries, conf_state, durability: Durability::Sync })?;
+    Ok(last)
+}
+
+pub(super) fn operator() -> Actor {
+    Actor::Administrator(Text::new(OPERATOR))
+}
+
+pub(super) fn setup(identity: WalIdentity) -> WalSetup {
+    WalSetup { identity, options: WalOptions::default(), stamps: stamps() }
+}
+
+pub(super) fn stamps() -> Stamps {
+    Box::new(|| FileStamp {
+        nonce: system::random().map(u64::from_le_bytes).unwrap_or_default(),
+        created_at: system::now(),
+    })
+}

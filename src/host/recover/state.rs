@@ -1,0 +1,135 @@
+//! Gives a new cluster of one host the users, settings, lists and jobs that a lost one backed up.
+//!
+//! Keys and files are stored first and the lists before the users, so an interrupted recovery can
+//! be run again.
+
+use std::sync::Arc;
+
+use actuators::system;
+use config::Config;
+use log_format::disk::StdDisk;
+use log_format::envelope::Recorded;
+use log_format::event::{Event, Kind, StateRestored};
+use log_format::ids::{ClusterId, Salt, Term};
+use log_format::time::Timestamp;
+use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
+use projections::decide::Model;
+use projections::plan::state::{self, Unfit};
+
+use super::alone::give_to_host;
+use super::past::{self, Past};
+use super::state_file::{EVENTS_AT_ONCE, State};
+use super::{RecoverError, Refusal};
+use crate::runtime::secrets;
+use crate::runtime::storage::data_dir::DataDirectory;
+use crate::shared_files::SharedFiles;
+
+/// The most entries that are written at once. All but the lists usually fit into one batch.
+const ENTRIES_AT_ONCE: usize = 256;
+
+/// The result of a recovery from a state.
+#[derive(Debug)]
+pub struct Restored {
+    /// The cluster whose state it was.
+    pub previous: ClusterId,
+    /// When it was backed up.
+    pub saved_at: Timestamp,
+    /// The number of users.
+    pub users: usize,
+    /// The names of the jobs, which are all switched off.
+    pub jobs: Vec<String>,
+    /// The jobs that were left out, each with its site.
+    pub left_out: Vec<(String, String)>,
+}
+
+/// Adds a state to the log of a stopped host that is alone, and has nothing that the state
+/// could collide with.
+pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverError> {
+    let refused = |why: String| RecoverError::from(Refusal::Unfit(why));
+    let mut state = State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
+    if !config.data.join("wal").exists() {
+        return Err(refused("this host has never run: start it once, and stop it again".to_owned()));
+    }
+    let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
+    let (host, cluster) = (config.host, config.cluster.id);
+    let identity = WalIdentity { cluster, host, incarnation };
+    let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity))?;
+    let Past { mut model, members } = Past::fold(&config.data, &wal.reader())?;
+    check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
+    let left_out = fit(&mut state.events, config, &model).map_err(refused)?;
+    store_beside_log(config, &state)?;
+
+    let (previous, saved_at) = (state.cluster, state.saved_at);
+    let (lists, others): (Vec<_>, Vec<_>) =
+        state.events.into_iter().partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
+    let event = StateRestored { previous, saved_at, by: past::operator() }.into();
+    let record = [Recorded { observed_at: system::now(), salt: Salt::default(), event }];
+    let lists = Vec::from_iter(lists.chunks(EVENTS_AT_ONCE));
+    let others = Vec::from_iter(others.chunks(EVENTS_AT_ONCE).chain([&record[..]]));
+    let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
+    let mut last = found.last.index;
+    for batch in lists.chunks(ENTRIES_AT_ONCE).chain(others.chunks(ENTRIES_AT_ONCE)) {
+        let mut entries = Vec::new();
+        for events in batch {
+            last = last.next();
+            let envelope = past::envelope(host, model.last_accepted_at(), events.to_vec())?;
+            model.evolve(last, &envelope);
+            entries.push(past::entry_of(LogPosition { term, index: last }, &envelope)?);
+        }
+        past::commit(&mut wal, (host, term), &entries, None)?;
+    }
+    let jobs = model.compute().plans().map(|plan| plan.schedule.name.clone()).collect();
+    Ok(Restored { previous, saved_at, users: model.accounts().users().count(), jobs, left_out })
+}
+
+fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
+    let compute = model.compute();
+    let has = [
+        (!is_alone, "other hosts"),
+        (model.accounts().users().next().is_some(), "users"),
+        (compute.servers().next().is_some(), "virtual servers"),
+        (compute.networks().next().is_some(), "networks"),
+        (compute.datasets().next().is_some(), "datasets"),
+    ];
+    if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
+        return Err(format!("this cluster has {what} already; a state goes into a new cluster of one host"));
+    }
+    if model.level() < Kind::StateRestored.level() {
+        return Err(
+            "this host has not run with this version yet: start it once, and stop it again".to_owned()
+        );
+    }
+    Ok(())
+}
+
+/// Fits the events to this host. Returns the jobs that are left out, each with its site.
+fn fit(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
+    let pools = model.compute().host(config.host).map_or(&[][..], |own| &own.survey.pools);
+    let (mut left_out, mut homeless) = (Vec::new(), None);
+    events.retain_mut(|recorded| match state::fit(&mut recorded.event, config.host, pools) {
+        Ok(()) => true,
+        Err(unfit) => {
+            match unfit {
+                Unfit::NoPool(dataset) => homeless = Some(dataset),
+                Unfit::ToSite(job, site) => left_out.push((job, site)),
+            }
+            false
+        }
+    });
+    homeless.map_or(Ok(left_out), |dataset| {
+        Err(format!(
+            "the dataset {dataset} needs a pool: start the host, run `palisade storage init`, and stop it again"
+        ))
+    })
+}
+
+/// Stores the keys and the files, for the owner of the data directory.
+fn store_beside_log(config: &Config, state: &State) -> anyhow::Result<()> {
+    secrets::store_keys(config, &state.keys)?;
+    let files = SharedFiles::open(&config.data);
+    for bytes in &state.files {
+        let path = files.path(files.put(bytes)?.digest);
+        path.parent().into_iter().chain([path.as_path()]).try_for_each(give_to_host)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,249 @@
+//! The shell around the node: owns sockets, timers, threads and the disk, and drives `node.rs`.
+//!
+//! ```text
+//!  sensors (processes) ──provisional─────────────────────────> firewall thread ──> its process
+//!        └──observation──> ┌────────┐ ──changes, plans───────────────^
+//!  API (tokio) ──command──>│ driver │ ──jobs──> WAL writer ──> disk
+//!  peers (tokio) ─────────>│ thread │ ──messages──> peers (tokio)
+//!                          └────────┘ ──views, picture, applied──> API (tokio)
+//! ```
+//!
+//! A thread that must not end takes the process with it: a supervisor starts it again, and the log
+//! has everything that was acknowledged.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this is the shell: it reads files, draws randomness and starts threads"
+)]
+
+mod api_backend;
+mod api_server;
+mod audit_log;
+mod clocks;
+mod cluster_view;
+mod compute;
+pub mod confinement;
+mod driver;
+mod figures;
+mod firewall;
+mod handle;
+mod hangups;
+mod health;
+mod identity;
+mod inbox;
+mod license_server;
+mod listeners;
+mod locks;
+mod machine;
+mod metrics;
+pub mod notify;
+mod peers;
+mod recent_registrations;
+mod reload;
+mod restore;
+mod runner;
+pub(crate) mod secrets;
+mod selftest;
+mod sensing;
+mod start;
+mod state;
+pub mod storage;
+mod supervisor;
+pub(crate) mod tasks;
+mod twin;
+mod urgent;
+mod workers;
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use config::{Config, ConsoleSecurity, LOCAL_TOKEN};
+use consensus::core::Role;
+use log_format::ids::HostId;
+use node::{HostPicture, Input};
+use tokio::runtime::Runtime;
+
+pub use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
+use self::hangups::{Hangup, Hangups};
+use self::reload::Reloader;
+pub use self::sensing::coverage::no_report;
+use self::start::Host;
+use self::storage::data_dir::DataDirectory;
+use self::urgent::Urgent;
+use self::workers::job::Job;
+pub use self::workers::worker::COMMAND as WORKER;
+use self::workers::{Workers, launcher};
+use crate::panics;
+
+/// Threads that run tasks.
+const TASK_THREADS: usize = 2;
+/// How often a running host checks that its threads run.
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// How often it returns free memory to the system.
+const FREE_EVERY: Duration = Duration::from_secs(5);
+/// How often a host that stops checks whether another leads.
+const HAND_OVER_LOOK: Duration = Duration::from_millis(50);
+/// How many times at most: one second, less than an election.
+const HAND_OVER_LOOKS: u32 = 20;
+/// How long the API may take to end its answers when the process stops.
+const DRAIN: Duration = Duration::from_secs(3);
+
+/// Runs this host until a signal ends it. `announce` is called with the console's address and
+/// its server, `reopen_log` at each SIGHUP.
+pub fn run(
+    config: &Config,
+    log_file: Option<&Path>,
+    files: api::ConsoleFiles,
+    announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
+    reopen_log: impl Fn(),
+) -> anyhow::Result<()> {
+    let company = compute::tasks::start_engine_service(&config.engines);
+    confinement::prepare()?;
+    sensing::sensor::check(config)?;
+    let workers = Workers::launch(config).context("start the launcher of workers")?;
+    let rights = confinement::host::rights(config, log_file);
+    let (urgent, process) = Urgent::across(|| confinement::confine("host".to_owned(), &rights))?;
+    workers.note(process);
+    let tokio = start_tokio()?;
+    // Caught before the start, which may take long: it would end the process.
+    let hangups = Hangups::listen(&tokio)?;
+    let reloader = Reloader::new(config);
+    supervisor::status("reading the log");
+    let company = company.map(|company| tokio.spawn(company));
+    let mut host = Host::start(config, &tokio, &workers, urgent, files)?;
+    company.inspect(tokio::task::JoinHandle::abort);
+    let scheme = match config.console.security {
+        ConsoleSecurity::PlainOnLoopback => "http",
+        ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",
+    };
+    let console = format!("{scheme}://{}", host.server.address());
+    announce(&console, &host.server)?;
+    supervisor::ready(&console);
+    tracing::info!(host = %config.host, name = config.name, "serves");
+    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, |host| {
+        reopen_log();
+        reloader.reload(host);
+    }));
+    let stopped = host.stop(tokio);
+    workers.end();
+    stopped.and(ended)
+}
+
+/// The runtime starts its threads for tasks first; all later ones run blocking jobs.
+fn start_tokio() -> io::Result<Runtime> {
+    let started = AtomicUsize::new(0);
+    let name =
+        move || if started.fetch_add(1, Ordering::Relaxed) < TASK_THREADS { "tasks" } else { panics::JOB };
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(TASK_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
+}
+
+/// Runs a worker of a host: `palisade worker JOB`, or `palisade worker launcher JOB...`.
+pub fn work(arguments: &[String]) -> anyhow::Result<()> {
+    let is_closed =
+        |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
+    match do_job(arguments) {
+        // The host needs it no more.
+        Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
+        ended => ended,
+    }
+}
+
+fn do_job(arguments: &[String]) -> anyhow::Result<()> {
+    let job =
+        |argument: &String| Job::from_argument(argument).context("only `palisade serve` starts workers");
+    match arguments {
+        [name, jobs @ ..] if name == launcher::NAME => {
+            launcher::run(&jobs.iter().map(job).collect::<Result<Vec<_>, _>>()?)
+        }
+        other => match job(&other.join(" "))? {
+            Job::Sensor(device) => sensing::process::watch(&device),
+            Job::Playback => sensing::process::play_back(),
+            Job::Reports => sensing::process::listen(),
+            Job::Selftest(device) => selftest::watch::look(&device),
+            Job::Firewall(table) => firewall::process::serve(&table),
+            Job::Flows => firewall::conntrack::serve(),
+            Job::Survey => machine::survey(),
+        },
+    }
+}
+
+impl Host {
+    /// Waits for a signal, or for a thread that must not end.
+    async fn wait_for_end(
+        &mut self,
+        mut hangups: Hangups,
+        workers: &Workers,
+        reload: impl Fn(&Self),
+    ) -> anyhow::Result<()> {
+        let mut check = tokio::time::interval(CHECK_EVERY);
+        let mut free = tokio::time::interval(FREE_EVERY);
+        free.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                () = self.signals.next() => return Ok(()),
+                hangup = hangups.next() => match hangup {
+                    Hangup::Reload => reload(self),
+                    Hangup::TerminalClosed => return Ok(()),
+                },
+                _ = free.tick() => actuators::system::return_free_memory(),
+                _ = check.tick() => {
+                    if self.driver.is_finished() || self.firewall.is_finished() {
+                        bail!("a thread that must not end has ended");
+                    }
+                    if workers.have_ended() {
+                        bail!("the launcher of workers has ended");
+                    }
+                }
+            }
+        }
+    }
+
+    /// Another host that could lead, if this one does.
+    fn heir(&self) -> Option<HostId> {
+        let picture = self.handle.picture();
+        let picture = picture.as_ref().filter(|picture| picture.leader == Some(picture.host))?;
+        let is_heir = |host: &&HostPicture| host.host != picture.host && host.role == Some(Role::Follower);
+        picture.hosts.iter().find(is_heir).map(|host| host.host)
+    }
+
+    /// Hands leadership to a host that answers, so that a planned stop costs the others no
+    /// election.
+    async fn hand_over(&self) {
+        let Some(to) = self.heir() else { return };
+        let _ = self.handle.inbox.offer(Input::Transfer { to }); // Otherwise the others elect a leader, which takes longer.
+        let mut look = tokio::time::interval(HAND_OVER_LOOK);
+        for _ in 0..HAND_OVER_LOOKS {
+            look.tick().await;
+            if self.heir().is_none() {
+                return;
+            }
+        }
+    }
+
+    fn stop(self, tokio: Runtime) -> anyhow::Result<()> {
+        tracing::info!("stops");
+        supervisor::stopping();
+        tokio.block_on(self.engines.leave());
+        tokio.block_on(self.hand_over());
+        self.sensors.stop();
+        self.stop.send_replace(true);
+        DataDirectory::open(&self.handle.data).remove(LOCAL_TOKEN);
+        let ended = tokio.block_on(async {
+            let _ = tokio::time::timeout(DRAIN, self.server.finished()).await; // Open connections are closed then.
+            self.handle.inbox.stop();
+            self.transport.shutdown().await;
+            tokio::task::spawn_blocking(|| self.driver.join()).await
+        });
+        self.orders.stop();
+        let _ = self.firewall.join(); // It logs its errors itself.
+        tokio.shutdown_timeout(DRAIN);
+        match ended {
+            Ok(Ok(result)) => result.map_err(|reason| twin::halted(reason, &self.handle.data)),
+            Ok(Err(_)) | Err(_) => bail!("the driver's thread panicked"),
+        }
+    }
+}

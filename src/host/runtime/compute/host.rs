@@ -1,0 +1,395 @@
+//! Access to this host's engine service (the root process that runs virtual servers) for background
+//! tasks, the API and other hosts.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use actuators::fetch::Outside;
+use api::ports::{Engines, GuestSession, Secrets, SubmitError};
+use bytes::Bytes;
+use config::Config;
+use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
+use engine_protocol::session::SessionRequest;
+use engine_protocol::{
+    ArchiveRequest, EngineRequest, EngineResponse, Holding, Progress, Space, TransferRequest, Usage,
+};
+use engines::{Client, since_boot, streams};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::event::{HostCapabilities, HostRole, PoolRef, Problem, ProblemCode, Rate, Transfer};
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
+use projections::plan::reconciler::{Effect, Reconciler};
+use projections::plan::servers;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::timeout;
+
+use super::customer_sessions::CustomerSessions;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::sensing::sensor::SensorState;
+
+/// The prefix that marks another host's request on the bulk connection as one for this module.
+const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
+/// The first byte of a raw stream that carries a session. A transfer begins with another one.
+pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
+/// How long an API request waits for live data from a host, such as progress or disk usage.
+const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout for a quick request to the engine service, such as a query or a lease renewal.
+pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long another host may take to say what its raw stream is for.
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a host may take to list what a pool holds.
+const HOLDINGS_TIMEOUT: Duration = Duration::from_secs(120);
+/// The most snapshots that this host receives at once. The sender of a further one tries again.
+const MAX_INCOMING_TRANSFERS: usize = 16;
+
+/// The requests that other hosts may send to this host. None of them changes a virtual server.
+#[derive(Serialize, Deserialize)]
+enum PeerEngineRequest {
+    Progress,
+    Space,
+    Usage(VpsId),
+    Survey,
+    Measure(HostId),
+    Bridges,
+    Holdings(String),
+}
+
+/// This host's client for its engine service. It also transfers snapshots.
+pub(crate) struct EngineHost {
+    pub(super) host: Arc<HostHandle>,
+    pub(super) client: Client,
+    pub(super) secrets: Arc<dyn Secrets>,
+    /// Where the servers of repositories may be.
+    pub(super) outside: Outside,
+    lease_seconds: u32,
+    pub(super) long_lease_seconds: u32,
+    /// The sensors, which count the calls of servers. They start after this.
+    pub(crate) sensors: OnceLock<Arc<SensorState>>,
+    /// The ports on which this host listens for its peers, and for console and API.
+    pub(super) own_ports: (u16, u16),
+    incoming_transfers: Semaphore,
+    pub(super) customer_sessions: CustomerSessions,
+    /// The progress of the task steps that this host is running, by task id.
+    progress: Mutex<BTreeMap<JobId, Progress>>,
+    /// Serialises capability queries, so that an old result is never reported after a newer one.
+    surveying: tokio::sync::Mutex<()>,
+    pub(super) reporting_bridges: tokio::sync::Mutex<()>,
+    /// The reconciler, with its effects that have yet to be carried out.
+    pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
+    /// Changes whenever the reconciler has been told a result.
+    pub(super) results: watch::Sender<()>,
+}
+
+impl EngineHost {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
+        Self {
+            reconciler: Mutex::new((Reconciler::new(host.identity.host, since_boot()), Vec::new())),
+            results: watch::Sender::new(()),
+            host,
+            client: Client::at(config.engines.clone()),
+            secrets,
+            outside: config.outside.clone(),
+            lease_seconds: config.lease_seconds,
+            long_lease_seconds: config.long_lease_seconds,
+            sensors: OnceLock::new(),
+            own_ports: (config.cluster.listen.port(), config.console.listen.port()),
+            incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
+            customer_sessions: CustomerSessions::default(),
+            progress: Mutex::default(),
+            surveying: tokio::sync::Mutex::default(),
+            reporting_bridges: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(super) fn local_host_id(&self) -> HostId {
+        self.host.identity.host
+    }
+
+    /// Whether a host is sensor-only, and so may do nothing with virtual servers.
+    pub(super) fn is_sensor_only(&self, host: HostId) -> bool {
+        self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
+    }
+
+    pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<JobId, Progress>> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a quick request to the engine service, with a timeout.
+    pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
+        let late =
+            || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
+        timeout(ENGINE_QUERY_TIMEOUT, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    pub(super) async fn report(&self, report: Report) -> Result<(), String> {
+        let body = CommandBody::compute(ComputeCommand::Report(report));
+        match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
+            Ok(_) => Ok(()),
+            Err(SubmitError::Rejected(refusal)) => Err(refusal.detail),
+            Err(SubmitError::NoLeader { .. } | SubmitError::Busy | SubmitError::Unknown) => {
+                Err("the cluster takes no report now".to_owned())
+            }
+        }
+    }
+
+    /// Queries the engine service's capabilities and reports changes to the log. Returns whether
+    /// the service answered.
+    pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
+        let _turn = self.surveying.lock().await;
+        let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
+            return Ok(false);
+        };
+        self.report_capabilities(Some(survey)).await?;
+        self.refresh_capacity().await.map(|()| true)
+    }
+
+    /// Reports the host's memory and the room in its pools, if they differ markedly from the log's.
+    /// An older engine service does not know them, and its host then takes every server.
+    async fn refresh_capacity(&self) -> Result<(), String> {
+        let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
+        let Ok(EngineResponse::Capacity(capacity)) = self.query(EngineRequest::Capacity(gateways)).await
+        else {
+            return Ok(());
+        };
+        let is_news = {
+            let compute = &self.host.views().compute;
+            compute.has_level_9() && compute.is_capacity_news(self.local_host_id(), &capacity)
+        };
+        if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
+    }
+
+    pub(super) async fn report_capabilities(&self, survey: Option<HostCapabilities>) -> Result<(), String> {
+        let lease = self.wanted_lease_seconds();
+        if self.host.views().compute.has_survey(self.local_host_id(), survey.as_ref(), lease) {
+            return Ok(());
+        }
+        // Start the leases first: once this report is in the log, other hosts rely on them.
+        if survey.is_some() && 0 < lease && !self.host.views().compute.has_leases(self.local_host_id()) {
+            let since = since_boot();
+            let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
+            let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;
+            renewal.map_err(|problem| problem.detail)?;
+        }
+        self.report(Report::Survey(survey, lease)).await
+    }
+
+    /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
+    /// fewer. There, the failure of another host ends the majority, which must not stop this host's
+    /// servers.
+    pub(super) fn wanted_lease_seconds(&self) -> u32 {
+        let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
+        if is_fragile { 0 } else { self.lease_seconds }
+    }
+
+    pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
+        let report = |progress| {
+            self.progress().insert(transfer.job, progress);
+        };
+        let sent = if transfer.to_host == self.local_host_id() {
+            streams::copy(&self.client, transfer, report).await
+        } else {
+            streams::ship(&self.client, || self.open_stream_to(transfer.to_host), transfer, report).await
+        };
+        // The engine service knows only host ids, so add the target's name to the error.
+        sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
+            Some(rest) => {
+                Problem::new(problem.code, format!("target {}{rest}", self.host_name(transfer.to_host)))
+            }
+            None => problem,
+        })
+    }
+
+    /// Serves a raw stream of another host: a session, or the transfer of a snapshot.
+    pub(crate) async fn serve_stream(self: Arc<Self>, from: HostId, request: StreamRequest) {
+        let Ok(mut stream) = request.accept().await.map(BufReader::new) else { return };
+        let Ok(Ok(start)) = timeout(FIRST_BYTE_TIMEOUT, stream.fill_buf()).await else { return };
+        if start.first() == Some(&SESSION_STREAM_BYTE) {
+            if let Err(error) = self.serve_session(from, stream).await {
+                tracing::debug!(%from, %error, "a session of another host was cut");
+            }
+        } else if let Ok(_place) = self.incoming_transfers.try_acquire() {
+            self.receive_snapshot(from, stream).await;
+        } else {
+            tracing::info!(%from, "refused a transfer, since {MAX_INCOMING_TRANSFERS} are at work");
+        }
+    }
+
+    /// Receives a snapshot from another host, but only if a running task in the log expects exactly
+    /// this transfer.
+    async fn receive_snapshot(&self, from: HostId, stream: BufReader<RawStream>) {
+        let (engines, host) = (self, &self.host);
+        let admit = |offered: &TransferRequest| {
+            let offered = offered.clone();
+            async move {
+                let unconfirmed =
+                    || Problem::new(ProblemCode::TargetUnreachable, "the target hears no majority");
+                host.confirm().await.ok_or_else(unconfirmed)?;
+                // Report lost snapshots first, or the new recovery point could displace the only
+                // intact one.
+                engines.report_lost_snapshots(offered.fence.vps).await;
+                let views = host.views();
+                let job = views.compute.job(offered.job).filter(|job| job.host() == from);
+                let wanted = job.and_then(|job| servers::transfer_request(&views.compute, job));
+                // Ignore the expected base snapshot: it changes if recovery points were removed
+                // meanwhile.
+                let wanted =
+                    wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
+                let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
+                let refused =
+                    || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
+                is_wanted.then_some(()).ok_or_else(refused)
+            }
+        };
+        if let Err(problem) = streams::receive(&self.client, stream, admit).await {
+            tracing::info!(%from, %problem, "a transfer to this host ended early");
+        }
+    }
+
+    pub(super) fn host_name(&self, host: HostId) -> String {
+        self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
+    }
+
+    fn unreachable_problem(&self, host: HostId, error: &anyhow::Error) -> Problem {
+        let name = self.host_name(host);
+        Problem::new(
+            ProblemCode::TargetUnreachable,
+            format!("target {name} unreachable: {}", error.root_cause()),
+        )
+    }
+
+    async fn connect(&self, host: HostId) -> anyhow::Result<BulkClient> {
+        let address = self.host.address_of(host).ok_or_else(|| anyhow::anyhow!("it is no member"))?;
+        self.host.connect(host, address).await
+    }
+
+    pub(super) async fn open_stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
+        let opening = async { anyhow::Ok(self.connect(host).await?.into_stream().await?) };
+        opening.await.map_err(|error| self.unreachable_problem(host, &error))
+    }
+
+    /// Answers another host's request about engines; `None` if the request lacks this module's
+    /// prefix.
+    pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+        let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
+        let only_senses = self.is_sensor_only(from);
+        Some(match question {
+            Ok(PeerEngineRequest::Measure(_) | PeerEngineRequest::Holdings(_)) if only_senses => {
+                Err(Rejection::SensorOnly { host: from }.to_string())
+            }
+            Ok(question) => self.handle_request(question).await,
+            Err(_) => Err("this version does not know the question".to_owned()),
+        })
+    }
+
+    async fn handle_request(&self, question: PeerEngineRequest) -> Result<Bytes, String> {
+        let json = match question {
+            PeerEngineRequest::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
+            PeerEngineRequest::Space => {
+                serde_json::to_vec(&self.query(EngineRequest::Space).await.map_err(|problem| problem.detail)?)
+            }
+            PeerEngineRequest::Usage(vps) => serde_json::to_vec(
+                &self.query(EngineRequest::Inspect(vps)).await.map_err(|problem| problem.detail)?,
+            ),
+            PeerEngineRequest::Survey => serde_json::to_vec(&self.refresh_capabilities().await?),
+            PeerEngineRequest::Bridges => {
+                // The host that asks may have added a network a moment ago.
+                self.host.confirm().await;
+                serde_json::to_vec(&self.report_bridge_states().await?)
+            }
+            PeerEngineRequest::Holdings(pool) => serde_json::to_vec(
+                &self.client.order(EngineRequest::Archive(ArchiveRequest::Holdings(pool))).await,
+            ),
+            PeerEngineRequest::Measure(to) => {
+                let measuring = async { streams::measure(self.open_stream_to(to).await?).await };
+                serde_json::to_vec(&measuring.await.map_err(|problem| problem.detail)?)
+            }
+        };
+        json.map(Bytes::from).map_err(|error| error.to_string())
+    }
+
+    async fn request_from_host<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        question: PeerEngineRequest,
+    ) -> Result<T, String> {
+        let answer = if host == self.local_host_id() {
+            self.handle_request(question).await?
+        } else {
+            let asking = async {
+                let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&question)?].concat();
+                anyhow::Ok(self.connect(host).await?.owner(request.into()).await?)
+            };
+            asking.await.map_err(|error| format!("{error:#}"))?
+        };
+        serde_json::from_slice(&answer).map_err(|error| error.to_string())
+    }
+
+    pub(super) async fn holdings_of(&self, place: PoolRef) -> Result<Vec<Holding>, Problem> {
+        let asking = self.request_from_host(place.host, PeerEngineRequest::Holdings(place.pool));
+        let answer = timeout(HOLDINGS_TIMEOUT, asking)
+            .await
+            .unwrap_or_else(|_| Err("it does not answer in time".to_owned()));
+        let lost = |why| {
+            Problem::new(
+                ProblemCode::TargetUnreachable,
+                format!("host {}: {why}", self.host_name(place.host)),
+            )
+        };
+        let answer: Result<EngineResponse, Problem> = answer.map_err(lost)?;
+        Ok(if let EngineResponse::Holdings(holdings) = answer? { holdings } else { Vec::new() })
+    }
+
+    async fn fetch_live_data<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        question: PeerEngineRequest,
+    ) -> Option<T> {
+        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, question)).await.ok()?.ok()
+    }
+}
+
+impl Engines for EngineHost {
+    fn open_session(
+        &self,
+        host: HostId,
+        request: SessionRequest,
+        is_provider: bool,
+    ) -> BoxFuture<'_, Result<GuestSession, Problem>> {
+        self.open_session_for(host, request, is_provider).boxed()
+    }
+
+    fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(JobId, Progress)>> {
+        self.fetch_live_data(host, PeerEngineRequest::Progress).map(Option::unwrap_or_default).boxed()
+    }
+
+    fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>> {
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Space);
+        answer
+            .map(|answer| if let Some(EngineResponse::Space(space)) = answer { space } else { Vec::new() })
+            .boxed()
+    }
+
+    fn usage(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<Usage>> {
+        let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(vps));
+        answer
+            .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
+            .boxed()
+    }
+
+    fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
+        self.request_from_host::<bool>(host, PeerEngineRequest::Survey).map(drop).boxed()
+    }
+
+    fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {
+        self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges).map(drop).boxed()
+    }
+
+    fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {
+        self.request_from_host(from, PeerEngineRequest::Measure(to)).boxed()
+    }
+}

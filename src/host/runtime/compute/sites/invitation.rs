@@ -1,0 +1,175 @@
+//! Invitations, and the keys of a pairing.
+
+use std::fmt;
+use std::str::FromStr;
+
+use actuators::system;
+use api::ports::DraftInvitation;
+use consensus::rt::pairing::PairingKey;
+use log_format::event::{Problem, ProblemCode, Sealed};
+use log_format::ids::{HostId, PairingId};
+use log_format::seal::hex;
+use projections::decide::Pairing;
+use sha2::{Digest, Sha256};
+
+use super::source::{Target, split_address};
+use super::wire::SiteRequest;
+use crate::runtime::compute::host::EngineHost;
+
+const VERSION: &str = "S1";
+/// The purpose for which a cluster's key for a pairing is sealed.
+const PAIRING_KEY: &str = "key of a pairing with a site";
+
+/// What a site's administrator hands to that of a source.
+#[derive(Clone, PartialEq, Eq)]
+struct Invitation {
+    id: PairingId,
+    /// The hash of the site's key.
+    pin: [u8; 32],
+    secret: [u8; 32],
+    address: String,
+}
+
+impl Invitation {
+    /// Finds a typing mistake before it can be taken for another site or another secret.
+    fn check_digits(&self) -> String {
+        let hash = Sha256::new().chain_update(self.id.get()).chain_update(self.pin).chain_update(self.secret);
+        hex(&hash.finalize()).chars().take(8).collect()
+    }
+}
+
+impl fmt::Display for Invitation {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { id, pin, secret, address } = self;
+        write!(out, "{VERSION}.{id}{}{}{}@{address}", hex(pin), hex(secret), self.check_digits())
+    }
+}
+
+impl FromStr for Invitation {
+    type Err = Problem;
+
+    /// Mail programs break lines and add quotes, so those are ignored. The text is a secret, and is
+    /// not quoted in the error.
+    fn from_str(text: &str) -> Result<Self, Problem> {
+        let is_noise = |letter: &char| letter.is_whitespace() || "\"'`<>\u{feff}\u{200b}".contains(*letter);
+        let text: String = text.chars().filter(|letter| !is_noise(letter)).collect();
+        let parse = || {
+            let (digits, address) = text.strip_prefix(VERSION)?.strip_prefix('.')?.split_once('@')?;
+            let part = |at: usize| PairingId::parse(digits.get(at * 32..(at + 1) * 32)?).map(PairingId::get);
+            let long = |at: usize| [part(at)?, part(at + 1)?].concat().try_into().ok();
+            let (id, address) = (PairingId::new(part(0)?), address.to_owned());
+            let invitation = Self { id, pin: long(1)?, secret: long(3)?, address };
+            let is_whole = digits.get(160..)? == invitation.check_digits()
+                && split_address(&invitation.address).is_some();
+            is_whole.then_some(invitation)
+        };
+        parse().ok_or_else(|| {
+            let detail = "that is no invitation, or only a part of one; give all that `palisade site invite` has \
+                          printed at the site, which looks like S1.3f9a…@192.0.2.7:7443";
+            Problem::new(ProblemCode::Invalid, detail)
+        })
+    }
+}
+
+fn failed(error: impl fmt::Display) -> Problem {
+    Problem::new(ProblemCode::EngineFailed, format!("make the key of the pairing: {error}"))
+}
+
+impl EngineHost {
+    /// Makes a key, and has a majority of the hosts keep it.
+    async fn new_pairing_key(&self) -> Result<(PairingKey, Sealed), Problem> {
+        let pair = rcgen::KeyPair::generate().map_err(failed)?;
+        let certificate = rcgen::CertificateParams::default().self_signed(&pair).map_err(failed)?;
+        let key = PairingKey { certificate: certificate.der().to_vec(), key: pair.serialize_der() };
+        let length = u16::try_from(key.key.len()).map_err(failed)?.to_be_bytes();
+        let bytes = [&length[..], &key.key, &key.certificate].concat();
+        Ok((key, self.secrets.seal(bytes, PAIRING_KEY.to_owned()).await.map_err(failed)?))
+    }
+
+    pub(super) async fn open_pairing_key(&self, sealed: Sealed) -> Result<PairingKey, Problem> {
+        let opened = self.secrets.open(sealed, PAIRING_KEY.to_owned()).await;
+        let bytes = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
+        let parts = bytes
+            .split_first_chunk()
+            .and_then(|(length, rest)| rest.split_at_checked(u16::from_be_bytes(*length).into()));
+        let (key, certificate) = parts.ok_or_else(|| failed("it is damaged"))?;
+        Ok(PairingKey { certificate: certificate.to_vec(), key: key.to_vec() })
+    }
+
+    pub(in crate::runtime::compute) async fn new_invitation(
+        &self,
+        id: Option<PairingId>,
+        host: HostId,
+        address: Option<String>,
+    ) -> Result<DraftInvitation, Problem> {
+        let address = address.or_else(|| Some(self.host.address_of(host)?.to_string())).unwrap_or_default();
+        if split_address(&address).is_none() {
+            let detail =
+                format!("{address:?} is no address of this site; use a form such as site.example.net:7443");
+            return Err(Problem::new(ProblemCode::Invalid, detail));
+        }
+        let id = id.map_or_else(|| system::random().map(PairingId::new), Ok).map_err(failed)?;
+        let ((own, key), secret) = (self.new_pairing_key().await?, system::random().map_err(failed)?);
+        let pin = own.pin().ok_or_else(|| failed("its certificate cannot be read"))?;
+        let text = Invitation { id, pin, secret, address }.to_string();
+        Ok(DraftInvitation { text, id, key, secret_hash: Sha256::digest(secret).into() })
+    }
+
+    pub(in crate::runtime::compute) async fn use_invitation(
+        &self,
+        text: &str,
+        wanted: Option<PairingId>,
+    ) -> Result<Pairing, Problem> {
+        let Invitation { id, pin, secret, address } = text.parse()?;
+        let refuse = |detail: &str| Err(Problem::new(ProblemCode::Invalid, detail));
+        if self.host.views().compute.source_with(id).is_some() {
+            return refuse(
+                "this invitation is this cluster's own; use it at the cluster that is to send its copies",
+            );
+        }
+        if wanted.is_some_and(|wanted| wanted != id) {
+            return refuse(
+                "this invitation is for another pairing than the site of this name; choose another name",
+            );
+        }
+        let known = self
+            .host
+            .views()
+            .compute
+            .sites()
+            .find(|state| state.site.id == id)
+            .map(|state| state.site.clone());
+        if let Some(known) = known.filter(|_| wanted.is_none()) {
+            return refuse(&match known.pin == Some(pin) {
+                true => format!("this invitation was used already, for the site {}", known.name),
+                false => {
+                    format!("this invitation is for the site {0}; run `palisade site add {0}`", known.name)
+                }
+            });
+        }
+        let (own, key) = self.new_pairing_key().await?;
+        let target = Target { name: format!("at {address}"), address: address.clone(), id, own, pin };
+        target.ask::<()>(&SiteRequest::Pair(secret)).await?;
+        Ok(Pairing { id, key, pin, address })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invitation_is_read_as_mail_programs_leave_it_and_refused_with_any_digit_changed() {
+        let address = "[2001:db8::1]:7443".to_owned();
+        let invitation = Invitation { id: PairingId::new([1; 16]), pin: [2; 32], secret: [3; 32], address };
+        let text = invitation.to_string();
+        let (start, end) = text.split_at(72);
+        assert!(format!("\u{feff}> \"{start}\r\n> {end}\"\r\n").parse() == Ok(invitation));
+        for at in 0..text.find('@').unwrap() {
+            let mut changed = text.clone();
+            changed.replace_range(at..=at, if &text[at..=at] == "7" { "8" } else { "7" });
+            assert!(changed.parse::<Invitation>().is_err(), "{at}");
+            assert!(text[..at].parse::<Invitation>().is_err(), "{at}");
+        }
+    }
+}

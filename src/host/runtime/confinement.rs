@@ -1,0 +1,74 @@
+//! What each process of a host gives up: capabilities, system calls (seccomp) and files
+//! (Landlock). Capabilities and Landlock belong to threads, so a process confines itself before it
+//! starts one.
+
+mod calls;
+mod files;
+pub(super) mod host;
+
+use anyhow::Context;
+use api::ports::{Guard, ProcessView};
+use rustix::fs::Mode;
+use rustix::process::{self, DumpableBehavior, Resource, Rlimit};
+use rustix::thread::{self, CapabilitySet, CapabilitySets};
+
+pub(crate) use self::calls::Calls;
+pub(crate) use self::files::Files;
+
+/// Open files that the host asks for: connections to the API alone may take the usual 1,024.
+const OPEN_FILES: u64 = 8_192;
+
+/// What a process keeps.
+pub(crate) struct Rights {
+    pub(crate) capabilities: CapabilitySet,
+    pub(crate) calls: Calls,
+    pub(crate) files: Files,
+}
+
+/// Makes new files private, and forbids core dumps and new privileges. Every process starts with
+/// this.
+pub(crate) fn prepare() -> anyhow::Result<()> {
+    process::umask(Mode::RWXG | Mode::RWXO);
+    process::setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })
+        .context("forbid core dumps")?;
+    // The limit does not apply where `core_pattern` names a program.
+    process::set_dumpable_behavior(DumpableBehavior::NotDumpable).context("forbid core dumps")?;
+    let Rlimit { current, maximum } = process::getrlimit(Resource::Nofile);
+    let current = current.map(|current| current.max(OPEN_FILES).min(maximum.unwrap_or(u64::MAX)));
+    if let Err(error) = process::setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+    thread::set_no_new_privs(true).context("give up new privileges")
+}
+
+/// Gives up everything but these rights, and says what is in force. A kernel without seccomp or
+/// Landlock is no error.
+pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessView> {
+    let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
+    let kept = keep_only(rights.capabilities).context("drop capabilities")?;
+    let seccomp = calls::restrict(rights.calls).context("restrict system calls (seccomp)")?;
+    let capabilities = kept.iter_names().map(|(name, _)| format!("CAP_{name}")).collect();
+    Ok(ProcessView { name, id: std::process::id(), capabilities, seccomp, landlock })
+}
+
+/// What this kernel offers: seccomp and Landlock. A thread of its own tries them and ends.
+pub fn offered() -> [Guard; 2] {
+    let tried = std::thread::spawn(|| {
+        let landlock = files::restrict(&Files::None);
+        [calls::restrict(Calls::Launcher), landlock].map(|guard| guard.unwrap_or(Guard::Unavailable))
+    });
+    tried.join().unwrap_or([Guard::Unavailable; 2])
+}
+
+/// Without new privileges, a program that the process runs, such as `nft`, gets no more than these.
+fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
+    let CapabilitySets { effective, permitted, inheritable } = thread::capabilities(None)?;
+    // Some containers grant only this wider one for loading the XDP program.
+    if needed.contains(CapabilitySet::BPF) && !permitted.contains(CapabilitySet::BPF | CapabilitySet::PERFMON)
+    {
+        needed |= CapabilitySet::SYS_ADMIN;
+    }
+    let [effective, permitted, inheritable] = [effective, permitted, inheritable].map(|held| held & needed);
+    thread::set_capabilities(None, CapabilitySets { effective, permitted, inheritable })?;
+    Ok(permitted)
+}

@@ -1,0 +1,80 @@
+//! What the main process of a host keeps. It has the log, the keys and the API, and neither reads
+//! packets nor changes the firewall.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use config::{Config, ConsoleSecurity, SensorConfig};
+use rustix::thread::CapabilitySet;
+
+use super::{Calls, Files, Rights};
+
+/// Ports below this one need a capability.
+const FIRST_FREE_PORT: u16 = 1_024;
+/// Entries of the data directory that are looked at; it has about twenty.
+const MAX_ENTRIES: usize = 256;
+
+/// The rights of a host with this configuration and this log file.
+pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
+    // A rule needs its folder. If that cannot be made, opening the log says why.
+    drop(fs::create_dir_all(&config.data));
+    let written = written(config, log_file);
+    let mut capabilities = CapabilitySet::empty();
+    if written.iter().chain(&read(config)).any(|path| has_other_owner(path)) {
+        capabilities |= CapabilitySet::DAC_OVERRIDE | CapabilitySet::CHOWN | CapabilitySet::FOWNER;
+    }
+    let mut ports =
+        config.hep.iter().map(|hep| hep.listen).chain([config.console.listen, config.cluster.listen]);
+    if ports.any(|address| address.port() < FIRST_FREE_PORT) {
+        capabilities |= CapabilitySet::NET_BIND_SERVICE;
+    }
+    Rights { capabilities, calls: Calls::Host, files: Files::WriteOnlyIn(written) }
+}
+
+/// Where the host writes: its data, of which parts may be links to other disks; the folders of its
+/// certificates and keys, which it renews; and the log file, which it makes again after a rotation.
+fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
+    let entries = fs::read_dir(&config.data).into_iter().flatten().flatten().take(MAX_ENTRIES);
+    let mut places: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    places.push(config.data.clone());
+    let cluster = &config.cluster;
+    places
+        .extend([&cluster.ca, &cluster.certificate, &cluster.key, &cluster.ca_key].map(|file| folder(file)));
+    if let Some(file) = log_file {
+        places.push(file.to_owned());
+        places.extend(file.is_file().then(|| folder(file)));
+    }
+    places
+}
+
+fn folder(file: &Path) -> PathBuf {
+    file.with_file_name(".")
+}
+
+/// The files that the configuration names.
+fn read(config: &Config) -> Vec<PathBuf> {
+    let Config { file, cluster, console, sensor, geo, engines, outside, syslog, .. } = config;
+    let mut files = vec![file, engines, &cluster.ca, &cluster.certificate, &cluster.key, &cluster.ca_key];
+    files.extend(geo.database.iter().chain(&outside.ca));
+    if let ConsoleSecurity::Files { certificate, key } = &console.security {
+        files.extend([certificate, key]);
+    }
+    if let SensorConfig::Playback(capture) = sensor {
+        files.push(capture);
+    }
+    if let Some(syslog) = syslog {
+        files.push(&syslog.ca);
+        files.extend(syslog.identity.iter().flat_map(|(certificate, key)| [certificate, key]));
+    }
+    files.into_iter().cloned().collect()
+}
+
+/// Whether a file, or a folder on the way to it, belongs neither to this user nor to root. Root
+/// then needs its capabilities for files.
+fn has_other_owner(path: &Path) -> bool {
+    let own = rustix::process::geteuid().as_raw();
+    let is_other = |path: &Path| path.metadata().is_ok_and(|found| ![0, own].contains(&found.uid()));
+    let ways = [std::path::absolute(path), path.canonicalize()];
+    ways.iter().flatten().any(|way| way.ancestors().any(is_other))
+}

@@ -1,0 +1,202 @@
+//! Hands this host's histories and its load to the API and to other hosts.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use api::compute::{HostLoad, VpsFigures};
+use api::ports::{Figures, HistoryStep, LatestFigures};
+use bytes::Bytes;
+use config::Config;
+use engines::Client;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::event::HostRole;
+use log_format::ids::{HostId, VpsId};
+use node::Now;
+use projections::decide::Rejection;
+use projections::plan::meter::OpenDays;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::load;
+use super::ring::History;
+use super::store::Store;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+
+/// Marks another host's request on the bulk connection as one for this module.
+const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
+/// How long a history or a load is waited for.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a host may take to fetch and store a history that it is offered.
+const OFFER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the figures of a minute are shown when no newer ones come.
+const LATEST_LASTS: Duration = Duration::from_secs(180);
+/// How long a host's load is shown, as stale, when no newer one comes.
+const LOAD_LASTS: Duration = Duration::from_secs(3_600);
+
+#[derive(Serialize, Deserialize)]
+enum PeerRequest {
+    History(VpsId, HistoryStep),
+    Load,
+    /// The sender has a history of this server of the receiver. A request has no room for it, so
+    /// the receiver fetches it, and answers `true` once it is stored.
+    Offer(VpsId),
+    Fetch(VpsId),
+    Usage,
+}
+
+pub(crate) struct FigureReports {
+    pub(super) host: Arc<HostHandle>,
+    pub(super) engines: Client,
+    store: Arc<Mutex<Store>>,
+    /// With its time by the monotonic clock.
+    latest: Mutex<(Duration, Arc<LatestFigures>)>,
+    /// The last load of each member that was asked, this host too.
+    loads: Mutex<BTreeMap<HostId, (Now, HostLoad)>>,
+    /// The days that the log lacks: of this host, and of those whose copies it keeps.
+    usage: Mutex<Vec<(HostId, OpenDays)>>,
+}
+
+impl FigureReports {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>) -> Self {
+        Self {
+            host,
+            engines: Client::at(config.engines.clone()),
+            store: Arc::new(Mutex::new(Store::new(&config.data))),
+            latest: Mutex::default(),
+            loads: Mutex::default(),
+            usage: Mutex::default(),
+        }
+    }
+
+    pub(super) fn publish(&self, latest: LatestFigures) {
+        *lock(&self.latest) = (self.host.clocks.now().monotonic, Arc::new(latest));
+    }
+
+    pub(super) fn publish_usage(&self, usage: Vec<(HostId, OpenDays)>) {
+        *lock(&self.usage) = usage;
+    }
+
+    /// Works with the files on a thread that may block.
+    pub(super) async fn with_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Store) -> T + Send + 'static,
+    ) -> Option<T> {
+        let store = Arc::clone(&self.store);
+        spawn_blocking(move || work(&mut lock(&store))).await.ok()
+    }
+
+    /// Answers another host's request; `None` if the request lacks this module's prefix.
+    pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+        let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
+        if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
+            return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
+        }
+        let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
+        let json = match request {
+            Err(_) => return Some(Err("this version does not know the question".to_owned())),
+            Ok(PeerRequest::History(vps, step)) => serde_json::to_vec(&self.history(this, vps, step).await),
+            Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
+            Ok(PeerRequest::Load) => serde_json::to_vec(&self.load(this).await),
+            Ok(PeerRequest::Offer(vps)) => serde_json::to_vec(&self.take(from, vps).await.is_some()),
+            Ok(PeerRequest::Fetch(vps)) => {
+                serde_json::to_vec(&self.with_store(move |store| store.read(vps).history(now)).await)
+            }
+        };
+        Some(json.map(Bytes::from).map_err(|error| error.to_string()))
+    }
+
+    /// Offers a server's history to its host, and returns whether that host has stored it.
+    pub(super) async fn offer(&self, to: HostId, vps: VpsId) -> bool {
+        self.ask(to, PeerRequest::Offer(vps), OFFER_TIMEOUT).await == Some(true)
+    }
+
+    /// Fetches and stores the history that another host has offered, if the server is here.
+    async fn take(&self, from: HostId, vps: VpsId) -> Option<()> {
+        self.host.views().compute.vps(vps).filter(|vps| vps.place.host == self.host.identity.host)?;
+        let history: History = self.ask(from, PeerRequest::Fetch(vps), ANSWER_TIMEOUT).await?;
+        let now = self.host.clocks.now().wall;
+        self.with_store(move |store| store.merge(vps, &history, now)).await?.ok()
+    }
+
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        host: HostId,
+        request: PeerRequest,
+        within: Duration,
+    ) -> Option<T> {
+        let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
+        let asking = async {
+            let mut client = self.host.connect(host, self.host.address_of(host)?).await.ok()?;
+            client.owner(request.into()).await.ok()
+        };
+        serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
+    }
+
+    /// Keeps a host's load, or makes up for a missing one with the last.
+    fn or_last(&self, host: HostId, load: Option<HostLoad>) -> HostLoad {
+        let (now, mut loads) = (self.host.clocks.now(), lock(&self.loads));
+        loads.retain(|_, (at, _)| now.monotonic < at.monotonic + LOAD_LASTS);
+        let last = loads.get(&host).map(|(at, last)| HostLoad {
+            stale_since: last.stale_since.clone().or(Some(at.wall.into())),
+            ..last.clone()
+        });
+        match (load, last) {
+            (None, last) => last.unwrap_or_default(),
+            // The host has answered, and its engine service has not.
+            (Some(load), Some(last)) if load.processes.is_empty() && !last.processes.is_empty() => {
+                HostLoad { processes: last.processes, stale_since: last.stale_since, ..load }
+            }
+            (Some(load), _) => {
+                loads.insert(host, (now, load.clone()));
+                load
+            }
+        }
+    }
+}
+
+impl Figures for FigureReports {
+    fn latest(&self) -> Arc<LatestFigures> {
+        let (now, (at, latest)) = (self.host.clocks.now().monotonic, lock(&self.latest).clone());
+        if now < at + LATEST_LASTS { latest } else { Arc::default() }
+    }
+
+    fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::History(vps, step), ANSWER_TIMEOUT).await;
+            }
+            let now = self.host.clocks.now().wall;
+            let reading = self.with_store(move |store| store.read(vps).points(step, now));
+            let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
+            Some(points.into_iter().map(|point| point.shown(step)).collect())
+        }
+        .boxed()
+    }
+
+    fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>> {
+        async move {
+            if host != self.host.identity.host {
+                return self.ask(host, PeerRequest::Usage, ANSWER_TIMEOUT).await;
+            }
+            Some(lock(&self.usage).clone())
+        }
+        .boxed()
+    }
+
+    fn load(&self, host: HostId) -> BoxFuture<'_, HostLoad> {
+        async move {
+            let load = if host == self.host.identity.host {
+                Some(load::measure(&self.host, &self.engines).await)
+            } else {
+                self.ask(host, PeerRequest::Load, ANSWER_TIMEOUT).await
+            };
+            self.or_last(host, load)
+        }
+        .boxed()
+    }
+}

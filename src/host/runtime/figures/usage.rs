@@ -1,0 +1,258 @@
+//! The background task `usage`: adds up what this host's servers use, and records each day in the
+//! log once it is over.
+//!
+//! Until then the day is in a file, and in the files of two other hosts, which fetch it as often as
+//! it is read. If this host is gone when the day ends, one of them records it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::{Figures, Health};
+use config::Config;
+use engine_protocol::{Counters, EngineRequest, EngineResponse};
+use futures_util::future::join_all;
+use log_format::event::{HostRole, SnapshotPurpose, Subject};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+use projections::decide::{
+    Calendar, Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport,
+    VpsState,
+};
+use projections::plan::meter::{Meter, OpenDays, READ_EVERY, Reading};
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::reports::FigureReports;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::storage::data_dir::DataDirectory;
+
+/// The file in the data directory.
+const FILE: &str = "usage";
+/// The time between readings while a server starts, stops or moves: its counters end with its run.
+const READ_CHANGING_EVERY: Duration = Duration::from_millis(250);
+/// The time between readings, and between saves, while no server of the cluster runs.
+const IDLE_EVERY: Duration = Duration::from_secs(60);
+/// A host that has heard no leader for so long reads nothing: its servers may have been taken over.
+/// If they are still its own afterwards, their counters cover that time.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(5);
+/// How long after a day's end another host records it for one that does not answer.
+const STAND_IN_AFTER: Duration = Duration::from_secs(10 * 60);
+/// How many other hosts keep a copy of a host's open days.
+const COPIES: usize = 2;
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// What the file holds.
+#[derive(Default, Serialize, Deserialize)]
+struct Saved {
+    meter: Meter,
+    /// The open days of other hosts.
+    copies: Vec<(HostId, OpenDays)>,
+}
+
+pub(crate) struct UsageTask {
+    shared: Arc<FigureReports>,
+    health: Arc<dyn Health>,
+    data: Arc<DataDirectory>,
+    meter: Meter,
+    copies: BTreeMap<HostId, OpenDays>,
+    /// When the counters were last read, and the file last written, by the monotonic clock.
+    read_at: Option<Duration>,
+    saved_at: Option<Duration>,
+    problem: Option<String>,
+}
+
+impl BackgroundTask for UsageTask {
+    const NAME: &'static str = "usage";
+    const PAUSE: Duration = Duration::from_millis(100);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (now, (read_every, save_every)) = (self.shared.host.clocks.now().monotonic, self.pace());
+        let is_due = |last: Option<Duration>, every| last.is_none_or(|last| last + every <= now);
+        if is_due(self.read_at, read_every) {
+            self.read_at = Some(now);
+            self.read().await;
+            if is_due(self.saved_at, save_every) {
+                self.saved_at = Some(now);
+                self.problem = self.keep().await.err();
+            }
+            self.shared.publish_usage(self.open_days());
+        }
+        let next = Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_every).saturating_sub(now));
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl UsageTask {
+    pub(crate) fn new(config: &Config, shared: Arc<FigureReports>, health: Arc<dyn Health>) -> Self {
+        let data = Arc::new(DataDirectory::open(&config.data));
+        let text = data.text(FILE).map_err(|error| error.to_string());
+        let read = text.and_then(|text| match text.is_empty() {
+            true => Ok(Saved::default()),
+            false => serde_json::from_str(&text).map_err(|error| error.to_string()),
+        });
+        let Saved { meter, copies } = read.unwrap_or_else(|error| {
+            tracing::warn!(error, "cannot read the file `usage`; today's usage begins again");
+            Saved::default()
+        });
+        let copies = BTreeMap::from_iter(copies);
+        let task = Self { shared, health, data, meter, copies, read_at: None, saved_at: None, problem: None };
+        task.shared.publish_usage(task.open_days());
+        task
+    }
+
+    /// How often to read the counters, and how often to save.
+    fn pace(&self) -> (Duration, Duration) {
+        let (this, views) = (self.shared.host.identity.host, self.shared.host.views());
+        let compute = &views.compute;
+        let is_settled = |state| matches!(state, VpsState::Running | VpsState::Stopped | VpsState::Failed);
+        let mut own = compute.servers().filter(|vps| vps.place.host == this);
+        if own.any(|vps| !is_settled(compute.state_of(vps))) {
+            (READ_CHANGING_EVERY, READ_EVERY)
+        } else if compute.servers().any(|vps| vps.is_on) || self.meter.open.until == Timestamp::ZERO {
+            (READ_EVERY, READ_EVERY)
+        } else {
+            (IDLE_EVERY, IDLE_EVERY)
+        }
+    }
+
+    fn open_days(&self) -> Vec<(HostId, OpenDays)> {
+        let own = (self.shared.host.identity.host, self.meter.open.clone());
+        self.copies.clone().into_iter().chain([own]).collect()
+    }
+
+    /// Leaves the meter alone if the counters cannot be had: the next reading covers this one.
+    async fn read(&mut self) {
+        let (host, this) = (Arc::clone(&self.shared.host), self.shared.host.identity.host);
+        let cluster = host.cluster();
+        let is_current = cluster.leader.is_some()
+            && cluster.staleness < CUT_OFF_AFTER
+            && cluster.commit <= cluster.applied;
+        if !is_current || host.views().compute.host(this).is_none() {
+            return;
+        }
+        let own = Vec::from_iter(
+            host.views().compute.servers().filter(|vps| vps.place.host == this).map(|vps| vps.id),
+        );
+        let Some(counters) = self.counters(own).await else { return };
+        let (health, views) = (self.health.own_report(), host.views());
+        let mut readings = readings(&views.compute, this, &counters);
+        for reading in &mut readings {
+            let seen = health.servers.get(&reading.subject.id.to_string());
+            (reading.phones, reading.calls) =
+                seen.map_or((None, None), |seen| (seen.service.phones, seen.service.calls));
+        }
+        let book = views.compute.usage();
+        self.meter.open.forget_recorded(this, book);
+        // This clock does not step, so a wrong setting of the system's bills no hours.
+        self.meter.advance(&readings, host.clocks.now().wall, book.next_day(this));
+    }
+
+    async fn counters(&self, servers: Vec<VpsId>) -> Option<BTreeMap<VpsId, Counters>> {
+        if servers.is_empty() {
+            return Some(BTreeMap::new());
+        }
+        match timeout(ENGINE_TIMEOUT, self.shared.engines.order(EngineRequest::Counters(servers))).await {
+            Ok(Ok(EngineResponse::Counters(counters))) => Some(counters.into_iter().collect()),
+            _ => None,
+        }
+    }
+
+    /// Fetches the copies, saves, and then records: a day that the log has must not come back from
+    /// an older file.
+    async fn keep(&mut self) -> Result<(), String> {
+        self.fetch_copies().await;
+        if self.meter.open.is_empty() && self.copies.is_empty() {
+            return Ok(());
+        }
+        let saved = Saved { meter: self.meter.clone(), copies: self.copies.clone().into_iter().collect() };
+        let (text, data) =
+            (serde_json::to_string(&saved).map_err(|error| error.to_string())?, Arc::clone(&self.data));
+        let written =
+            spawn_blocking(move || data.replace(FILE, &text)).await.map_err(|error| error.to_string())?;
+        for report in self.due_reports() {
+            let command = CommandBody::compute(ComputeCommand::Report(Report::Usage(report)));
+            // Without a leader the day waits, and other alerts say why.
+            drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
+        }
+        written.map_err(|error| format!("save the usage of today: {:#}", anyhow::Error::from(error)))
+    }
+
+    /// Asks the hosts with servers that follow this one in the order of ids. Hosts that do not answer
+    /// are passed over, and their last copies stay.
+    async fn fetch_copies(&mut self) {
+        let host = Arc::clone(&self.shared.host);
+        let (this, asked) = (host.identity.host, {
+            let views = host.views();
+            let is_peer =
+                |id: HostId| views.hosts.get(id).is_some_and(|row| row.role != HostRole::SensorOnly);
+            let active = views.hosts.rows().filter(|row| row.state == HostState::Active && is_peer(row.host));
+            let (before, after): (Vec<HostId>, _) =
+                active.map(|row| row.host).partition(|id| *id <= host.identity.host);
+            let next = after.into_iter().chain(before).filter(|id| *id != host.identity.host).take(COPIES);
+            let may_keep = is_peer(host.identity.host) && views.compute.has_level_13();
+            Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
+        });
+        let answers = join_all(asked.iter().map(|id| self.shared.open_usage(*id))).await;
+        for (from, answer) in asked.into_iter().zip(answers) {
+            self.copies.extend(answer.into_iter().flatten().filter(|(of, _)| *of == from && *of != this));
+        }
+        let views = host.views();
+        self.copies.retain(|of, days| {
+            days.forget_recorded(*of, views.compute.usage());
+            !days.is_empty()
+        });
+    }
+
+    fn due_reports(&self) -> Vec<UsageReport> {
+        let (host, views) = (&self.shared.host, self.shared.host.views());
+        let (book, now) = (views.compute.usage(), host.clocks.now().wall);
+        // A day is whole only after a reading behind its end.
+        let own =
+            self.meter.open.report(host.identity.host, book, Calendar::UTC.day_of(self.meter.open.until));
+        let of_others = self.copies.iter().filter_map(|(of, days)| match views.hosts.get(*of)?.state {
+            HostState::Active => None,
+            HostState::Inactive { .. } => {
+                days.report(*of, book, Calendar::UTC.day_of(now.before(STAND_IN_AFTER)))
+            }
+            HostState::Removed => days.report(*of, book, Calendar::UTC.day_of(now).next()),
+        });
+        own.into_iter().chain(of_others).filter(|_| views.compute.has_level_13()).collect()
+    }
+}
+
+/// The servers of a host, and those of which it has backups.
+fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters>) -> Vec<Reading> {
+    let nothing = |subject| Reading {
+        subject,
+        counters: Counters::default(),
+        memory_limit_bytes: 0,
+        backup_bytes: 0,
+        phones: None,
+        calls: None,
+    };
+    let of_server = |(id, counters): (&VpsId, &Counters)| {
+        let vps = compute.vps(*id)?;
+        Some((
+            *id,
+            Reading {
+                counters: *counters,
+                memory_limit_bytes: vps.profile.memory_bytes,
+                ..nothing(vps.subject())
+            },
+        ))
+    };
+    let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
+    for point in compute.points().filter(|point| point.place.host == host) {
+        if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+            let (name, partition) = (point.profile.name.clone(), point.profile.partition.clone());
+            let subject = compute
+                .vps(point.vps)
+                .map_or(Subject { id: point.vps, name, partition }, |vps| vps.subject());
+            let bytes = compute.facts(point).and_then(|facts| facts.bytes).unwrap_or(0);
+            readings.entry(point.vps).or_insert_with(|| nothing(subject)).backup_bytes += bytes;
+        }
+    }
+    readings.into_values().collect()
+}

@@ -1,0 +1,168 @@
+//! The networks that this host never drops, whatever the log says: those of its configuration, its
+//! gateways and resolvers, the addresses of configured names, and people who are signed in.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api::ports::ExemptBecause;
+use config::{Config, FirewallConfig};
+use futures_util::future::join_all;
+use ipnet::IpNet;
+
+use crate::exemptions::hostnames::Names;
+use crate::exemptions::{self, ExemptNetworks};
+use crate::runtime::clocks::Clocks;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::storage::data_dir::DataDirectory;
+
+/// How often each name is resolved. Providers change addresses within minutes, and the system's
+/// resolver does not report times to live.
+const EVERY: Duration = Duration::from_secs(60);
+/// How long an answer may take. The system's resolver gives up earlier (resolv.conf(5): two tries
+/// of 5 s).
+const WITHIN: Duration = Duration::from_secs(30);
+/// File with the last good answers, in the data directory.
+const FILE: &str = "names";
+
+/// The current exemptions; clones share them.
+#[derive(Clone)]
+pub(crate) struct Exemptions {
+    shared: Arc<Mutex<Shared>>,
+    clocks: Clocks,
+}
+
+struct Shared {
+    lasting: ExemptNetworks,
+    /// The configured names.
+    names: BTreeSet<String>,
+    /// The last answers for them.
+    known: Names,
+    /// When to resolve them again, by the monotonic clock; `None` until a task does that.
+    due: Option<Duration>,
+}
+
+impl Exemptions {
+    /// Reads gateways and resolvers of this machine, and the last answers for names.
+    pub(crate) fn new(config: &Config, clocks: Clocks) -> Self {
+        let lasting = exemptions::spared(&config.firewall.never_block);
+        let (names, data) = (config.firewall.never_block_names.clone(), DataDirectory::open(&config.data));
+        let kept = data.text(FILE).unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
+            String::new()
+        });
+        let shared = Shared { lasting, known: Names::read(&kept, &names), names, due: None };
+        Self { shared: Arc::new(Mutex::new(shared)), clocks }
+    }
+
+    /// Has the names resolved now. Returns the task for that, if there are names and no task yet.
+    pub(crate) fn resolve(&self, data: &Path) -> Option<ResolveNames> {
+        let mut shared = self.lock();
+        let is_new = shared.due.is_none() && !shared.names.is_empty();
+        shared.due = (is_new || shared.due.is_some()).then_some(Duration::ZERO);
+        let (exemptions, data) = (self.clone(), DataDirectory::open(data));
+        is_new.then(|| ResolveNames { exemptions, data, failing: BTreeSet::new(), problem: None })
+    }
+
+    /// Takes another configuration, reads gateways and resolvers again, and goes on as
+    /// [`Self::resolve`].
+    pub(crate) fn reload(&self, config: &FirewallConfig, data: &Path) -> Option<ResolveNames> {
+        let lasting = exemptions::spared(&config.never_block);
+        {
+            let mut shared = self.lock();
+            shared.known = Names::read(&shared.known.write(), &config.never_block_names);
+            shared.names = config.never_block_names.clone();
+            shared.lasting = lasting;
+        }
+        self.resolve(data)
+    }
+
+    /// All exemptions, each with its reason. People who are signed in are among them: a block of
+    /// their own address would lock out those who could lift it.
+    pub(crate) fn now(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
+        let signed_in = signed_in.into_iter().map(|address| (IpNet::from(address), ExemptBecause::SignIn));
+        let shared = self.lock();
+        let named = shared.known.addresses(self.clocks.now().wall);
+        let named = named.map(|(address, name)| (IpNet::from(address), ExemptBecause::Name(name.to_owned())));
+        // If several reasons apply, the lasting one is shown.
+        signed_in.chain(named).chain(shared.lasting.clone()).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Background task that resolves the names in `firewall.never_block`.
+pub(crate) struct ResolveNames {
+    exemptions: Exemptions,
+    data: DataDirectory,
+    /// Names without an answer.
+    failing: BTreeSet<String>,
+    /// What went wrong in the last round.
+    problem: Option<String>,
+}
+
+impl BackgroundTask for ResolveNames {
+    const NAME: &'static str = "hostnames";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let now = self.exemptions.clocks.now().monotonic;
+        let (names, due) = {
+            let mut shared = self.exemptions.lock();
+            let later = shared.due.filter(|due| now < *due);
+            let due = *shared.due.insert(later.unwrap_or(now + EVERY));
+            (later.is_none().then(|| shared.names.clone()), due)
+        };
+        if let Some(names) = names {
+            self.problem = self.round(&names).await;
+        }
+        // A reload wakes the tasks as the log does.
+        let next = Next::OnLogOrAfter(due - now);
+        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl ResolveNames {
+    /// Returns what went wrong.
+    async fn round(&mut self, names: &BTreeSet<String>) -> Option<String> {
+        let answers = join_all(names.iter().map(|name| resolve(name))).await;
+        let now = self.exemptions.clocks.now().wall;
+        let text = {
+            let Shared { names: configured, known, .. } = &mut *self.exemptions.lock();
+            // A reload may have removed a name meanwhile.
+            for (name, answer) in names.iter().zip(answers).filter(|(name, _)| configured.contains(*name)) {
+                let is_good = known.answered(name, answer.into_iter(), now);
+                log_changes(&mut self.failing, name, is_good);
+            }
+            self.failing.retain(|name| configured.contains(name));
+            known.write()
+        };
+        if let Err(error) = self.data.replace(FILE, &text) {
+            tracing::warn!(%error, "cannot save the addresses of names in firewall.never_block");
+            return Some(format!("{:#}", anyhow::Error::from(error)));
+        }
+        let failing: Vec<&str> = self.failing.iter().map(String::as_str).collect();
+        (!failing.is_empty()).then(|| format!("no answer for {}", failing.join(", ")))
+    }
+}
+
+/// The name's addresses; empty without an answer.
+async fn resolve(name: &str) -> Vec<IpAddr> {
+    let answer = tokio::time::timeout(WITHIN, tokio::net::lookup_host((name, 0))).await;
+    answer.ok().and_then(Result::ok).into_iter().flatten().map(|address| address.ip()).collect()
+}
+
+/// Logs when a name stops and when it starts to resolve.
+fn log_changes(failing: &mut BTreeSet<String>, name: &str, is_good: bool) {
+    if is_good && failing.remove(name) {
+        tracing::info!(name, "a name in firewall.never_block resolves again");
+    } else if !is_good && failing.insert(name.to_owned()) {
+        tracing::warn!(
+            name,
+            "cannot resolve a name in firewall.never_block; its last addresses stay exempt for a day"
+        );
+    }
+}

@@ -1,0 +1,26 @@
+//! The firewall's layout on this machine: its table, devices and ports.
+
+use actuators::firewall::{Layout, LayoutError, TableName, suited};
+use config::{Config, FirewallConfig, SensorConfig};
+
+/// Checks a firewall configuration and makes the layout from it; SIP ports come with the first
+/// plan.
+pub fn layout(config: &FirewallConfig) -> Result<Layout, LayoutError> {
+    let devices: Vec<&str> = config.devices.iter().map(String::as_str).collect();
+    let ports = projections::decide::Settings::default().sip_ports;
+    let layout = Layout::try_new(&devices, TableName::try_new(&config.table)?, &ports)?;
+    Ok(layout.with_fast_path(config.fast_path))
+}
+
+/// Adapts the layout to guests behind this machine's bridges.
+pub fn suited_to_bridges(layout: Layout, config: &Config) -> Layout {
+    let watched = match &config.sensor {
+        SensorConfig::Devices(devices) => devices.as_slice(),
+        SensorConfig::Playback(_) | SensorConfig::Off => &[],
+    };
+    suited(layout.clone(), watched).unwrap_or_else(|error| {
+        let error = format!("{:#}", anyhow::Error::from(error));
+        tracing::warn!(error, "cannot read this machine's bridges; guests behind them may be unprotected");
+        layout
+    })
+}

@@ -1,0 +1,297 @@
+//! The firewall's process, which alone may change nftables and XDP, and the host's handle for it.
+//! It takes typed orders about one table, and answers each before it reads the next. On a
+//! second socket it writes a byte whenever the table may have changed.
+
+use std::borrow::Cow;
+use std::io::{Read, Write};
+use std::net::IpAddr;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::firewall::{
+    Applied, Change, Desired, Drift, DropCount, Enforcement, Firewall, FirewallError, Layout, Notices,
+    SetFill, TableState,
+};
+use actuators::system;
+use actuators::xdp::FastPathState;
+use anyhow::{Context, anyhow, ensure};
+use log_format::time::Timestamp;
+use projections::feeds::Dropped;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::commands::FirewallHandle;
+use crate::runtime::workers::channel::Sender;
+use crate::runtime::workers::job::Job;
+use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::{Worker, Workers};
+
+/// How long an order may take: `nft` gets a minute, and up to four tries.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// A method of [`Firewall`] with its arguments.
+#[derive(Serialize, Deserialize)]
+enum Order<'a> {
+    Apply {
+        changes: Cow<'a, [Change]>,
+        now: Timestamp,
+    },
+    /// The addresses of feeds for every later convergence.
+    Feeds(Cow<'a, Dropped>),
+    Converge {
+        desired: Box<Cow<'a, Desired>>,
+        now: Timestamp,
+    },
+    LoadFeeds,
+    Relayout(Layout),
+    SetCountries(Vec<(IpAddr, IpAddr)>),
+    SetPartitionCountries(Cow<'a, actuators::firewall::CountryNetworks>),
+    StepCountries,
+    FollowDevices,
+    IsIntact,
+    Count(Timestamp),
+    Remove,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Answer<T> {
+    outcome: Result<T, String>,
+    /// What the firewall does, if that has changed.
+    mode: Option<Enforcement>,
+}
+
+/// The kernel's counters.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Counts {
+    pub(crate) fast_path: FastPathState,
+    pub(crate) fast_path_drops: u64,
+    pub(crate) fills: Vec<SetFill>,
+    pub(crate) drops: Result<Vec<DropCount>, String>,
+}
+
+/// A [`Firewall`] in its own process. Its blocks stay in nftables when it is dropped.
+pub(crate) struct FirewallProcess {
+    worker: Worker,
+    mode: Enforcement,
+    /// The addresses of feeds that the process has.
+    feeds: Option<Arc<Dropped>>,
+}
+
+impl FirewallProcess {
+    /// Starts the process. Its notices go to `thread` until it ends.
+    pub(crate) fn open(
+        workers: &Arc<Workers>,
+        layout: &Layout,
+        thread: FirewallHandle,
+    ) -> anyhow::Result<Self> {
+        let job = Job::Firewall(layout.table().get().to_owned());
+        let (mut bell, theirs) = UnixStream::pair()?;
+        let started = workers.start(&job, layout, Some(theirs.as_fd()));
+        let mut worker = started.context("start the firewall's process")?;
+        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
+            while bell.read_exact(&mut [0]).is_ok() {
+                thread.noticed();
+            }
+        })?;
+        worker.reports.set_patience(Some(PATIENCE))?;
+        let opened: Result<_, String> = worker.reports.receive().context("ask the firewall's process")?;
+        Ok(Self { worker, mode: opened.map_err(|why| anyhow!(why))?, feeds: None })
+    }
+
+    pub(crate) const fn mode(&self) -> &Enforcement {
+        &self.mode
+    }
+
+    pub(crate) fn apply(&mut self, changes: &[Change], now: Timestamp) -> anyhow::Result<Applied> {
+        self.ask(&Order::Apply { changes: changes.into(), now })
+    }
+
+    pub(crate) fn converge(&mut self, desired: &Desired, now: Timestamp) -> anyhow::Result<Drift> {
+        if let Some(feeds) = &desired.feeds
+            && !self.feeds.as_ref().is_some_and(|held| Arc::ptr_eq(held, feeds))
+        {
+            self.ask::<()>(&Order::Feeds(Cow::Borrowed(feeds)))?;
+            self.feeds = Some(Arc::clone(feeds));
+        }
+        self.ask(&Order::Converge { desired: Box::new(Cow::Borrowed(desired)), now })
+    }
+
+    pub(crate) fn load_feeds(&mut self) -> anyhow::Result<bool> {
+        self.ask(&Order::LoadFeeds)
+    }
+
+    pub(crate) fn relayout(&mut self, layout: Layout) -> anyhow::Result<TableState> {
+        self.ask(&Order::Relayout(layout))
+    }
+
+    pub(crate) fn set_countries(&mut self, ranges: Vec<(IpAddr, IpAddr)>) -> anyhow::Result<()> {
+        self.ask(&Order::SetCountries(ranges))
+    }
+
+    pub(crate) fn set_partition_countries(
+        &mut self,
+        networks: &actuators::firewall::CountryNetworks,
+    ) -> anyhow::Result<()> {
+        self.ask(&Order::SetPartitionCountries(Cow::Borrowed(networks)))
+    }
+
+    pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
+        self.ask(&Order::StepCountries)
+    }
+
+    pub(crate) fn follow_devices(&mut self) -> anyhow::Result<bool> {
+        self.ask(&Order::FollowDevices)
+    }
+
+    pub(crate) fn is_intact(&mut self) -> anyhow::Result<bool> {
+        self.ask(&Order::IsIntact)
+    }
+
+    pub(crate) fn counts(&mut self, now: Timestamp) -> anyhow::Result<Counts> {
+        self.ask(&Order::Count(now))
+    }
+
+    pub(crate) fn remove(mut self) -> anyhow::Result<()> {
+        self.ask(&Order::Remove)
+    }
+
+    fn ask<T: DeserializeOwned>(&mut self, order: &Order<'_>) -> anyhow::Result<T> {
+        // If the process has ended, the answer says so more plainly.
+        let sent = self.worker.orders.send(order);
+        let answer = self.worker.reports.receive().and_then(|answer: Answer<T>| sent.map(|()| answer));
+        let Answer { outcome, mode } = answer.context("ask the firewall's process")?;
+        if let Some(mode) = mode {
+            self.mode = mode;
+        }
+        outcome.map_err(|why| anyhow!(why))
+    }
+}
+
+/// The process's side.
+struct Server {
+    firewall: Firewall,
+    host: Sender,
+    /// As the host knows it.
+    mode: Enforcement,
+}
+
+/// Carries out orders about this table until the host ends.
+pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
+    let (mut starting, layout) = Starting::begin::<Layout>(&Job::Firewall(table.to_owned()))?;
+    let check = |layout: &Layout| {
+        ensure!(layout.table().get() == table, "this process changes only the table {table}");
+        Ok(())
+    };
+    check(&layout)?;
+    system::raise_priority();
+    let bell = starting.file.take().context("the host has passed no socket for notices")?;
+    let Link { mut orders, reports: mut host } = starting.confine()?;
+    let watch = Watch::start(&layout, bell.into())?;
+    let opened = Firewall::open(layout).map_err(in_words);
+    host.send(&opened.as_ref().map(Firewall::mode))?;
+    let Ok(firewall) = opened else { return Ok(()) };
+    let (mut server, mut feeds) = (Server { mode: firewall.mode(), firewall, host }, None);
+    while let Ok(order) = orders.receive() {
+        match order {
+            Order::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),
+            Order::Feeds(dropped) => {
+                feeds = Some(Arc::new(dropped.into_owned()));
+                server.answer(|_| Ok(()))
+            }
+            Order::Converge { desired, now } => {
+                let desired = Desired { feeds: feeds.clone(), ..desired.into_owned() };
+                server.answer(|firewall| firewall.converge(&desired, now))
+            }
+            Order::LoadFeeds => server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false)),
+            Order::Relayout(layout) => {
+                check(&layout)?;
+                server.answer(|firewall| firewall.relayout(layout))
+            }
+            Order::SetCountries(ranges) => {
+                server.firewall.set_countries(ranges.into_iter());
+                server.answer(|_| Ok(()))
+            }
+            Order::SetPartitionCountries(networks) => {
+                server.answer(|firewall| firewall.set_partition_countries(networks.into_owned()))
+            }
+            Order::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
+            Order::FollowDevices => server.answer(Firewall::follow_devices),
+            Order::IsIntact => server.answer(Firewall::is_intact),
+            Order::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
+            Order::Remove => {
+                let outcome = server.firewall.remove().map_err(in_words);
+                return Ok(server.host.send(&Answer { outcome, mode: None })?);
+            }
+        }?;
+    }
+    Ok(())
+}
+
+/// Passes the kernel's notices about the table on to the host.
+struct Watch {
+    /// `None` without the privilege; then there is no table either.
+    notices: Option<Notices>,
+    bell: UnixStream,
+}
+
+impl Watch {
+    fn start(layout: &Layout, bell: UnixStream) -> std::io::Result<Arc<Self>> {
+        let watch = Arc::new(Self { notices: Notices::open(layout.table().clone()).ok(), bell });
+        let shared = Arc::clone(&watch);
+        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
+            while shared.notices.as_ref().is_some_and(|notices| notices.wait().is_ok()) {
+                shared.ring();
+            }
+        })?;
+        Ok(watch)
+    }
+
+    fn ring(&self) {
+        let _ = (&self.bell).write_all(&[0]); // The host has ended.
+    }
+
+    /// Loads a piece of a long list without notices. The last piece returns `last`; then the host
+    /// checks the table, since a notice may have been missed.
+    fn load<T: PartialEq>(
+        &self,
+        piece: impl FnOnce() -> Result<T, FirewallError>,
+        last: &T,
+    ) -> Result<T, FirewallError> {
+        let Some(notices) = &self.notices else { return piece() };
+        let left = notices.muted(piece)?;
+        if left == *last {
+            self.ring();
+        }
+        Ok(left)
+    }
+}
+
+impl Server {
+    fn answer<T: Serialize>(
+        &mut self,
+        work: impl FnOnce(&mut Firewall) -> Result<T, FirewallError>,
+    ) -> std::io::Result<()> {
+        let outcome = work(&mut self.firewall).map_err(in_words);
+        let mode = Some(self.firewall.mode()).filter(|mode| *mode != self.mode);
+        if let Some(mode) = &mode {
+            self.mode.clone_from(mode);
+        }
+        self.host.send(&Answer { outcome, mode })
+    }
+}
+
+fn counts(firewall: &mut Firewall, now: Timestamp) -> Counts {
+    Counts {
+        fast_path: firewall.fast_path(),
+        fast_path_drops: firewall.fast_path_drops(),
+        fills: firewall.fills(now),
+        drops: firewall.drops().map_err(in_words),
+    }
+}
+
+/// An error with its causes.
+pub(super) fn in_words(error: FirewallError) -> String {
+    format!("{:#}", anyhow::Error::from(error))
+}

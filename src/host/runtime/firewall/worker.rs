@@ -1,0 +1,683 @@
+//! The firewall's thread: brings provisional blocks of the sensors and decisions of the log to the
+//! firewall's process, in batches. It compares the kernel with the whole plan at its start, every
+//! 30 s, after errors or lost commands, and when another program has changed the table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use actuators::firewall::{Applied, Change, Desired, Enforcement, Layout, TableState};
+use config::{Config, OnStop};
+use ipnet::IpNet;
+use log_format::event::{EnforcementMode, PortRange};
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use node::Input;
+use projections::feeds::Dropped;
+use projections::host_status::FirewallMode;
+use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan};
+use sensors::Networks;
+
+use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken};
+use super::conntrack;
+use super::counters::{Counters, note_drift};
+use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
+use super::kernel_changes::{kernel_changes, traffic, without_refused};
+use super::layout::suited_to_bridges;
+use super::local_switch::LocalSwitch;
+use super::pairs::PairBlocks;
+use super::process::FirewallProcess;
+use super::provisional::ProvisionalBlocks;
+use super::rate_limit::Rations;
+use super::repairs::Repairs;
+use super::status::{FirewallStatus, Report, state_of, why_watching};
+use crate::runtime::handle::HostHandle;
+use crate::runtime::recent_registrations;
+use crate::runtime::urgent::Urgent;
+use crate::runtime::workers::Workers;
+
+/// How often the kernel is compared with the plan.
+const CONVERGE_EVERY: Duration = Duration::from_secs(30);
+/// The same after a failure.
+const RETRY_EVERY: Duration = Duration::from_secs(2);
+/// Commands brought to the kernel in one transaction.
+const BATCH: usize = 4_096;
+
+/// Whether the kernel accepted changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Taken {
+    Yes,
+    No,
+}
+
+struct FirewallWorker {
+    orders: CommandReceiver,
+    /// For the notices of the firewall's process.
+    own_handle: FirewallHandle,
+    repairs: Repairs,
+    host: Arc<HostHandle>,
+    workers: Arc<Workers>,
+    shared: Arc<FirewallStatus>,
+    /// Whether the kernel has matched the plan once: later differences count as drift.
+    has_converged: bool,
+    layout: Layout,
+    /// `None` if it is switched off or could not be opened.
+    firewall: Option<FirewallProcess>,
+    is_enabled: bool,
+    on_stop: OnStop,
+    switch: LocalSwitch,
+    flows: SyncSender<conntrack::Blocked>,
+    /// Ports that a block closes; empty: all.
+    closed_ports: Arc<[PortRange]>,
+    /// Networks that this host never drops, besides those of the plan.
+    never_block: BTreeSet<IpNet>,
+    /// Addresses that feeds block; `None` before they are read.
+    feeds: Option<Arc<Dropped>>,
+    /// Whether some of them are missing in the kernel.
+    is_loading: bool,
+    failure: Option<String>,
+    /// Why the log lets this host only watch; `None`: it blocks.
+    watching: Option<String>,
+    /// Ports that a block closes besides those of SIP.
+    block_ports: Vec<PortRange>,
+    provisional: ProvisionalBlocks,
+    pairs: PairBlocks,
+    rations: Rations,
+    /// Networks that country blocks drop.
+    countries: Box<Networks>,
+    /// Networks of the countries that partitions name.
+    partition_countries: actuators::firewall::CountryNetworks,
+    /// Whether the rules of partitions wait for the next plan.
+    awaits_partitions: bool,
+    /// Since when they are being loaded into the kernel; `None`: all are there.
+    loads_countries_since: Option<Duration>,
+    /// Addresses that the log has released: sensors must treat them as new sources.
+    released: Vec<IpAddr>,
+    /// The log entry of the last command.
+    upto: LogIndex,
+    next_converge: Duration,
+    is_plan_asked: bool,
+    block_feed: BlockFeed,
+    counters: Counters,
+}
+
+/// Start values of the thread.
+pub(crate) struct Setup {
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) layout: Layout,
+    /// Ports that a block closes besides those of SIP.
+    pub(crate) block_ports: Vec<PortRange>,
+    /// Networks that this host never drops, whatever the log says.
+    pub(crate) never_block: BTreeSet<IpNet>,
+}
+
+/// Starts the thread.
+pub(crate) fn start(
+    config: &Config,
+    host: Arc<HostHandle>,
+    setup: Setup,
+    block_feed: BlockFeed,
+    urgent: &Urgent,
+) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
+    let Setup { workers, layout, block_ports, never_block } = setup;
+    let (sender, orders) = FirewallHandle::channel();
+    let shared = Arc::new(FirewallStatus::default());
+    let layout = suited_to_bridges(layout, config);
+    let actuator = FirewallWorker {
+        orders,
+        own_handle: sender.clone(),
+        repairs: Repairs::default(),
+        host,
+        shared: Arc::clone(&shared),
+        has_converged: false,
+        firewall: None,
+        is_enabled: config.firewall.enabled,
+        on_stop: config.firewall.on_stop,
+        switch: LocalSwitch::new(&config.data),
+        flows: conntrack::start(Arc::clone(&workers))?,
+        workers,
+        closed_ports: layout.traffic().block_ports.as_slice().into(),
+        layout,
+        never_block,
+        feeds: None,
+        is_loading: false,
+        failure: None,
+        watching: None,
+        block_ports,
+        provisional: ProvisionalBlocks::default(),
+        pairs: PairBlocks::default(),
+        rations: Rations::default(),
+        countries: Box::default(),
+        partition_countries: BTreeMap::new(),
+        awaits_partitions: false,
+        loads_countries_since: None,
+        released: Vec::new(),
+        upto: LogIndex::new(0),
+        next_converge: Duration::ZERO,
+        is_plan_asked: false,
+        block_feed,
+        counters: Counters::new(),
+    };
+    let thread = urgent.spawn("firewall".to_owned(), move || actuator.run())?;
+    Ok((sender, shared, thread))
+}
+
+impl FirewallWorker {
+    fn run(mut self) {
+        self.look_at_switch();
+        self.open();
+        loop {
+            self.look_at_switch();
+            self.follow_devices();
+            if let Err(error) = self.counters.read(self.firewall.as_mut(), &self.host) {
+                self.fail(&error);
+            }
+            self.publish();
+            self.load_countries();
+            // Loading continues only with an open firewall.
+            let has_more =
+                self.firewall.is_some() && (self.loads_countries_since.is_some() || self.is_loading);
+            let until = if has_more {
+                Duration::ZERO
+            } else {
+                self.next_converge.min(self.counters.next).min(self.switch.next_look).min(self.repairs.next())
+            };
+            let wait = until.saturating_sub(self.host.clocks.now().monotonic);
+            let first = match self.orders.next(wait) {
+                Ok(order) => Some(order),
+                Err(RecvTimeoutError::Timeout) => None,
+                Err(RecvTimeoutError::Disconnected) => return,
+            };
+            let batch: Vec<FirewallCommand> =
+                first.into_iter().chain(self.orders.ready().take(BATCH)).collect();
+            // A plan would restore the table that `palisade panic-open` has just removed.
+            if batch.iter().any(|order| matches!(order, FirewallCommand::Plan { .. })) {
+                self.switch.next_look = Duration::ZERO;
+                self.look_at_switch();
+            }
+            if self.carry_out(batch) {
+                self.stop();
+                return self.publish();
+            }
+            self.check_table();
+            self.load_feeds();
+            self.ask_for_plan_if_due();
+        }
+    }
+
+    fn stop(&mut self) {
+        let firewall = self.firewall.take().filter(|_| self.on_stop == OnStop::Open);
+        if let Some(Err(error)) = firewall.map(FirewallProcess::remove) {
+            self.fail(&error);
+        }
+    }
+
+    /// Whether configuration and `palisade panic-open` let this host drop packets.
+    fn may_drop(&self) -> bool {
+        self.is_enabled && self.switch.may_drop()
+    }
+
+    /// Whether blocks reach the kernel; not in watch mode, nor before the first plan.
+    fn is_blocking(&self) -> bool {
+        self.may_drop() && self.has_converged && self.watching.is_none()
+    }
+
+    /// Follows `palisade panic-open`.
+    fn look_at_switch(&mut self) {
+        let (before, ordered_at) = (self.may_drop(), self.switch.ordered_at());
+        self.switch.look(self.host.clocks.now().monotonic);
+        if before == self.may_drop() {
+            // Opened and ended between two looks: the command has taken the table out by itself.
+            if ordered_at != self.switch.ordered_at() {
+                self.ask_for_plan();
+            }
+            return;
+        }
+        tracing::warn!(switch = ?self.switch.switch(), "palisade panic-open changed whether this host drops packets");
+        if let Some(Err(error)) = self.firewall.take().map(FirewallProcess::remove) {
+            self.fail(&error);
+        }
+        self.provisional.clear();
+        self.pairs.clear();
+        self.rations.clear();
+        self.block_feed.send(&BlockUpdate::Nothing);
+        self.ask_for_plan();
+    }
+
+    fn open(&mut self) {
+        if !self.may_drop() {
+            return;
+        }
+        match FirewallProcess::open(&self.workers, &self.layout, self.own_handle.clone()) {
+            Ok(firewall) => {
+                match firewall.mode() {
+                    mode @ Enforcement::Enforcing { .. } => tracing::info!(%mode, "firewall"),
+                    mode @ (Enforcement::Partial { .. } | Enforcement::WatchOnly { .. }) => {
+                        tracing::warn!(%mode, "firewall");
+                    }
+                }
+                self.firewall = Some(firewall);
+            }
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    /// Carries out a batch of commands, in order. Returns whether the thread must end.
+    fn carry_out(&mut self, batch: Vec<FirewallCommand>) -> bool {
+        let now = self.host.clocks.now().wall;
+        let (mut changes, mut triggered, mut is_over) = (Vec::new(), Vec::new(), false);
+        for order in batch {
+            match order {
+                FirewallCommand::Change { change, upto } => {
+                    self.note_change(&change);
+                    changes.extend(kernel_changes(&change, now));
+                    changes.extend(self.pair_changes(&change, now));
+                    self.upto = upto;
+                }
+                FirewallCommand::Provisional { warning, triggered_at } => {
+                    let change = self.is_blocking().then(|| self.provisional.block(&warning, now)).flatten();
+                    triggered.extend(triggered_at.filter(|_| change.is_some()));
+                    changes.extend(change);
+                }
+                FirewallCommand::ProvisionalPair { pair, lasts } => {
+                    changes.extend(self.is_blocking().then(|| self.pairs.block(pair, lasts, now)).flatten());
+                }
+                FirewallCommand::Lift { source } => changes.extend(self.lift(source)),
+                FirewallCommand::ExemptRegistered { sources } => {
+                    let lasts = recent_registrations::LASTS;
+                    let exempt = |address| Change::ExemptRegistered { address, lasts };
+                    changes.extend(sources.into_iter().map(exempt));
+                }
+                FirewallCommand::Ration { system, lasts } => {
+                    let ration = self.is_blocking().then(|| self.rations.start(system, lasts, now));
+                    changes.extend(ration.flatten());
+                }
+                // The caller waits, so these go to the kernel at once.
+                FirewallCommand::Probe { source, lasts, reply } => {
+                    let (address, port) = (source.ip(), source.port());
+                    let _ = reply.send(self.probe(Change::Probe { address, port, lasts }, now));
+                }
+                FirewallCommand::EndProbe { source, reply } => {
+                    let (address, port) = (source.ip(), source.port());
+                    let _ = reply.send(self.probe(Change::EndProbe { address, port }, now));
+                }
+                FirewallCommand::Countries { networks } => {
+                    self.countries = networks;
+                    self.set_countries();
+                }
+                FirewallCommand::PartitionCountries(networks) => self.set_partition_countries(networks),
+                FirewallCommand::SetExemptions { networks } => {
+                    self.never_block = networks;
+                    self.ask_for_plan();
+                }
+                FirewallCommand::Feeds { dropped } => {
+                    self.feeds = Some(dropped);
+                    self.ask_for_plan();
+                }
+                FirewallCommand::Plan { plan, upto } => {
+                    // Changes so far may be missing in the plan.
+                    self.apply(&std::mem::take(&mut changes), now);
+                    self.converge(&plan, upto, now);
+                }
+                FirewallCommand::Noticed => self.repairs.notice(),
+                FirewallCommand::Stop => is_over = true,
+            }
+        }
+        let taken = self.apply(&changes, now);
+        self.notify_released();
+        if taken == Taken::Yes {
+            let now = self.host.clocks.now().monotonic;
+            triggered.into_iter().for_each(|at| self.host.state.measures.note_delay(now.saturating_sub(at)));
+        }
+        is_over
+    }
+
+    /// Ends the provisional blocks of a source, and returns the kernel's changes for that.
+    fn lift(&mut self, source: IpAddr) -> Vec<Change> {
+        if self.provisional.lift_ports(source) {
+            self.ask_for_plan(); // The plan has the other blocked ports of this address.
+        }
+        let mut changes = self.pairs.lift(source);
+        changes.extend(self.provisional.lift(source).then_some(Change::Unblock { address: source }));
+        changes
+    }
+
+    /// The kernel's changes for what a change of the plan says about virtual servers.
+    fn pair_changes(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
+        let mut changes: Vec<Change> =
+            change.addresses.keys().flat_map(|source| self.pairs.lift(*source)).collect();
+        if let Some(pairs) = &change.pairs {
+            // A sensor that did not know a new address yet has blocked it as a stranger's.
+            let mistaken = pairs.keys().filter(|pair| self.provisional.lift(pair.source));
+            changes.extend(mistaken.map(|pair| Change::Unblock { address: pair.source }));
+            changes.extend(self.pairs.decide(pairs, now));
+        }
+        changes
+    }
+
+    /// Starts or ends a probe; an error says why the kernel drops nothing.
+    fn probe(&mut self, change: Change, now: Timestamp) -> Result<(), NotTaken> {
+        if !self.is_enabled {
+            return Err(NotTaken::SwitchedOff);
+        }
+        if !self.may_drop() {
+            return Err(NotTaken::PanicOpen(self.switch.text()));
+        }
+        if let Some(reason) = &self.watching {
+            return Err(NotTaken::Watching(reason.clone()));
+        }
+        let Some(firewall) = &mut self.firewall else {
+            let failure = self.failure.clone();
+            return Err(NotTaken::Failing(failure.unwrap_or_else(|| "it is not opened yet".to_owned())));
+        };
+        if let Enforcement::WatchOnly { reason } = firewall.mode() {
+            return Err(NotTaken::Watching(reason.to_string()));
+        }
+        match firewall.apply(&[change], now) {
+            Ok(Applied { refused, .. }) if refused.is_empty() => Ok(()),
+            Ok(_) => Err(NotTaken::Failing("too many tests at once".to_owned())),
+            Err(error) => {
+                self.fail(&error);
+                Err(NotTaken::Failing(format!("{error:#}")))
+            }
+        }
+    }
+
+    fn note_change(&mut self, change: &FirewallChange) {
+        for (&address, plan) in &change.addresses {
+            self.provisional.decide(address, *plan);
+            if *plan == AddressPlan::Free {
+                self.released.push(address);
+            }
+        }
+        for &address in change.port_blocks.keys() {
+            self.provisional.lift_ports(address);
+        }
+        self.released.extend(&change.partitions.forgotten);
+        self.awaits_partitions |= change.partitions.is_outdated;
+        // These are rare and affect everything: the whole plan is simpler.
+        if change.never_block.is_some() || change.terms.is_some() || change.partitions.is_outdated {
+            self.ask_for_plan();
+        }
+    }
+
+    fn apply(&mut self, changes: &[Change], now: Timestamp) -> Taken {
+        let is_watching = self.watching.is_some();
+        let mut taken = Taken::No;
+        if let (Some(firewall), false, false) = (&mut self.firewall, changes.is_empty(), is_watching) {
+            match firewall.apply(changes, now) {
+                Ok(applied) if applied.table == TableState::Rebuilt => self.ask_for_plan(),
+                Ok(applied) => {
+                    taken = Taken::Yes;
+                    let dropped = without_refused(changes, &applied.refused);
+                    self.block_feed.send_changes(&dropped, now);
+                    self.end_flows(&dropped);
+                }
+                Err(error) => {
+                    self.fail(&error);
+                    return Taken::No;
+                }
+            }
+        }
+        self.note_enforced();
+        taken
+    }
+
+    fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
+        (self.is_plan_asked, self.awaits_partitions) = (false, false);
+        self.next_converge = self.host.clocks.now().monotonic + CONVERGE_EVERY;
+        self.counters.next = Duration::ZERO;
+        let watching = why_watching(&plan.terms, self.host.identity.host);
+        let has_mode_changed = self.watching.is_some() != watching.is_some();
+        self.watching = watching;
+        self.upto = upto;
+        self.provisional.decide_all(plan);
+        self.pairs.decide(&plan.pairs, now);
+        let was_closed = self.firewall.is_none();
+        if was_closed {
+            self.open();
+            if self.firewall.is_none() && self.may_drop() {
+                return; // The failure is reported, and the thread tries again.
+            }
+        }
+        let is_new = was_closed || has_mode_changed;
+        if is_new {
+            self.set_countries();
+            self.set_partition_countries(self.partition_countries.clone());
+            if self.firewall.is_none() && self.may_drop() {
+                return;
+            }
+        }
+        if let Err(error) = self.try_converge(plan, now) {
+            return self.fail(&error);
+        }
+        self.failure = None;
+        if is_new {
+            // Sensors report a registered source once an hour, and none that a country block drops.
+            let lasts = |until: Timestamp| until.since(now);
+            let known = self.host.state.registered.all(now);
+            let welcome = known
+                .into_iter()
+                .map(|(address, until)| Change::ExemptRegistered { address, lasts: lasts(until) });
+            self.apply(&welcome.collect::<Vec<_>>(), now);
+        }
+        self.is_loading = true;
+        self.loads_countries_since.get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.
+        self.note_enforced();
+    }
+
+    /// Loads feeds in steps: a million addresses take a second, and other commands must not wait.
+    fn load_feeds(&mut self) {
+        let Some(firewall) = self.firewall.as_mut().filter(|_| self.is_loading) else { return };
+        match firewall.load_feeds() {
+            Ok(has_more) => {
+                self.is_loading = has_more;
+                if let Some(feeds) = self.feeds.as_ref().filter(|_| !has_more) {
+                    let (v4, v6) = (feeds.v4.len(), feeds.v6.len());
+                    tracing::debug!(v4, v6, "feed addresses loaded into nftables");
+                }
+            }
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    fn try_converge(&mut self, plan: &FirewallPlan, now: Timestamp) -> anyhow::Result<()> {
+        let desired = self.desired(plan, now);
+        let Some(firewall) = &mut self.firewall else {
+            self.block_feed.send(&BlockUpdate::Nothing);
+            return Ok(());
+        };
+        let layout = self.layout.with_traffic(traffic(&plan.terms, &self.block_ports))?;
+        if layout != self.layout {
+            firewall.relayout(layout.clone())?;
+            self.closed_ports = layout.traffic().block_ports.as_slice().into();
+            self.layout = layout;
+        }
+        let drift = firewall.converge(&desired, now)?;
+        if !drift.is_none() {
+            tracing::info!(?drift, "firewall converged");
+        }
+        if self.has_converged {
+            note_drift(&drift, &mut self.host.state.measures.firewall().drift);
+        }
+        self.has_converged = true;
+        let is_dropped = matches!(firewall.mode(), Enforcement::Enforcing { .. });
+        if !is_dropped || plan.terms.mode == EnforcementMode::Watch {
+            self.block_feed.send(&BlockUpdate::Nothing);
+            return Ok(());
+        }
+        let dropped = desired.provisional.into_iter().chain(desired.blocked);
+        self.block_feed.send(&BlockUpdate::All(Arc::new(dropped.collect())));
+        Ok(())
+    }
+
+    /// Ends open connections of newly blocked sources. If the queue is full, they time out.
+    fn end_flows(&self, changes: &[Change]) {
+        for change in changes {
+            if let Change::Block { address, .. } | Change::Provisional { address, .. } = change {
+                let _ = self.flows.try_send((*address, Arc::clone(&self.closed_ports)));
+            }
+        }
+    }
+
+    /// Notifies the sensors of released addresses, in watch mode, too.
+    fn notify_released(&mut self) {
+        let released: Arc<[SourceChange]> =
+            self.released.drain(..).map(|it| (it, SourceState::Released)).collect();
+        if !released.is_empty() {
+            self.block_feed.send(&BlockUpdate::Changed(released));
+        }
+    }
+
+    fn desired(&mut self, plan: &FirewallPlan, now: Timestamp) -> Desired {
+        if plan.terms.mode == EnforcementMode::Watch {
+            self.provisional.clear();
+            self.pairs.clear();
+            self.rations.clear();
+            return Desired { feeds: Some(Arc::default()), ..Desired::default() };
+        }
+        let narrow = plan
+            .port_blocks
+            .iter()
+            .flat_map(|(&address, ports)| ports.iter().map(move |(&port, &until)| ((address, port), until)));
+        let mut desired = Desired {
+            blocked: plan.blocked.clone(),
+            soft_blocked: plan.soft_blocked.clone(),
+            narrow: narrow.collect(),
+            pairs: self.pairs.desired(now),
+            provisional: BTreeMap::new(),
+            blocked_nets: plan.blocked_nets.clone(),
+            denied: plan.denied.clone(),
+            allowed: plan.allowed.clone(),
+            never_block: plan.never_block.union(&self.never_block).copied().collect(),
+            flooded: self.rations.current(now),
+            partitions: plan.partitions.clone(),
+            feeds: self.feeds.clone(),
+        };
+        self.provisional.renew(&mut desired, now);
+        desired
+    }
+
+    /// Starts to load the country blocks; in watch mode there are none.
+    fn set_countries(&mut self) {
+        let Some(firewall) = &mut self.firewall else { return };
+        let Networks { v4, v6 } = &*self.countries;
+        let v4 = v4.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
+        let v6 = v6.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
+        let is_watching = self.watching.is_some();
+        match firewall.set_countries(v4.chain(v6).filter(|_| !is_watching).collect()) {
+            Ok(()) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    fn set_partition_countries(&mut self, networks: actuators::firewall::CountryNetworks) {
+        self.partition_countries = networks;
+        match self
+            .firewall
+            .as_mut()
+            .map(|firewall| firewall.set_partition_countries(&self.partition_countries))
+        {
+            Some(Ok(())) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
+            Some(Err(error)) => self.fail(&error),
+            None => {}
+        }
+    }
+
+    /// Loads a few networks at a time, so that no block waits for them.
+    fn load_countries(&mut self) {
+        let (Some(firewall), Some(since)) = (&mut self.firewall, self.loads_countries_since) else { return };
+        match firewall.step_countries() {
+            Ok(0) => {
+                self.loads_countries_since = None;
+                let networks = self.countries.v4.len() + self.countries.v6.len();
+                let took = self.host.clocks.now().monotonic.saturating_sub(since);
+                tracing::debug!(networks, ?took, "country networks loaded into nftables");
+            }
+            Ok(_) => {}
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    fn note_enforced(&self) {
+        if self.failure.is_none() && !self.awaits_partitions {
+            self.shared.enforce(self.upto);
+        }
+    }
+
+    fn fail(&mut self, error: &anyhow::Error) {
+        tracing::error!(error = format!("{error:#}"), "firewall");
+        self.failure = Some(format!("{error:#}"));
+        self.block_feed.send(&BlockUpdate::Nothing);
+        self.is_loading = false;
+        self.loads_countries_since = None;
+        self.firewall = None; // The next attempt starts a new process and reads the table again.
+        self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
+        self.is_plan_asked = false;
+    }
+
+    fn ask_for_plan_if_due(&mut self) {
+        let is_due = self.next_converge <= self.host.clocks.now().monotonic;
+        // The requested plan may have been lost in a full queue.
+        self.is_plan_asked &= !is_due;
+        if self.orders.were_lost() || is_due {
+            self.ask_for_plan();
+        }
+    }
+
+    fn ask_for_plan(&mut self) {
+        if !self.is_plan_asked && self.host.inbox.offer(Input::Plan).is_ok() {
+            self.is_plan_asked = true;
+        }
+        self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
+    }
+
+    /// Checks the table after a notice. Our own changes leave it intact. The repair goes through
+    /// the plan, before which `palisade panic-open` is read: it removes the table on purpose.
+    fn check_table(&mut self) {
+        let now = self.host.clocks.now().monotonic;
+        let is_due = self.repairs.take_due(now);
+        let Some(firewall) = self.firewall.as_mut().filter(|_| is_due) else { return };
+        // An error is no failure yet: the table may change while it is read.
+        if !firewall.is_intact().unwrap_or(false) {
+            if self.repairs.repair(now) {
+                tracing::info!("the firewall's table was changed from outside");
+            }
+            self.ask_for_plan();
+        }
+    }
+
+    /// Includes new network devices, so that a guest is protected within a second of its start.
+    /// Runs before the counters are read, since that sets the next time.
+    fn follow_devices(&mut self) {
+        let is_due = self.counters.are_due(&self.host);
+        let Some(firewall) = self.firewall.as_mut().filter(|_| is_due) else { return };
+        match firewall.follow_devices() {
+            Ok(false) => {}
+            Ok(true) => {
+                tracing::info!(mode = %firewall.mode(), "network devices came or went");
+                self.ask_for_plan(); // The table's content is read again.
+            }
+            Err(error) => self.fail(&error),
+        }
+    }
+
+    fn publish(&self) {
+        let (state, detail) = match (&self.failure, &self.firewall) {
+            (Some(failure), _) => (FirewallMode::Failing, failure.clone()),
+            (None, None) if !self.is_enabled => {
+                (FirewallMode::Off, "switched off in this host's configuration (firewall.enabled)".to_owned())
+            }
+            (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.text()),
+            (None, None) => (FirewallMode::Failing, "not opened yet".to_owned()),
+            (None, Some(firewall)) => {
+                state_of(firewall.mode(), self.watching.as_deref(), &self.counters.fast_path_text)
+            }
+        };
+        let (provisional, switch) = (self.provisional.count(), self.switch.switch().cloned());
+        self.shared.publish(Report { state, detail, provisional, switch });
+    }
+}

@@ -1,0 +1,320 @@
+//! The background task `service`: looks at this host's servers, pools and telephone systems, asks
+//! the servers whether they answer, and records what is wrong as alerts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::compute::{VpsEndings, escape_for_display};
+use api::ports::{HostHealth, ServerCondition, ServerHealth};
+use config::Config;
+use engine_protocol::{Ask, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals};
+use engines::Client;
+use futures_util::FutureExt;
+use log_format::event::{EngineKind, PoolRef, ServiceCheck, SubjectKind, VpsOption};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+use node::Now;
+use projections::alerts::{About, Findings, Tracker};
+use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report, Vps, VpsState};
+use projections::plan::servers::run_config;
+use sensors::service::Summary;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::alerts::record;
+use super::phones::{Blocks, addresses_in, addresses_of};
+use super::reports::HealthReports;
+use super::troubles::{self, Seen};
+use super::watch::Watch;
+use crate::runtime::locks::lock;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::sensor::SensorState;
+
+/// The time between two looks, while nothing starts and the servers' state in the log is the same.
+const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while a server's first answer is awaited.
+const LOOK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
+/// How long the engine service may take for its vitals, and for the replies of the servers.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a container, and a virtual machine, may take to its first answer.
+const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
+/// A named system is silent once its phones have had no answer for this long.
+const SYSTEM_SILENT_AFTER: Duration = Duration::from_secs(15);
+/// How long a named system counts as answering after it has served.
+const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
+
+/// A server's watch, with the check that its replies were for.
+#[derive(Default)]
+struct Watched {
+    watch: Watch,
+    check: Option<ServiceCheck>,
+    /// The port of an OPTIONS request whose answer the log does not know yet.
+    new_port: Option<u16>,
+}
+
+impl Watched {
+    /// Counts the traffic that the server has served as an answer, if it fits its check. Returns
+    /// the port of that traffic if the check is left to the host.
+    fn hear(&mut self, vps: &Vps, summary: &Summary, now: Now) -> Option<u16> {
+        let (chosen, (at, port)) = (VpsOption::check(&vps.profile.options), summary.served?);
+        if matches!(chosen, None | Some(ServiceCheck::Off)) || chosen == Some(&ServiceCheck::Sip(port)) {
+            self.watch.served(now.wall.since(at), now.monotonic);
+        }
+        chosen.is_none().then_some(port)
+    }
+
+    /// The check that is to be made now. A server that is required to pass none is asked only once
+    /// it has been heard to speak SIP.
+    fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<ServiceCheck> {
+        let check = self.check.clone().or(heard_on.map(ServiceCheck::Sip))?;
+        self.watch.ask_if_due(self.check.is_some(), now).then(|| {
+            self.new_port = heard_on.filter(|_| self.check.is_none());
+            check
+        })
+    }
+}
+
+/// A server at one look.
+#[derive(Clone, Copy)]
+struct Sighting<'a> {
+    vps: &'a Vps,
+    /// Since when the log had its state before the vitals were read.
+    log_since: Timestamp,
+    vitals: Option<&'a Vitals>,
+    now: Now,
+}
+
+/// What one look has found, and what follows from it.
+#[derive(Default)]
+struct Look {
+    health: HostHealth,
+    findings: Findings,
+    questions: Vec<Question>,
+    reports: Vec<Report>,
+}
+
+pub(crate) struct ServiceMonitor {
+    shared: Arc<HealthReports>,
+    sensors: Arc<SensorState>,
+    engines: Client,
+    servers: BTreeMap<VpsId, Watched>,
+    asking: Option<JoinHandle<Vec<(VpsId, Reply)>>>,
+    /// The commands of an earlier look that are on their way. Looks go on without a leader.
+    recording: Option<JoinHandle<()>>,
+    tracker: Tracker,
+    /// The revision of the servers' state at the last look, and when the next one is due.
+    looked: (u64, Duration),
+}
+
+impl BackgroundTask for ServiceMonitor {
+    const NAME: &'static str = "service";
+    const PAUSE: Duration = Duration::from_millis(200);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let host = Arc::clone(&self.shared.host);
+        let (this, began) = (host.identity.host, host.clocks.now().monotonic);
+        let (revision, has_engines, log_since) = {
+            let compute = &host.views().compute;
+            let own = compute.servers().filter(|vps| vps.place.host == this);
+            let log_since = BTreeMap::from_iter(own.map(|vps| (vps.id, vps.condition.1)));
+            (compute.revision(), compute.host(this).is_some(), log_since)
+        };
+        if revision == self.looked.0 && began < self.looked.1 {
+            return TaskOutcome::ok(Next::OnLogOrAfter(self.looked.1 - began));
+        }
+        let vitals = if has_engines { self.vitals().await } else { None };
+        let look = self.look(vitals.as_ref(), &log_since);
+        let is_starting =
+            look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting));
+        let interval = if is_starting { LOOK_INTERVAL_WHILE_STARTING } else { LOOK_INTERVAL };
+        self.looked = (revision, began + interval);
+        self.act_on(look);
+        TaskOutcome::ok(Next::OnLogOrAfter(interval))
+    }
+}
+
+impl ServiceMonitor {
+    pub(crate) fn new(config: &Config, shared: Arc<HealthReports>, sensors: Arc<SensorState>) -> Self {
+        shared.use_sensors(Arc::clone(&sensors));
+        Self {
+            tracker: Tracker::new(Some(shared.host.identity.host), config.alert_patience),
+            shared,
+            sensors,
+            engines: Client::at(config.engines.clone()),
+            servers: BTreeMap::new(),
+            asking: None,
+            recording: None,
+            looked: (0, Duration::ZERO),
+        }
+    }
+
+    /// `None` if the engine service does not answer, or is too old to know the request.
+    async fn vitals(&self) -> Option<Vitals> {
+        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Vitals)).await;
+        if let Ok(Ok(EngineResponse::Vitals(vitals))) = answer { Some(vitals) } else { None }
+    }
+
+    fn look(&mut self, vitals: Option<&Vitals>, log_since: &BTreeMap<VpsId, Timestamp>) -> Look {
+        let host = Arc::clone(&self.shared.host);
+        let (this, now, mut look) = (host.identity.host, host.clocks.now(), Look::default());
+        look.findings.found = api::alerts::failing_tasks(
+            &host.cluster(),
+            &Vec::from_iter(lock(&host.state.tasks).values().cloned()),
+        );
+        let blocks = Blocks { host: &host, views: &host.views(), now: now.wall };
+        let compute = &blocks.views.compute;
+        self.take_replies(&mut look);
+        self.servers.retain(|id, _| log_since.contains_key(id));
+        for (id, log_since) in log_since {
+            let Some(vps) = compute.vps(*id) else { continue };
+            self.look_at_server(blocks, Sighting { vps, log_since: *log_since, vitals, now }, &mut look);
+        }
+        for pool in vitals.iter().flat_map(|vitals| &vitals.pools) {
+            let place = PoolRef { host: this, pool: pool.pool.clone() };
+            look.findings
+                .found
+                .extend(pool.fault.map(|fault| troubles::of_pool(blocks.views, &place, fault)));
+        }
+        if vitals.is_none() {
+            let open = blocks.views.mail.alerts.open().map(|open| &open.alert);
+            let pools = open.filter(|alert| alert.subject.kind == SubjectKind::Pool);
+            look.findings.undecided.extend(pools.map(|alert| alert.id.clone()));
+        }
+        self.look_at_systems(blocks, &mut look);
+        look
+    }
+
+    fn take_replies(&mut self, look: &mut Look) {
+        let finished = self.asking.take_if(|asking| asking.is_finished());
+        for (id, reply) in finished.and_then(|asking| asking.now_or_never()?.ok()).unwrap_or_default() {
+            let Some(watched) = self.servers.get_mut(&id) else { continue };
+            watched.watch.replied(reply);
+            let port = watched.new_port.take().filter(|_| reply == Reply::Answered);
+            look.reports.extend(port.map(|port| Report::SipAnswered(id, port)));
+        }
+    }
+
+    fn look_at_server(&mut self, blocks: Blocks<'_>, sighting: Sighting<'_>, look: &mut Look) {
+        let Sighting { vps, log_since, vitals, now } = sighting;
+        let (compute, addresses) = (&blocks.views.compute, addresses_of(vps));
+        let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
+        let watched = self.servers.entry(vps.id).or_default();
+        let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
+        if vitals.is_some() && watched.watch.follow_run(run, now.monotonic) {
+            self.sensors.system_restarted(&addresses, now.wall);
+        }
+        if !vps.is_on {
+            // A task may start it again, with the same troubles.
+            look.findings.undecided.extend(troubles::ids_during_task(blocks.views, vps));
+            return;
+        }
+        let (summary, check) = (self.sensors.summary(&addresses, now.wall), compute.required_check(vps));
+        let is_in_service = vitals.is_some() && compute.state_of(vps) == VpsState::Running;
+        if watched.check != check || !is_in_service {
+            watched.watch.check_changed();
+            watched.check.clone_from(&check);
+        }
+        let heard_on = watched.hear(vps, &summary, now).filter(|_| compute.has_level_10());
+        if is_in_service && self.asking.is_none() {
+            let due = watched.due_check(heard_on, now.monotonic);
+            look.questions.extend(due.and_then(|check| question(blocks, vps, check)));
+        }
+        let limit = if vps.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 };
+        let condition = vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| limit)));
+        let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
+            || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
+        let state = match is_out {
+            true if check.is_some() => "silent",
+            false if is_in_service && watched.watch.has_answered_lately(now.monotonic) => "answering",
+            _ => "unknown",
+        };
+        let (service, endings) =
+            (blocks.service(state, &summary), own.and_then(|own| endings(own, now.wall)));
+        let health = ServerHealth { log_since, condition, service, endings };
+        let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
+        let restarts = is_stuck && compute.may_restart_when_silent(vps, now.wall);
+        look.reports.extend(restarts.then_some(Report::Silent(vps.id, log_since)));
+        let mut pools = vitals.iter().flat_map(|vitals| &vitals.pools);
+        let seen = Seen {
+            vps,
+            health: &health,
+            check: check.as_ref(),
+            pause: own.and_then(|own| own.pause),
+            is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
+            has_pool_fault: pools.any(|pool| pool.pool == vps.place.pool && pool.fault.is_some()),
+        };
+        troubles::of_server(&seen, &summary, &blocks.views.mail.alerts, &mut look.findings);
+        look.health.servers.insert(vps.id.to_string(), health);
+    }
+
+    fn look_at_systems(&self, blocks: Blocks<'_>, look: &mut Look) {
+        let (views, now, serving) = (blocks.views, blocks.now, self.sensors.systems());
+        let servers = BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| address));
+        for (network, endpoint) in views.endpoints.iter() {
+            let addresses = addresses_in(network, &serving, &servers);
+            let summary = if addresses.is_empty() { continue } else { self.sensors.summary(&addresses, now) };
+            if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {
+                continue;
+            }
+            let state = match (summary.unanswered_since, summary.served) {
+                (Some(since), _) if SYSTEM_SILENT_AFTER <= now.since(since) => "silent",
+                (_, Some((at, _))) if now.since(at) < SYSTEM_ANSWER_LASTS => "answering",
+                _ => "unknown",
+            };
+            let service = blocks.service(state, &summary);
+            let id =
+                if addresses == [network.addr()] { network.addr().to_string() } else { network.to_string() };
+            let about = About::named(SubjectKind::System, &id, &endpoint.name.visible());
+            troubles::of_system(&about, &service, &summary, &views.mail.alerts, &mut look.findings);
+            look.health.systems.insert(network, service);
+        }
+    }
+
+    fn act_on(&mut self, Look { health, findings, questions, reports }: Look) {
+        let host = Arc::clone(&self.shared.host);
+        self.shared.publish(health);
+        if !questions.is_empty() {
+            self.asking = Some(tokio::spawn(ask(self.engines.clone(), questions)));
+        }
+        let changes = self.tracker.changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
+        let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
+        if !is_idle && self.recording.as_ref().is_none_or(JoinHandle::is_finished) {
+            self.recording = Some(tokio::spawn(async move {
+                record(&host, changes).await;
+                for report in reports {
+                    // A report that is lost comes again with a later look or question.
+                    let body = CommandBody::compute(ComputeCommand::Report(report));
+                    drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
+                }
+            }));
+        }
+    }
+}
+
+fn question(blocks: Blocks<'_>, vps: &Vps, check: ServiceCheck) -> Option<Question> {
+    let card = || run_config(&blocks.views.compute, &vps.profile, &vps.place.pool).card;
+    let ask = match check {
+        ServiceCheck::Sip(port) => Ask::Sip { card: card(), port },
+        ServiceCheck::Command(line) => Ask::Command(line),
+        ServiceCheck::Auto | ServiceCheck::Off => return None,
+    };
+    Some(Question { vps: vps.id, ask })
+}
+
+/// An engine service that fails says nothing about the servers.
+async fn ask(engines: Client, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
+    let unknown = questions.iter().map(|question| (question.vps, Reply::Unknown)).collect();
+    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::Ask(questions))).await;
+    if let Ok(Ok(EngineResponse::Replies(replies))) = answer { replies } else { unknown }
+}
+
+fn endings(vitals: &ServerVitals, now: Timestamp) -> Option<VpsEndings> {
+    let last = vitals.endings.last()?;
+    Some(VpsEndings {
+        count: vitals.ending_count,
+        cause: last.cause.to_string(),
+        at: now.before(Duration::from_millis(last.ago_millis)).into(),
+        last_output: vitals.last_output.iter().map(|line| escape_for_display(line)).collect(),
+    })
+}

@@ -1,0 +1,106 @@
+//! The sockets of a host. All are bound before the host changes the kernel's firewall: a second
+//! process on the same ports must not disturb the first.
+
+use std::io::ErrorKind;
+use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::time::{Duration, Instant};
+
+use actuators::system::has_address;
+use anyhow::{Context, ensure};
+use config::Config;
+
+use super::sensing::hep;
+use super::supervisor;
+
+/// How long to wait for a previous process that still has a port.
+const BIND_PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for an address: DHCP and spanning trees take up to a minute or two at boot.
+const ADDRESS_PATIENCE: Duration = Duration::from_secs(600);
+/// How often to try again.
+const BIND_PAUSE: Duration = Duration::from_millis(100);
+
+pub(crate) struct Listeners {
+    pub(crate) peers: TcpListener,
+    pub(crate) console: TcpListener,
+    /// For reports of telephone systems.
+    pub(crate) reports: Option<UdpSocket>,
+}
+
+impl Listeners {
+    /// Binds all sockets; an error names the one that failed.
+    pub(crate) fn bind(config: &Config) -> anyhow::Result<Self> {
+        await_address("cluster.listen", config.cluster.listen, ADDRESS_PATIENCE)?;
+        await_address("console.listen", config.console.listen, ADDRESS_PATIENCE)?;
+        let tcp = |service, key, address| bind(service, key, address, BIND_PATIENCE, TcpListener::bind);
+        let udp = |address| bind("reports", "sensor.hep", address, BIND_PATIENCE, hep::bind);
+        Ok(Self {
+            peers: tcp("peers", "cluster.listen", config.cluster.listen)?,
+            console: tcp("the console", "console.listen", config.console.listen)?,
+            reports: config.hep.as_ref().map(|hep| udp(hep.listen)).transpose()?,
+        })
+    }
+}
+
+/// Waits until the machine has an address, which may come late at boot.
+fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> anyhow::Result<()> {
+    if has_address(address) {
+        return Ok(());
+    }
+    let (started, ip) = (Instant::now(), address.ip());
+    tracing::warn!(address = %ip, key, "this machine does not have the address yet; waiting for it");
+    supervisor::status(&format!("waiting for the address {ip} ({key})"));
+    while !has_address(address) {
+        ensure!(
+            started.elapsed() < patience,
+            "{key}: {ip} is not an address of this machine; `ip address` lists them"
+        );
+        std::thread::park_timeout(BIND_PAUSE);
+    }
+    tracing::info!(address = %ip, "the address is there");
+    Ok(())
+}
+
+/// Binds a socket. A previous process may need a moment to release it.
+fn bind<T>(
+    service: &str,
+    key: &'static str,
+    address: SocketAddr,
+    patience: Duration,
+    socket: impl Fn(SocketAddr) -> std::io::Result<T>,
+) -> anyhow::Result<T> {
+    let started = Instant::now();
+    let mut has_waited = false;
+    loop {
+        let error = match socket(address) {
+            Ok(listener) => return Ok(listener),
+            Err(error) => error,
+        };
+        let is_taken = error.kind() == ErrorKind::AddrInUse;
+        if !is_taken || patience <= started.elapsed() {
+            let advice =
+                if is_taken { ": another process has it; stop that one or change the port" } else { "" };
+            return Err(error).with_context(|| format!("listen for {service} on {address} ({key}){advice}"));
+        }
+        if !has_waited {
+            tracing::warn!(%address, key, "another process listens there; waits a moment for it to end");
+            has_waited = true;
+        }
+        std::thread::park_timeout(BIND_PAUSE);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_names_the_taken_port_and_what_to_do() {
+        let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = taken.local_addr().unwrap();
+        let error = bind("peers", "cluster.listen", address, Duration::ZERO, TcpListener::bind)
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains(&format!("for peers on {address} (cluster.listen)")), "{error}");
+        assert!(error.contains("stop that one or change the port"), "{error}");
+    }
+}

@@ -1,0 +1,297 @@
+//! Turns an outbox message into a mail or a POST request, and sends it to the mail server or the
+//! webhook.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use actuators::fetch::{Fetcher, OutgoingMail, Undelivered};
+use actuators::system;
+use anyhow::Context;
+use api::incidents;
+use api::ports::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK, Secrets};
+use config::{Config, SharedKey};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use log_format::envelope::Envelope;
+use log_format::event::{Alert, Event, MailEvent, MailServer, Sealed, Topic};
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use projections::alerts::DirectMessage;
+use projections::decide::{Calendar, Day, Message};
+use projections::host_status::FirewallMode;
+use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+
+use super::webhook;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::secrets::vault::Vault;
+
+/// The timeout for sending one mail. Some mail servers scan a mail for minutes, but the attempt
+/// must end before this host's five-minute claim on the message expires.
+const MAIL_TIMEOUT: Duration = Duration::from_secs(240);
+/// How long a mail server may take for a test mail, for which a person waits.
+const TEST_MAIL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout for the mail of a direct alert. The host notices no other such alert meanwhile.
+const DIRECT_MAIL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout for one POST request to the webhook.
+const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
+/// The most delivery tests that run at once.
+const MAX_CONCURRENT_DELIVERY_TESTS: usize = 4;
+const ERASED_DATA_REASON: &str = "its cause was attack data, which is erased";
+
+/// Delivers this host's messages to the mail server and the webhook.
+pub(crate) struct Notifier {
+    pub(super) host: Arc<HostHandle>,
+    fetcher: Fetcher,
+    vault: Vault,
+    console: String,
+    /// The HMAC key that signs the bodies of webhook requests.
+    key: Option<SharedKey>,
+    tests: Semaphore,
+    /// The access token of the last mail that was accepted.
+    token: Mutex<Option<KeptToken>>,
+}
+
+/// An access token, with the settings that it is for and the monotonic time until which it is used.
+struct KeptToken {
+    server: MailServer,
+    text: String,
+    until: Duration,
+}
+
+/// A mail's recipient, Message-ID and date, and how long the server may take for it.
+struct MailDeliveryOptions<'a> {
+    to: &'a str,
+    id: String,
+    at: Timestamp,
+    within: Duration,
+}
+
+impl Delivery for Notifier {
+    fn own_console(&self) -> String {
+        self.console.clone()
+    }
+
+    fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
+        async move {
+            let mut context = self.render_context(&message).await.map_err(|failed| failed.reason)?;
+            context.link = encrypted_login_link(&context).map(|_| "hidden".to_owned());
+            self.render_mail(&message, &context).map_err(|failed| failed.reason)
+        }
+        .boxed()
+    }
+
+    fn try_mail(
+        &self,
+        server: MailServer,
+        to: String,
+        rendered: RenderedMail,
+    ) -> BoxFuture<'_, DeliveryTest> {
+        async move {
+            let _permit = self.tests.acquire().await;
+            let (at, mut dialogue) = (self.host.clocks.system(), Vec::new());
+            let dispatch = MailDeliveryOptions {
+                to: &to,
+                id: self.message_id(at, "test"),
+                at,
+                within: TEST_MAIL_TIMEOUT,
+            };
+            let sent = self.send_over_smtp(&server, dispatch, &rendered, &mut dialogue).await;
+            DeliveryTest { dialogue, error: sent.err().map(|failed| failed.reason) }
+        }
+        .boxed()
+    }
+
+    fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest> {
+        async move {
+            let _permit = self.tests.acquire().await;
+            let test = incidents::test(&self.host.cluster(), self.host.clocks.system());
+            DeliveryTest {
+                dialogue: Vec::new(),
+                error: self.post(&test).await.err().map(|failed| failed.reason),
+            }
+        }
+        .boxed()
+    }
+}
+
+impl Notifier {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
+        let (console, key) = (config.console_url(), config.webhook_key.clone());
+        let tests = Semaphore::new(MAX_CONCURRENT_DELIVERY_TESTS);
+        Self { host, fetcher, vault, console, key, tests, token: Mutex::default() }
+    }
+
+    /// Makes one attempt to deliver a message.
+    pub(super) async fn deliver(&self, message: &Message) -> Result<(), Undelivered> {
+        let mut context = self.render_context(message).await?;
+        let Some(to) = &message.to else {
+            let incident = incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
+            let incident = incident.ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))?;
+            return self.post_again(&incident, message.attempts).await;
+        };
+        if let Some(sealed) = encrypted_login_link(&context) {
+            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(Undelivered::for_now)?);
+        }
+        let rendered = self.render_mail(message, &context)?;
+        let server = self.mail_server()?;
+        let id = self.message_id(message.queued_at, &message.number.to_string());
+        self.send_over_smtp(
+            &server,
+            MailDeliveryOptions { to, id, at: message.queued_at, within: MAIL_TIMEOUT },
+            &rendered,
+            &mut Vec::new(),
+        )
+        .await
+    }
+
+    /// Makes one attempt to deliver the message of a direct alert. A mail tells of all `alerts`.
+    pub(super) async fn deliver_directly(
+        &self,
+        message: &DirectMessage,
+        alerts: &[Alert],
+    ) -> Result<(), Undelivered> {
+        let Some(to) = &message.to else {
+            return self.post(&incidents::Incident::of_direct(message, &self.host.cluster())).await;
+        };
+        let (server, at) = (self.mail_server()?, message.at);
+        let rendered = Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
+        let rendered = rendered.ok_or_else(|| Undelivered::for_good("the mail has no alert"))?;
+        let id = self.message_id(at, &message.alert.id);
+        let options = MailDeliveryOptions { to, id, at, within: DIRECT_MAIL_TIMEOUT };
+        self.send_over_smtp(&server, options, &rendered, &mut Vec::new()).await
+    }
+
+    fn mail_server(&self) -> Result<MailServer, Undelivered> {
+        let server = self.host.views().mail.server.clone();
+        server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))
+    }
+
+    /// Posts an incident to the webhook of the settings.
+    pub(super) async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
+        self.post_again(incident, 1).await
+    }
+
+    /// The same as the attempt with this number.
+    async fn post_again(&self, incident: &incidents::Incident, attempt: u32) -> Result<(), Undelivered> {
+        let (url, form) = {
+            let views = self.host.views();
+            (views.settings.current().webhook.visible(), views.mail.notifications.webhook_form)
+        };
+        if url.is_empty() {
+            return Err(Undelivered::by_server(
+                "the cluster has no webhook; set one with `palisade settings webhook URL`",
+            ));
+        }
+        let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
+        // The error leaves out the URL, since that of a chat's webhook is a secret.
+        let posted = self.fetcher().post(&webhook::url(url, form), request, WEBHOOK_TIMEOUT).await;
+        posted.map_err(|error| webhook::undelivered(&error.reason, attempt, self.host.clocks.system()))
+    }
+
+    async fn send_over_smtp(
+        &self,
+        server: &MailServer,
+        MailDeliveryOptions { to, id, at, within }: MailDeliveryOptions<'_>,
+        rendered: &RenderedMail,
+        dialogue: &mut Vec<String>,
+    ) -> Result<(), Undelivered> {
+        let started = self.host.clocks.now().monotonic;
+        let kept = self.token().take().filter(|kept| kept.server == *server && started < kept.until);
+        let (password, until) = match kept {
+            Some(KeptToken { text, until, .. }) => (Some(text), Some(until)),
+            None => self.password_or_token(server, started).await.map_err(Undelivered::by_server)?,
+        };
+        let hostname = &system::machine_name();
+        let mail =
+            OutgoingMail { server, password: password.clone(), hostname, to, letter: rendered, id: &id, at };
+        self.fetcher().send_mail(mail, within, dialogue).await?;
+        *self.token() =
+            password.zip(until).map(|(text, until)| KeptToken { server: server.clone(), text, until });
+        Ok(())
+    }
+
+    /// The secret with which a server's account signs in, and until when if it is an access token.
+    async fn password_or_token(
+        &self,
+        server: &MailServer,
+        now: Duration,
+    ) -> Result<(Option<String>, Option<Duration>), String> {
+        let Some(sealed) = server.password.clone() else { return Ok((None, None)) };
+        let secret = self.open(sealed, MAIL_PASSWORD).await?;
+        let Some(oauth) = &server.oauth else { return Ok((Some(secret), None)) };
+        let token = self.fetcher().access_token(server, oauth, &secret, self.host.clocks.system()).await?;
+        Ok((Some(token.text), Some(now + token.life.saturating_sub(MAIL_TIMEOUT))))
+    }
+
+    fn token(&self) -> MutexGuard<'_, Option<KeptToken>> {
+        self.token.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Builds a mail's Message-ID. The id must be the same on every host and for every attempt, so
+    /// it depends on no setting.
+    fn message_id(&self, at: Timestamp, number: &str) -> String {
+        format!("{}.{number}@{}.palisade", at.nanos(), self.host.identity.cluster)
+    }
+
+    fn fetcher(&self) -> Fetcher {
+        self.fetcher.with_hosts(self.host.hosts_addresses())
+    }
+
+    async fn open(&self, sealed: Sealed, purpose: &str) -> Result<String, String> {
+        let opened = self.vault.open(sealed, purpose.to_owned()).await;
+        let bytes = opened.map_err(|error| format!("the {purpose} cannot be read: {error}"))?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn render_mail(&self, message: &Message, context: &RenderContext) -> Result<RenderedMail, Undelivered> {
+        let cluster = self.host.cluster();
+        let modes: Vec<_> =
+            cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
+        let views = self.host.views();
+        let mut writer = Writer::new(&views, &self.console);
+        if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
+            writer = writer.only_watching();
+        }
+        writer.render(message, context).ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))
+    }
+
+    async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
+        let (host, index, topic) = (Arc::clone(&self.host), message.index, message.topic.clone());
+        let read = spawn_blocking(move || {
+            let (Topic::Summary { day } | Topic::PartitionSummary { day, .. }) = topic else {
+                return Ok(RenderContext {
+                    entry: Some(read_log_entry(&host, index)?),
+                    ..RenderContext::default()
+                });
+            };
+            let calendar = Calendar::of(&host.views().mail.notifications);
+            let (log, mut filter) =
+                (host.views().attacks.clone(), projections::read::AttackFilter::default());
+            if let Topic::PartitionSummary { partition, .. } = &topic {
+                filter = filter.on(host.views().owners().systems(|owner| owner == partition));
+            }
+            anyhow::Ok(RenderContext {
+                attacks: Some(DayOfAttacks::count_only(log, filter, calendar, Day(day))),
+                ..RenderContext::default()
+            })
+        });
+        read.await
+            .unwrap_or_else(|error| Err(error.into()))
+            .map_err(|error| Undelivered::for_now(format!("{error:#}")))
+    }
+}
+
+fn read_log_entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
+    let read = || {
+        let entries = host.history().entries(index, index.next(), 1)?;
+        anyhow::Ok(Envelope::decode(&entries.first().context("it is missing")?.data)?)
+    };
+    read().with_context(|| format!("read entry {index} of the log"))
+}
+
+fn encrypted_login_link(context: &RenderContext) -> Option<Sealed> {
+    let Event::Mail(event) = &context.entry.as_ref()?.events.first()?.event else { return None };
+    if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
+}

@@ -1,0 +1,138 @@
+//! Serves other hosts over the bulk connection: log entries, files of chapters, files that the log
+//! names, and, for voters, the authority's key and the keys of secrets.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Context;
+use bytes::Bytes;
+use consensus::rt::bulk::{BulkSource, FilePart, Serving, StreamRequest};
+use log_format::disk::StdDisk;
+use log_format::event::{HostRole, Kind};
+use log_format::history::History;
+use log_format::ids::{ChapterNumber, HostId, LogIndex};
+use log_format::wal::LogEntry;
+use node::seal::fetch;
+use node::wire;
+use projections::decide::{Caller, Rejection};
+use tokio::runtime::Handle;
+
+use super::enrolment::EnrolmentService;
+use super::file_sync;
+use crate::runtime::compute::host::EngineHost;
+use crate::runtime::figures::reports::FigureReports;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::health::reports::HealthReports;
+use crate::runtime::secrets::vault::Vault;
+use crate::runtime::selftest::SelfTest;
+use crate::shared_files::SharedFiles;
+
+/// Request of a voter for the authority's key.
+pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
+/// Request to the leader for a new authority; the name of the person follows. The answer is the
+/// key's hash.
+const WANTS_AUTHORITY: &[u8] = b"new-authority:";
+/// The same with the caller's credential, for clusters that record it.
+const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
+
+pub(crate) struct Source {
+    pub(crate) history: History<StdDisk>,
+    pub(crate) ca_key: PathBuf,
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) enrolment: Arc<EnrolmentService>,
+    pub(crate) shared_files: Arc<SharedFiles>,
+    pub(crate) selftest: Arc<SelfTest>,
+    pub(crate) vault: Vault,
+    pub(crate) engines: Arc<EngineHost>,
+    pub(crate) health: Arc<HealthReports>,
+    pub(crate) figures: Arc<FigureReports>,
+    pub(crate) tokio: Handle,
+}
+
+impl BulkSource for Source {
+    fn entries(&self, from: LogIndex, until: LogIndex, max_bytes: usize) -> Result<Vec<LogEntry>, String> {
+        let until = until.min(self.history.wal().last().index.next());
+        self.history.entries(from, until, max_bytes as u64).map_err(|error| error.to_string())
+    }
+
+    fn chapter_file(
+        &self,
+        chapter: u64,
+        name: &str,
+        offset: u64,
+        max_bytes: usize,
+    ) -> Result<FilePart, String> {
+        let file = (ChapterNumber::new(chapter), name);
+        fetch::file_part((&StdDisk, &self.host.data), file, offset, max_bytes)
+    }
+
+    fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
+        Box::pin(Arc::clone(&self.engines).serve_stream(from, request))
+    }
+
+    fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
+        if let Some(by) = request.strip_prefix(WANTS_AUTHORITY) {
+            return self.rotate(from, wire::actor(by).into());
+        }
+        if let Some(by) = request.strip_prefix(WANTS_AUTHORITY_AS) {
+            return self.rotate(from, wire::decode_caller(by).map_err(|error| error.to_string())?);
+        }
+        if let Some(answer) = self.vault.answer(from, &request) {
+            return answer;
+        }
+        if let Some(part) = file_sync::answer(&self.shared_files, &request) {
+            return part;
+        }
+        if let Some(answer) = self.tokio.block_on(self.selftest.answer(from, &request)) {
+            return answer;
+        }
+        if let Some(answer) = self.tokio.block_on(self.engines.answer(from, &request)) {
+            return answer;
+        }
+        if let Some(answer) = self.health.answer(from, &request) {
+            return answer;
+        }
+        if let Some(answer) = self.tokio.block_on(self.figures.answer(from, &request)) {
+            return answer;
+        }
+        if request != WANTS_CA_KEY {
+            return Err("this version does not know the request".to_owned());
+        }
+        let picture = self.host.picture().clone();
+        let picture = picture.ok_or("this host has just started")?;
+        if !picture.voters.contains(&from) {
+            return Err("only hosts with a vote get the key".to_owned());
+        }
+        let key = config::text_file::read_pem(&self.ca_key).map_err(|_| "this host has no key".to_owned())?;
+        tracing::info!(to = %from, "sent the authority's key to a voter");
+        Ok(key.into())
+    }
+}
+
+impl Source {
+    /// The leader submits this command as its own, so the rules cannot see which host asked.
+    fn rotate(&self, from: HostId, by: Caller) -> Result<Bytes, String> {
+        if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
+            return Err(Rejection::SensorOnly { host: from }.to_string());
+        }
+        self.tokio.block_on(self.enrolment.rotate(by)).map(|key_hash| Bytes::copy_from_slice(&key_hash))
+    }
+}
+
+/// Asks the leader, another host, for a new authority.
+pub(crate) async fn ask_for_authority(
+    host: &HostHandle,
+    leader: HostId,
+    address: SocketAddr,
+    by: &Caller,
+) -> anyhow::Result<[u8; 32]> {
+    let mut client = host.connect(leader, address).await?;
+    let request =
+        match wire::encode_caller(by).filter(|_| Kind::ChangeRequested.level() <= host.views().level()) {
+            Some(caller) => [WANTS_AUTHORITY_AS, &caller].concat(),
+            None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
+        };
+    let answer = client.owner(request.into()).await?;
+    answer.as_ref().try_into().context("the leader's answer does not make sense")
+}

@@ -1,0 +1,75 @@
+//! Background task that fetches the authority's key once this host has a vote: it may become
+//! leader, and then signs certificates.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use bytes::Bytes;
+use config::provision;
+use log_format::ids::HostId;
+use node::{ClusterPicture, Trust};
+
+use super::authority::{KeyFile, newest};
+use super::bulk::WANTS_CA_KEY;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// How often to check the key: hosts cannot join while the leader lacks it.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+pub(crate) struct CaKeyTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) ca_key: KeyFile,
+}
+
+impl BackgroundTask for CaKeyTask {
+    const NAME: &'static str = "ca_key";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let next = Next::After(LOOK_EVERY);
+        let trust = self.host.state.trust.borrow().clone();
+        if self.ca_key.is_current(&trust) {
+            return TaskOutcome::ok(next);
+        }
+        let picture = self.host.picture().clone();
+        let mut problem = None;
+        for host in picture.as_ref().map(hosts_to_ask).unwrap_or_default() {
+            match self.fetch(host, &trust).await {
+                Ok(()) => return TaskOutcome::ok(next),
+                Err(error) => {
+                    tracing::debug!(%host, %error, "cannot fetch the authority's key yet");
+                    problem = Some(format!("host {host}: {error:#}"));
+                }
+            }
+        }
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl CaKeyTask {
+    async fn fetch(&self, host: HostId, trust: &Trust) -> anyhow::Result<()> {
+        let address = self.host.address_of(host).context("the host's address is not known")?;
+        let mut client = self.host.connect(host, address).await?;
+        let key = client.owner(Bytes::from_static(WANTS_CA_KEY)).await?;
+        let key = std::str::from_utf8(&key)?;
+        if let Some(newest) = newest(trust) {
+            anyhow::ensure!(provision::key_hash(key)? == newest, "the host has the key of another authority");
+        }
+        self.ca_key.install(key)?;
+        tracing::info!(path = %self.ca_key.0.display(), "fetched the authority's key");
+        Ok(())
+    }
+}
+
+/// The hosts to ask: the leader first, then all others. A former voter may have the key while this
+/// host leads alone.
+fn hosts_to_ask(picture: &ClusterPicture) -> Vec<HostId> {
+    if !picture.voters.contains(&picture.host) {
+        return Vec::new();
+    }
+    let mut hosts: Vec<HostId> = picture.hosts.iter().map(|host| host.host).collect();
+    hosts.retain(|host| *host != picture.host);
+    hosts.sort_by_key(|host| Some(*host) != picture.leader);
+    hosts
+}

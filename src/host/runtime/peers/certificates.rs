@@ -1,0 +1,277 @@
+//! Background task that renews this host's certificate, with a new key, 30 days into its 90, or
+//! once another authority signs. New connections of peers and browsers use it at once. It also
+//! keeps the file of trusted authorities as the log says.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use api::CertificateSetter;
+use chrono::NaiveDateTime;
+use consensus::rt::join::{self, Certified, HostKey, JoinDesk};
+use consensus::rt::tls::{PeerTls, authority_of};
+use consensus::rt::transport::PeerSender;
+use log_format::time::Timestamp;
+use node::Trust;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, UnixTime};
+use tokio::sync::watch;
+
+use super::authority::{self, KeyFile};
+use super::enrolment::{EnrolmentService, NOT_RECORDED};
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::state::Certificates;
+
+/// A certificate older than this is renewed. Two thirds of its life remain for retries.
+const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// How often to check the certificate.
+const LOOK_EVERY: Duration = Duration::from_secs(60 * 60);
+/// The same after a failure.
+const LOOK_SOON: Duration = Duration::from_secs(10);
+/// The same after a start, and while a new authority takes over: there must be a leader, and it
+/// renews first.
+pub(crate) const LOOK_AT_ONCE: Duration = Duration::from_secs(2);
+/// So long after its start, a host may be missing in the log without a warning.
+const STARTING: Duration = Duration::from_secs(60);
+/// Hosts to ask, one after the other, until one signs.
+const MAX_ASKED: usize = 8;
+
+pub(crate) struct CertificateTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) enrolment: Arc<EnrolmentService>,
+    pub(crate) peers: PeerSender,
+    /// None if the console has a key of its own.
+    pub(crate) console: Option<CertificateSetter>,
+    pub(crate) ca_key: KeyFile,
+    /// The authorities that the log names.
+    pub(crate) trust: watch::Receiver<Trust>,
+    /// When to check again, by the monotonic clock.
+    pub(crate) next: Duration,
+}
+
+impl BackgroundTask for CertificateTask {
+    const NAME: &'static str = "certificates";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let now = self.host.clocks.now().monotonic;
+        let has_other_authorities = self.trust.has_changed().unwrap_or_default();
+        if now < self.next && !has_other_authorities {
+            return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
+        }
+        self.trust.mark_unchanged();
+        let looked = match self.follow_the_log() {
+            Ok(()) => self.look().await,
+            Err(error) => Err(error),
+        };
+        let (pause, problem) = match looked {
+            Ok(pause) => (pause, None),
+            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => (LOOK_AT_ONCE, None),
+            Err(error) => {
+                let error = format!("{error:#}");
+                tracing::warn!(error, "cannot renew the certificate; trying again soon");
+                (LOOK_SOON, Some(error))
+            }
+        };
+        self.next = self.host.clocks.now().monotonic + pause;
+        let next = Next::OnLogOrAfter(pause);
+        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+    }
+}
+
+impl CertificateTask {
+    /// Trusts the authorities that the log names, and signs with a key that was prepared for the
+    /// newest.
+    pub(crate) fn follow_the_log(&self) -> anyhow::Result<()> {
+        let trust = self.host.state.trust.borrow().clone();
+        self.ca_key.adopt(&trust).context("use the key of the new authority")?;
+        let mut tls = self.host.certificate.tls()?;
+        let trusted = authority::merged(&tls.ca_pem, &trust)?;
+        if trusted != tls.ca_pem {
+            let before = authority::hashes(&tls.ca_pem)?;
+            tls.ca_pem = trusted;
+            self.peers.set_tls(&tls).context("trust other authorities")?;
+            self.host.certificate.replace_authorities(&tls.ca_pem)?;
+            let now = authority::hashes(&tls.ca_pem)?;
+            tracing::info!(authorities = now.len(), "the trusted authorities changed");
+            if before.iter().any(|hash| !now.contains(hash)) {
+                self.peers.reconnect();
+            }
+        }
+        self.show(&tls)
+    }
+
+    /// Publishes this host's authority and those that it trusts.
+    fn show(&self, tls: &PeerTls) -> anyhow::Result<()> {
+        let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
+        let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
+        let own = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
+        let certificates = Certificates { own, trusted: authority::hashes(&tls.ca_pem)? };
+        self.host.state.certificates.send_replace(certificates);
+        Ok(())
+    }
+
+    async fn look(&self) -> anyhow::Result<Duration> {
+        let tls = self.host.certificate.tls()?;
+        let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
+        // One that is not valid yet was signed while the clock was ahead.
+        let now = self.host.clocks.system();
+        let is_due = RENEW_AFTER <= now.since(made) || now < made;
+        let newest = authority::newest(&self.host.state.trust.borrow());
+        let is_of_another = newest.is_some() && self.host.state.certificates.borrow().own != newest;
+        if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
+            return Ok(LOOK_AT_ONCE);
+        }
+        if !is_due && !is_of_another {
+            return Ok(LOOK_EVERY);
+        }
+        let key = HostKey::generate()?;
+        let (cert_pem, ca_pem) = self.next_certificate(&tls, &key).await?;
+        // The leader may have applied more of the log than this host.
+        let ca_pem = authority::merged(&[tls.ca_pem, ca_pem].concat(), &self.host.state.trust.borrow())?;
+        let next = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
+        // The old certificate is valid for weeks, so it is not replaced by one that peers would
+        // refuse.
+        let signer = authority_of(&next.cert_pem, &next.ca_pem, UnixTime::now())?;
+        ensure!(
+            signer.is_some(),
+            "the new certificate is not good now: compare this host's clock with the leader's"
+        );
+        // Fails if key and certificate do not match, or if it names another host.
+        self.peers.set_tls(&next).context("use the new certificate")?;
+        self.host.certificate.replace(&next)?;
+        if let Some(console) = &self.console {
+            console.set(&next.cert_pem, &next.key_pem).context("show the new certificate to browsers")?;
+        }
+        self.show(&next)?;
+        tracing::info!("certificate renewed");
+        Ok(if is_of_another { LOOK_AT_ONCE } else { LOOK_EVERY })
+    }
+
+    /// Whether the leader has renewed its own certificate under that authority; the leader itself
+    /// goes first.
+    fn does_the_leader_sign_with(&self, newest: Option<[u8; 32]>) -> bool {
+        let picture = self.host.picture().clone();
+        let Some(picture) = picture else { return false };
+        if picture.leader == Some(picture.host) {
+            return self.ca_key.hash() == newest;
+        }
+        let leader = picture.hosts.iter().find(|host| picture.leader == Some(host.host));
+        leader.is_some_and(|leader| leader.status.authority == newest)
+    }
+
+    /// Asks the leader, which may be this host, or any host if the leader is unknown.
+    async fn next_certificate(&self, tls: &PeerTls, key: &HostKey) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+        let own = self.host.identity.host;
+        let leader = self.host.leader();
+        if leader == Some(own) {
+            return issued(self.enrolment.renew(own, key.public_key()).await)?.context("nobody leads now");
+        }
+        let members = self.host.peers();
+        let mut asked: Vec<SocketAddr> =
+            leader.and_then(|leader| members.get(&leader)).copied().into_iter().collect();
+        asked.extend(members.values().copied());
+        let mut last = None;
+        for address in asked.into_iter().take(MAX_ASKED) {
+            match join::renew(tls, (self.host.identity.cluster, own), address, key).await {
+                Ok(Certified::Elsewhere { .. }) => {}
+                Ok(answer) => return issued(answer)?.context("nobody leads now"),
+                Err(error) => last = Some(error),
+            }
+        }
+        match last {
+            Some(error) => Err(error.into()),
+            None => bail!("no host signs now"),
+        }
+    }
+}
+
+fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
+    match answer {
+        Certified::Issued { certificate_pem, ca_pem, details: _ } => Ok(Some((certificate_pem, ca_pem))),
+        Certified::Elsewhere { .. } => Ok(None),
+        Certified::Refused { reason } => bail!("the leader refuses: {reason}"),
+    }
+}
+
+/// The begin of a certificate's validity. Reads only as much DER as needed: it is this host's own.
+fn valid_from(pem: &[u8]) -> Option<Timestamp> {
+    let certificate = CertificateDer::from_pem_slice(pem).ok()?;
+    let (_, certificate, _) = element(&certificate)?;
+    let (_, mut signed, _) = element(certificate)?;
+    // Version, if there is one; serial number; algorithm; issuer.
+    if signed.first() == Some(&0xa0) {
+        signed = element(signed)?.2;
+    }
+    for _ in 0..3 {
+        signed = element(signed)?.2;
+    }
+    let (_, validity, _) = element(signed)?;
+    let (kind, time, _) = element(validity)?;
+    let text = std::str::from_utf8(time).ok()?;
+    let text = match kind {
+        // UTCTime: years until 2049 in two digits.
+        0x17 => format!("20{text}"),
+        _ => text.to_owned(),
+    };
+    let parsed = NaiveDateTime::parse_from_str(&text, "%Y%m%d%H%M%SZ").ok()?;
+    u64::try_from(parsed.and_utc().timestamp()).ok().map(Timestamp::from_seconds)
+}
+
+/// The first element: its tag, its contents, and what comes behind it.
+fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (tag, rest) = der.split_first()?;
+    let (first, rest) = rest.split_first()?;
+    let (length, rest) = match first {
+        0..=0x7f => (usize::from(*first), rest),
+        _ => {
+            let (bytes, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
+            let fold = |length: usize, byte: &u8| length.checked_mul(256)?.checked_add(usize::from(*byte));
+            (bytes.iter().try_fold(0, fold)?, rest)
+        }
+    };
+    let (contents, behind) = rest.split_at_checked(length)?;
+    Some((*tag, contents, behind))
+}
+
+#[cfg(test)]
+mod tests {
+    use config::provision::{Authority, Subject};
+    use log_format::ids::{ClusterId, HostId};
+    use rcgen::{CertificateParams, KeyPair};
+
+    use super::*;
+
+    #[test]
+    fn a_certificates_age_is_read_from_it() {
+        for (year, seconds) in [(2026, 1_773_964_800), (2051, 2_562_883_200)] {
+            let mut params = CertificateParams::default();
+            params.not_before = rcgen::date_time_ymd(year, 3, 20);
+            params.not_after = rcgen::date_time_ymd(year + 1, 1, 1);
+            let pem = params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
+            assert_eq!(valid_from(pem.as_bytes()), Some(Timestamp::from_seconds(seconds)), "{year}");
+        }
+        assert_eq!(valid_from(b"nothing"), None);
+        assert_eq!(element(&[0x30, 0x82, 0xff]), None);
+    }
+
+    #[test]
+    fn a_certificate_is_valid_by_either_clock_of_its_signer() {
+        const CLUSTER: ClusterId = ClusterId::new([7; 16]);
+        const DAY: Duration = Duration::from_secs(86_400);
+        let (ca, ca_key) = Authority::first(CLUSTER).unwrap();
+        let authority = Authority::load(CLUSTER, ca.clone(), ca_key).unwrap();
+        let earliest = Timestamp::from_seconds(1_770_000_000);
+        let latest = earliest.after(200 * DAY);
+        let subject =
+            Subject { cluster: CLUSTER, host: HostId::new(2), name: "two".to_owned(), addresses: Vec::new() };
+        let key = HostKey::generate().unwrap();
+        let certificate = authority.sign(&subject, &key.public_key(), (earliest, latest)).unwrap();
+        let is_good = |at: Timestamp| {
+            let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
+            authority_of(certificate.as_bytes(), ca.as_bytes(), at).unwrap().is_some()
+        };
+        assert_eq!([earliest, latest, latest.after(91 * DAY)].map(is_good), [true, true, false]);
+    }
+}

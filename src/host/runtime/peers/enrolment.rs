@@ -1,0 +1,337 @@
+//! The desk on the peers' port: lets hosts in that show a join token, and gives members their next
+//! certificate. Only the leader signs; any other host names the leader.
+
+#![expect(clippy::disallowed_methods, reason = "this shell waits for the authority's key")]
+use std::collections::VecDeque;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use api::ports::SubmitError;
+use bytes::Bytes;
+use config::provision::{self, Authority, Subject};
+use config::{ClusterConfig, is_name};
+use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
+use log_format::event::{OLDEST_LEVEL, TOO_OLD, Text};
+use log_format::ids::{CommandId, HostId, JoinTokenId};
+use log_format::wal::ConfState;
+use node::Trust;
+use node::wire::{JoinAnswer, JoinDetails};
+use projections::decide::{Caller, CommandBody, HostState, MAX_ADDRESSES_OF_HOST};
+use projections::read::HostRow;
+use sha2::{Digest, Sha256};
+
+use super::authority::{self, KeyFile};
+use crate::runtime::handle::HostHandle;
+
+pub(crate) struct EnrolmentService {
+    host: Arc<HostHandle>,
+    ca: PathBuf,
+    ca_key: KeyFile,
+    first_members: ConfState,
+    /// Locked while an authority is created.
+    rotating: tokio::sync::Mutex<()>,
+    /// The addresses from which the holders of tokens have connected, the oldest first.
+    sources: Mutex<VecDeque<([u8; 16], IpAddr)>>,
+}
+
+/// How often, and after which pause, a join request looks whether a new leader has fetched the
+/// authority's key from the others. A client waits longer than all of them together.
+const KEY_LOOKS: u32 = 40;
+const KEY_PAUSE: Duration = Duration::from_millis(250);
+/// Addresses that are remembered: all those of a few hosts that join at once.
+const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
+/// The refusal for a first host of a cluster that asks before its announcement is in the log.
+pub(super) const NOT_RECORDED: &str = "the host is not in the log yet";
+
+/// No, and why; or: ask somebody else.
+type Declined = Certified;
+
+impl JoinDesk for EnrolmentService {
+    fn join(&self, request: JoinRequest) -> Answer<'_> {
+        Box::pin(async move { self.admit(request).await.unwrap_or_else(|declined| declined) })
+    }
+
+    fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
+        Box::pin(
+            async move { self.certify_again(host, &public_key).await.unwrap_or_else(|declined| declined) },
+        )
+    }
+
+    fn was_removed(&self, host: HostId) -> bool {
+        self.row(|row| row.host == host && row.state == HostState::Removed).is_some()
+    }
+
+    /// Ids rise and are never used again, and only the leader signs certificates, of hosts that the
+    /// log has: an id above all that this host has heard of is one of a later entry.
+    fn may_be_new(&self, host: HostId) -> bool {
+        let views = self.host.views();
+        self.host.identity.host < host
+            && self.host.addresses.names.keys().all(|known| *known < host)
+            && views.hosts.rows().all(|row| row.host < host)
+    }
+}
+
+impl EnrolmentService {
+    pub(crate) fn new(cluster: &ClusterConfig, host: Arc<HostHandle>) -> Self {
+        Self {
+            host,
+            ca: cluster.ca.clone(),
+            ca_key: KeyFile(cluster.ca_key.clone()),
+            first_members: cluster.first_members(),
+            rotating: tokio::sync::Mutex::default(),
+            sources: Mutex::default(),
+        }
+    }
+
+    async fn admit(&self, request: JoinRequest) -> Result<Certified, Declined> {
+        self.lead()?;
+        let verifier = self.verifier(JoinTokenId::new(request.token));
+        verifier
+            .filter(|verifier| request.is_proven_by(verifier))
+            .ok_or_else(|| refused("token: it is unknown, or its secret is another; issue a new one"))?;
+        self.note_source(&request);
+        let details = JoinDetails::decode(&request.details);
+        let details = details.filter(|details| is_name(&details.name)).ok_or_else(|| {
+            refused("name: use 1 to 31 small letters, digits and hyphens, a letter or digit first")
+        })?;
+        if details.level < OLDEST_LEVEL {
+            return Err(refused(TOO_OLD));
+        }
+        if details.level < self.host.views().level() {
+            return Err(refused(
+                "this version of palisade cannot read the cluster's log; upgrade it and join again",
+            ));
+        }
+        // Before anything is written down: an admitted host without a certificate would be of no
+        // use.
+        let authority = self.authority().await?;
+        let token = JoinTokenId::new(request.token);
+        self.check_address(details.address, token)?;
+        let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
+        let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
+        let (name, peer) = (Text::new(details.name.as_bytes()), details.address);
+        let join = CommandBody::JoinHost { token, name, addresses, peer };
+        self.submit(command_id(&request), Caller::SYSTEM, join).await?;
+        let row = self.row(|row| row.token == Some(token));
+        let row = row.ok_or_else(|| refused("the host was admitted and removed again"))?;
+        tracing::info!(host = %row.host, name = details.name, "a host joins");
+        self.issue(&authority, &row, &request.public_key, unproven)
+    }
+
+    fn note_source(&self, request: &JoinRequest) {
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        if MAX_SOURCES <= sources.len() {
+            sources.pop_front();
+        }
+        sources.push_back((request.token, request.source));
+    }
+
+    /// Whether the joiner has connected from an address. Only then the address is certified and
+    /// never blocked. Any process can use any loopback address, so only its main one counts.
+    fn is_proven(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
+        let (sources, source) =
+            (self.sources.lock().unwrap_or_else(PoisonError::into_inner), address.to_canonical());
+        sources.contains(&(request.token, source))
+            && (!source.is_loopback() || address == details.address.ip())
+    }
+
+    /// Refuses an address at which nobody could reach the host. That of a founder is in no entry of
+    /// the log.
+    fn check_address(&self, address: SocketAddr, token: JoinTokenId) -> Result<(), Declined> {
+        if !provision::is_reachable(address) {
+            return Err(refused(&format!(
+                "address: {address} cannot be reached; give the host's own and a port"
+            )));
+        }
+        // Who asks again has it himself.
+        let own = self.row(|row| row.token == Some(token)).map(|row| row.host);
+        let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != own);
+        taken.map_or(Ok(()), |(host, name, _)| {
+            let advice = "choose another address or port";
+            Err(refused(&format!("address: at {address} peers reach host {host} ({name}); {advice}")))
+        })
+    }
+
+    async fn certify_again(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
+        self.lead()?;
+        let authority = self.authority().await?;
+        let row = self.row(|row| row.host == host).ok_or_else(|| refused(NOT_RECORDED))?;
+        if row.state == HostState::Removed {
+            return Err(refused("the host does not belong to the cluster any more"));
+        }
+        self.issue(&authority, &row, public_key, Vec::new())
+    }
+
+    /// Makes the authority that follows the one there is. Only the leader does; gives the new key's
+    /// hash.
+    pub(crate) async fn rotate(&self, by: Caller) -> Result<[u8; 32], String> {
+        // What one of two looks at is changed by the other.
+        let Ok(_alone) = self.rotating.try_lock() else {
+            return Err(
+                "an authority is being made just now; look at `palisade cluster authority list`".to_owned()
+            );
+        };
+        self.succeed(by).await.map_err(|declined| match declined {
+            Certified::Refused { reason } => reason,
+            Certified::Elsewhere { .. } | Certified::Issued { .. } => {
+                "another host leads by now; try again".to_owned()
+            }
+        })
+    }
+
+    async fn succeed(&self, by: Caller) -> Result<[u8; 32], Declined> {
+        self.lead()?;
+        let trust = self.host.state.trust.borrow().clone();
+        let trusted = self.trusted(&trust)?;
+        let trusted = authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
+        if 1 < trusted.len() {
+            let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
+            return Err(refused(advice));
+        }
+        let next = self.authority().await?.succeed(self.host.identity.cluster, self.host.clocks.between().0);
+        let next = next.map_err(|error| failed("make an authority", &error))?;
+        let key_hash =
+            provision::key_hash(&next.key_pem).map_err(|error| failed("make an authority", &error))?;
+        self.ca_key.prepare(&next.key_pem).map_err(|error| failed("keep the new key", &*error))?;
+        let mut id = [0; 16];
+        getrandom::fill(&mut id).map_err(|_| refused("the leader has no random numbers now; try again"))?;
+        let add = CommandBody::AddAuthority { certificate: next.certificate };
+        self.submit(CommandId::new(id), by, add).await?;
+        let trust = self.host.state.trust.borrow().clone();
+        self.ca_key.adopt(&trust).map_err(|error| failed("use the new key", &*error))?;
+        tracing::info!("a new authority signs certificates");
+        Ok(key_hash)
+    }
+
+    /// The authorities that this host trusts, in PEM.
+    fn trusted(&self, trust: &Trust) -> Result<Vec<u8>, Declined> {
+        let merged = authority::merged(read(&self.ca)?.as_bytes(), trust);
+        merged.map_err(|error| failed("read its authorities", &*error))
+    }
+
+    fn issue(
+        &self,
+        authority: &Authority,
+        row: &HostRow,
+        public_key: &[u8],
+        unproven: Vec<IpAddr>,
+    ) -> Result<Certified, Declined> {
+        // A founder's address is from an administrator. A joiner's counts only if it was proven.
+        let address = self
+            .host
+            .addresses
+            .of(row.host, row.peer)
+            .filter(|_| row.token.is_none())
+            .map(|address| address.ip());
+        let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
+        let (cluster, host, name) = (self.host.identity.cluster, row.host, row.name.visible());
+        let subject = Subject { cluster, host, name, addresses };
+        let certificate = authority.sign(&subject, public_key, self.host.clocks.between());
+        let mut certificate = certificate.map_err(|error| failed("sign the certificate", &error))?;
+        let trust = self.host.state.trust.borrow().clone();
+        if let Some(link) = self.ca_key.hash().and_then(|signer| authority::link(&trust, signer)) {
+            certificate.push_str(&link);
+        }
+        let answer = JoinAnswer {
+            cluster,
+            host,
+            members: self.members(),
+            first_members: self.first_members.clone(),
+            unproven,
+        };
+        Ok(Certified::Issued {
+            certificate_pem: certificate.into_bytes(),
+            ca_pem: self.trusted(&trust)?,
+            details: answer.encode().into(),
+        })
+    }
+
+    /// Whether this host leads; if not, who does.
+    fn lead(&self) -> Result<(), Declined> {
+        let leader =
+            self.host.leader().ok_or_else(|| refused("the cluster has no leader just now; try again"))?;
+        if leader == self.host.identity.host {
+            return Ok(());
+        }
+        let said = self.row(|row| row.host == leader).and_then(|row| row.peer);
+        Err(self.host.addresses.of(leader, said).map_or_else(
+            || refused("this host does not lead, and does not know where the leader is"),
+            |address| Certified::Elsewhere { address },
+        ))
+    }
+
+    async fn submit(&self, id: CommandId, by: Caller, body: CommandBody) -> Result<(), Declined> {
+        match self.host.submit(id, by, body).await {
+            Ok(_) => Ok(()),
+            Err(SubmitError::Rejected(refusal)) => Err(refused(&refusal.detail)),
+            Err(SubmitError::Busy | SubmitError::NoLeader { .. }) => {
+                Err(refused("this host is busy; try again"))
+            }
+            Err(SubmitError::Unknown) => {
+                Err(refused("nobody decided in time; issue a new token and try again"))
+            }
+        }
+    }
+
+    async fn authority(&self) -> Result<Authority, Declined> {
+        for _ in 0..KEY_LOOKS {
+            if self.ca_key.hash().is_some() {
+                break;
+            }
+            tokio::time::sleep(KEY_PAUSE).await;
+        }
+        let load = Authority::load(self.host.identity.cluster, read(&self.ca)?, read(&self.ca_key.0)?);
+        load.map_err(|error| failed("use the authority's key", &error))
+    }
+
+    fn verifier(&self, token: JoinTokenId) -> Option<[u8; 32]> {
+        let views = self.host.views();
+        views.join_tokens.get(token).map(|known| known.verifier)
+    }
+
+    fn row(&self, wanted: impl Fn(&HostRow) -> bool) -> Option<HostRow> {
+        let views = self.host.views();
+        views.hosts.rows().find(|row| wanted(row)).cloned()
+    }
+
+    /// Every host of the cluster that can be reached: as the log says, or as it is configured where
+    /// the log says nothing yet.
+    fn members(&self) -> Vec<(HostId, String, SocketAddr)> {
+        let views = self.host.views();
+        let known = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        let known = known.map(|row| (row.host, row.name.visible(), row.peer));
+        let unknown = self.host.addresses.names.iter().filter(|(host, _)| views.hosts.get(**host).is_none());
+        let all = known.chain(unknown.map(|(host, name)| (*host, name.clone(), None)));
+        all.filter_map(|(host, name, said)| Some((host, name, self.host.addresses.of(host, said)?))).collect()
+    }
+}
+
+/// The same request by the same key is the same command.
+fn command_id(request: &JoinRequest) -> CommandId {
+    let digest = Sha256::new()
+        .chain_update(b"join")
+        .chain_update(request.token)
+        .chain_update(&request.public_key)
+        .finalize();
+    let mut id = [0; 16];
+    id.iter_mut().zip(digest).for_each(|(to, from)| *to = from);
+    CommandId::new(id)
+}
+
+fn read(path: &Path) -> Result<String, Declined> {
+    config::text_file::read_pem(path).map_err(|error| {
+        tracing::error!(path = %path.display(), %error, "read what certificates are made with");
+        refused(&format!("the leader cannot read its {}", path.display()))
+    })
+}
+
+fn refused(reason: &str) -> Certified {
+    Certified::Refused { reason: reason.to_owned() }
+}
+
+fn failed(doing: &str, error: &(dyn std::error::Error + 'static)) -> Certified {
+    tracing::error!(error, doing, "a certificate was asked for");
+    refused(&format!("the leader could not {doing}"))
+}

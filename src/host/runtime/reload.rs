@@ -1,0 +1,110 @@
+//! What SIGHUP reads again: the console's certificate and names, and `firewall.never_block`. Other
+//! changed keys are named, since they need a restart. After an error the host goes on as before.
+
+use std::collections::BTreeSet;
+
+use anyhow::Context;
+use api::Transport;
+use config::{Config, ConsoleSecurity, text_file};
+use toml::{Table, Value};
+
+use super::api_server;
+use super::start::Host;
+
+/// Keys that take effect without a restart.
+const RELOADED: [&str; 2] = ["console.names", "firewall.never_block"];
+
+/// The configuration with which the host started.
+pub(crate) struct Reloader<'a> {
+    started: &'a Config,
+    text: String,
+}
+
+impl<'a> Reloader<'a> {
+    pub(crate) fn new(started: &'a Config) -> Self {
+        // A pipe cannot be read twice; a reload then reports that.
+        let is_file = started.file.is_file();
+        let text = is_file.then(|| text_file::read_toml(&started.file).ok()).flatten();
+        Self { started, text: text.unwrap_or_default() }
+    }
+
+    /// Neither part waits for the other: a slip in the configuration must not let a certificate
+    /// expire.
+    pub(crate) fn reload(&self, host: &Host) {
+        actuators::resolver::expire();
+        let transport = self.reload_certificate(host);
+        let configured = self.reload_configuration(host, transport.as_ref().ok());
+        if let Err(error) = &transport {
+            tracing::error!(error = format!("{error:#}"), "the console keeps its certificate and names");
+        }
+        match configured {
+            Err(error) => tracing::error!(error = format!("{error:#}"), "the host keeps its configuration"),
+            Ok(()) if transport.is_ok() => tracing::info!("reloaded"),
+            Ok(()) => {}
+        }
+    }
+
+    /// The host's own certificate is left to its renewal.
+    fn reload_certificate(&self, host: &Host) -> anyhow::Result<Transport> {
+        let transport = api_server::transport(self.started)?;
+        if let (ConsoleSecurity::Files { .. }, Transport::Tls { certificates_pem, key_pem }) =
+            (&self.started.console.security, &transport)
+        {
+            let set = host.server.certificate_setter().set(certificates_pem, key_pem);
+            set.context("use console.certificate with console.key")?;
+        }
+        Ok(transport)
+    }
+
+    fn reload_configuration(&self, host: &Host, transport: Option<&Transport>) -> anyhow::Result<()> {
+        let file = &self.started.file;
+        anyhow::ensure!(file.is_file(), "{} is not a file", file.display());
+        let text = text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
+        let config = config::parse(file, &text)?;
+        if let Some(transport) = transport {
+            host.server.set_names(api_server::names(&config), transport);
+        }
+        if let Some(resolve) = host.spared.reload(&config.firewall, &self.started.data) {
+            tokio::spawn(super::runner::run(resolve, host.handle.clone()));
+        }
+        host.handle.wake_tasks();
+        for key in needing_a_restart(&self.text, &text) {
+            tracing::warn!(key, "a changed key needs a restart");
+        }
+        Ok(())
+    }
+}
+
+/// The changed keys that a reload does not apply. Their values may be secret.
+fn needing_a_restart(before: &str, after: &str) -> BTreeSet<String> {
+    let [before, after] = [before, after].map(keys);
+    let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
+    changed.filter(|key| !RELOADED.contains(&key.as_str())).cloned().collect()
+}
+
+/// The values by `section.key`.
+fn keys(text: &str) -> Table {
+    let mut keys = Table::new();
+    for (section, values) in toml::from_str::<Table>(text).unwrap_or_default() {
+        let Value::Table(values) = values else { continue };
+        keys.extend(values.into_iter().map(|(key, value)| (format!("{section}.{key}"), value)));
+    }
+    keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn added_removed_and_changed_keys_need_a_restart_unless_they_are_reloaded() {
+        let before = "[console]\nlisten = 'a'\n[sensor]\ndevices = ['eth0']\nselftest = true\n";
+        let after =
+            "[console]\nlisten = \"a\" # same\nnames = ['b']\n[sensor]\ndevices = []\n[geo]\nurl = ''\n";
+        assert_eq!(
+            Vec::from_iter(needing_a_restart(before, after)),
+            ["geo.url", "sensor.devices", "sensor.selftest"]
+        );
+        assert_eq!(needing_a_restart(after, after), BTreeSet::new());
+    }
+}

@@ -1,0 +1,218 @@
+//! Restores the host's node from the disk: opens log and spool, and folds what was committed since
+//! the last checkpoint.
+
+#![expect(clippy::disallowed_methods, reason = "this shell reads the witness key")]
+use std::path::Path;
+use std::sync::Arc;
+
+use actuators::system::random;
+use anyhow::{Context, bail};
+use config::Config;
+use consensus::core::{Core, CoreConfig, Restored};
+use log_format::disk::{Disk, StdDisk};
+use log_format::history::History;
+use log_format::ids::{LogIndex, OriginSequence};
+use log_format::reserve::SpaceLimits;
+use log_format::spool::{Spool, SpoolOptions, SpoolSetup};
+use log_format::wal::{FileStamp, Stamps, Wal, WalIdentity, WalOptions, WalReader, WalSetup};
+use node::chapters::snapshot_of;
+use node::seal::repair::repair;
+use node::witness::WitnessKey;
+use node::{Identity, KnownHost, Node, Output, given_before};
+use projections::projection::Folded;
+use tokio::runtime::Runtime;
+
+use super::clocks::Clocks;
+use super::peers::donors::PeerDonors;
+use super::storage::data_dir::DataDirectory;
+use super::storage::{fold, log};
+use crate::checkpoints::Checkpoints;
+
+/// The witness key's file below the directory of keys.
+const WITNESS_KEY: &str = "witness.key";
+
+/// A host's restored state.
+pub(crate) struct RestoredHost {
+    pub(crate) identity: WalIdentity,
+    pub(crate) wal: Wal<StdDisk>,
+    pub(crate) spool: Spool<StdDisk>,
+    /// Up to the last committed entry.
+    pub(crate) node: Node,
+    pub(crate) checkpoints: Checkpoints,
+    /// The last entry in the checkpoints of the decision model and the read models.
+    pub(crate) saved: [LogIndex; 2],
+}
+
+impl RestoredHost {
+    pub(crate) fn open(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result<Self> {
+        let (wal, restored) = open_log(config, clocks, tokio).context("open the log")?;
+        let data = DataDirectory::open(&config.data);
+        let identity = identity(config, &data)?;
+        let start = data.count_start().context("count this start")?;
+        let (spool, spooled) = open_spool(config, identity, start, clocks).context("open the spool")?;
+        let known = config.cluster.hosts.iter().map(|(id, host)| KnownHost {
+            host: *id,
+            name: host.name.clone(),
+            addresses: host.addresses().collect(),
+        });
+        let WalIdentity { cluster, host, incarnation } = identity;
+        let own = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
+        let mut node = compose(config, own, restored, &wal.reader(), clocks)?;
+        let (checkpoints, saved) = restore_checkpoint(config, &mut node, &wal.reader())?;
+        Ok(Self { identity, wal, spool, node, checkpoints, saved })
+    }
+}
+
+/// Opens the log and checks the chapters; damage is repaired if other hosts have the data.
+fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
+    if crate::recover::must_finish(&config.data) {
+        bail!(
+            "`palisade recover --accept-tail-loss` did not finish in {}: run it again",
+            config.data.display()
+        );
+    }
+    let setup = |incarnation| WalSetup {
+        identity: WalIdentity { cluster: config.cluster.id, host: config.host, incarnation },
+        options: WalOptions::default(),
+        stamps: stamps(clocks),
+    };
+    // A host without a log gets its incarnation later, and needs no donors.
+    let identity = identity(config, &DataDirectory::open(&config.data))?;
+    let mut donors = PeerDonors::new(config, identity, tokio);
+    let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut donors)?;
+    repair((&StdDisk, &config.data), &opened.0.reader(), &mut donors)?;
+    Ok(opened)
+}
+
+/// The configuration has the host's id, its data directory the incarnation.
+fn identity(config: &Config, data: &DataDirectory) -> anyhow::Result<WalIdentity> {
+    let incarnation = data.incarnation().context("read the incarnation")?;
+    Ok(WalIdentity { cluster: config.cluster.id, host: config.host, incarnation })
+}
+
+/// Stamps for new files of log and spool.
+fn stamps(clocks: &Clocks) -> Stamps {
+    let clocks = clocks.clone();
+    Box::new(move || FileStamp {
+        nonce: random().map(u64::from_le_bytes).unwrap_or_default(),
+        created_at: clocks.now().wall,
+    })
+}
+
+/// Opens the spool; the log has made and locked the directory. Returns also the last number in it.
+fn open_spool(
+    config: &Config,
+    identity: WalIdentity,
+    start: u32,
+    clocks: &Clocks,
+) -> anyhow::Result<(Spool<StdDisk>, Option<OriginSequence>)> {
+    let setup = SpoolSetup {
+        identity,
+        options: SpoolOptions::default(),
+        given_upto: given_before(start),
+        limits: SpaceLimits::default(),
+        stamps: stamps(clocks),
+    };
+    let (spool, found) = Spool::open(Arc::new(StdDisk), &config.data, setup)?;
+    for damage in &found.damage {
+        tracing::error!(%damage, "the spool is damaged; skipping the damaged records");
+    }
+    Ok((spool, found.last))
+}
+
+fn compose(
+    config: &Config,
+    identity: Identity,
+    mut restored: Restored,
+    log: &WalReader<StdDisk>,
+    clocks: &Clocks,
+) -> anyhow::Result<Node> {
+    let history = history(&config.data, log);
+    let seals = history.seals().context("read the seals of the chapters")?;
+    let committed = seals.partition_point(|seal| seal.last.index <= restored.hard_state.commit);
+    restored.snapshot = snapshot_of(seals.get(..committed).unwrap_or_default());
+    let base = restored.base;
+    let seed = u64::from_le_bytes(random()?);
+    let core = Core::new(&CoreConfig::new(config.host), restored, Box::new(history), seed)
+        .context("restore consensus from the log")?;
+    let node = Node::new(identity, core, random()?, clocks.now());
+    Ok(node.with_chapters(config.log, seals, base, witness_key(&config.data)?))
+}
+
+fn history(data: &Path, log: &WalReader<StdDisk>) -> History<StdDisk> {
+    History::new(Arc::new(StdDisk), data, log.clone())
+}
+
+/// The key with which this host signs seals, made at the first start.
+fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
+    let directory = data.join("tls");
+    StdDisk.create_dir(&directory)?;
+    let path = directory.join(WITNESS_KEY);
+    let seed = match std::fs::read(&path) {
+        Ok(bytes) => <[u8; 32]>::try_from(bytes.as_slice()).ok(),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            let seed: [u8; 32] = random()?;
+            DataDirectory::open(&directory)
+                .replace_bytes(WITNESS_KEY, &seed)
+                .context("keep the witness key")?;
+            Some(seed)
+        }
+        Err(error) => return Err(error).with_context(|| format!("read {}", path.display())),
+    };
+    let wrong = || {
+        format!("{} is not a key of 32 bytes; remove it, and the next start makes another", path.display())
+    };
+    seed.as_ref().and_then(WitnessKey::from_seed).with_context(wrong)
+}
+
+/// Restores the projections from their checkpoint, if the log has all of it, and folds what was
+/// committed since.
+fn restore_checkpoint(
+    config: &Config,
+    node: &mut Node,
+    log: &WalReader<StdDisk>,
+) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
+    let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
+    let (ahead, commit) = (folded.farthest(), node.consensus().commit);
+    refuse_lost_end(&config.data, ahead, log.last().index)?;
+    if commit < ahead {
+        tracing::warn!(%ahead, %commit, "checkpoints are ahead of the committed log; folding the log from its first entry");
+        (checkpoints, folded) = (checkpoints.cleared(), Folded::default());
+    }
+    let saved = [folded.model.applied(), folded.views.applied()];
+    tracing::info!(saved = %folded.applied(), %commit, "folding the log from its checkpoint");
+    let earlier = crate::checkpoints::Earlier::of_host(&config.data);
+    let seen =
+        fold::at_start(&history(&config.data, log), &mut folded, commit, &earlier).context("fold the log")?;
+    node.restore(folded, seen.open_bytes);
+    begin(node)?;
+    tracing::info!(%commit, "folded the log");
+    Ok((checkpoints, saved))
+}
+
+/// A checkpoint covers only what was durable. A log that ends before its checkpoint has lost its
+/// end: a host that went on with it would forget what it has acknowledged.
+fn refuse_lost_end(data: &Path, ahead: LogIndex, last: LogIndex) -> anyhow::Result<()> {
+    if ahead <= last {
+        return Ok(());
+    }
+    let data = data.display();
+    bail!(
+        "the log in {data}/wal ends with entry {last}, but this host had applied entry {ahead}, says its checkpoint: the newest \
+         files of the log are missing. Put them back. If they are gone for good, keep a copy of the directory; if there are \
+         other hosts, remove this one from the cluster and let it join as a new host, into an empty folder; if there are none, \
+         delete {data}/projections.sled, and the host goes on with what is left"
+    )
+}
+
+/// Has the node check its restored state.
+fn begin(node: &mut Node) -> anyhow::Result<()> {
+    let mut outputs = Vec::new();
+    node.start(&mut outputs);
+    for output in outputs {
+        if let Output::Halt(reason) = output {
+            return Err(reason.into());
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,20 @@
+//! Secrets of users. The log has each one encrypted under a key of its own, and the hosts that may
+//! vote keep those keys beside the log. See docs/internals/secrets.md.
+
+mod cipher;
+mod exchange;
+mod store;
+pub(crate) mod upkeep;
+pub(crate) mod vault;
+
+use config::Config;
+use log_format::ids::SecretId;
+
+use self::cipher::Key;
+use self::store::{KeyStore, Stage};
+
+/// Gives a stopped host the keys of another cluster's secrets.
+pub(crate) fn store_keys(config: &Config, keys: &[(SecretId, [u8; 32])]) -> anyhow::Result<()> {
+    let mut store = KeyStore::new(config);
+    keys.iter().try_for_each(|(id, key)| store.put(*id, Key(*key), Stage::Committed))
+}

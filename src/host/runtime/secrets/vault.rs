@@ -1,0 +1,233 @@
+//! Seals and opens secrets for the API, and shares their keys with the hosts that may vote.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use actuators::system::random;
+use anyhow::{Context, bail, ensure};
+use api::ports::{SecretError, Secrets};
+use bytes::Bytes;
+use config::Config;
+use consensus::rt::bulk::BulkClient;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use log_format::event::{HostRole, Sealed};
+use log_format::ids::{HostId, SecretId};
+use projections::decide::HostState;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
+use super::cipher::Key;
+use super::exchange::Request;
+use super::store::{KeyStore, Stage};
+use crate::runtime::handle::HostHandle;
+
+/// How long a caller waits for other hosts, the wait for a turn included.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Callers that talk to other hosts at once: a host serves few bulk connections.
+const MAX_TURNS: usize = 2;
+/// Attempts to hand a new key to a host, which may be busy.
+const ATTEMPTS: usize = 4;
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+const NOT_HERE: &str = "only hosts that may vote keep passwords, and this one may not; use another host";
+
+/// This host's keys, and its way to those of the others.
+#[derive(Clone)]
+pub(crate) struct Vault {
+    pub(super) host: Arc<HostHandle>,
+    store: Arc<Mutex<KeyStore>>,
+    turns: Arc<Semaphore>,
+}
+
+impl Secrets for Vault {
+    fn seal(&self, secret: Vec<u8>, purpose: String) -> BoxFuture<'_, Result<Sealed, SecretError>> {
+        self.for_caller(async move {
+            let (id, key) = (SecretId::new(random()?), Key(random()?));
+            let bytes = key.encrypt(secret, purpose.as_bytes())?;
+            self.on_disk(move |store| store.put(id, key, Stage::Pending)).await?;
+            self.share(id, key).await?;
+            Ok(Sealed { key: id, bytes })
+        })
+        .boxed()
+    }
+
+    fn open(&self, sealed: Sealed, purpose: String) -> BoxFuture<'_, Result<Vec<u8>, SecretError>> {
+        self.for_caller(async move {
+            let Sealed { key: id, bytes } = sealed;
+            let mut key = self.on_disk(move |store| Ok(store.get(id))).await?;
+            if key.is_none() {
+                let _turn = self.turns.acquire().await?;
+                key = self.fetch(&BTreeSet::from([id])).await.remove(&id);
+            }
+            let key =
+                key.context("no host that answers has the secret's key; see `palisade doctor` on this host")?;
+            key.decrypt(&bytes, purpose.as_bytes()).context("the secret does not match its key")
+        })
+        .boxed()
+    }
+}
+
+impl Vault {
+    pub(crate) fn new(config: &Config, host: Arc<HostHandle>) -> Self {
+        let store = Arc::new(Mutex::new(KeyStore::new(config)));
+        Self { host, store, turns: Arc::new(Semaphore::new(MAX_TURNS)) }
+    }
+
+    /// Answers another host; `None` if the request is not about keys. It may block.
+    pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+        let request = Request::decode(request)?;
+        if !self.keepers().is_superset(&BTreeSet::from([from, self.host.identity.host])) {
+            return Some(Err("only hosts that may vote exchange the keys of secrets".to_owned()));
+        }
+        Some(match request {
+            Request::Send(id) => {
+                Ok(self.store().get(id).map(|key| key.0.to_vec()).unwrap_or_default().into())
+            }
+            Request::Keep(id, key) => {
+                self.store().put(id, key, Stage::Pending).map(|()| Bytes::new()).map_err(|error| {
+                    // The answer must not reveal paths of this host.
+                    tracing::warn!(error = format!("{error:#}"), "cannot store the key of a secret");
+                    "it cannot store the key; its log says why".to_owned()
+                })
+            }
+        })
+    }
+
+    /// Those of the keys that any host has, for a backup of the cluster's state.
+    pub(crate) async fn keys(
+        &self,
+        mut wanted: BTreeSet<SecretId>,
+    ) -> anyhow::Result<Vec<(SecretId, [u8; 32])>> {
+        let ids = wanted.clone();
+        let read = move |store: &mut KeyStore| {
+            Ok(ids.into_iter().filter_map(|id| Some((id, store.get(id)?))).collect())
+        };
+        let mut keys: BTreeMap<_, _> = self.on_disk(read).await?;
+        wanted.retain(|id| !keys.contains_key(id));
+        keys.extend(timeout(PATIENCE, self.fetch(&wanted)).await.unwrap_or_default());
+        Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
+    }
+
+    /// Whether this host may have keys.
+    pub(super) fn is_keeper(&self) -> bool {
+        self.keepers().contains(&self.host.identity.host)
+    }
+
+    /// Works with the files on a thread that may block.
+    pub(super) async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut KeyStore) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let vault = self.clone();
+        tokio::task::spawn_blocking(move || work(&mut vault.store())).await?
+    }
+
+    /// Those of the keys that other hosts have. All are asked at once, since one may be silent.
+    pub(super) async fn fetch(&self, wanted: &BTreeSet<SecretId>) -> BTreeMap<SecretId, Key> {
+        let mut answers = FuturesUnordered::new();
+        for host in self.other_keepers() {
+            answers.push(self.fetch_from(host, wanted));
+        }
+        let mut found = BTreeMap::new();
+        while found.len() < wanted.len() {
+            match answers.next().await {
+                Some(Ok(keys)) => found.extend(keys),
+                Some(Err(error)) => tracing::debug!(%error, "cannot fetch the keys of secrets"),
+                None => break,
+            }
+        }
+        found
+    }
+
+    async fn fetch_from(
+        &self,
+        host: HostId,
+        wanted: &BTreeSet<SecretId>,
+    ) -> anyhow::Result<BTreeMap<SecretId, Key>> {
+        let (mut client, mut found) = (self.connect(host).await?, BTreeMap::new());
+        for id in wanted {
+            if let Ok(key) = client.owner(Request::Send(*id).encode()).await?.as_ref().try_into() {
+                found.insert(*id, Key(key));
+            }
+        }
+        Ok(found)
+    }
+
+    async fn for_caller<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> Result<T, SecretError> {
+        let done = async {
+            ensure!(self.host.picture().is_some(), "this host has just started; try again");
+            ensure!(self.is_keeper(), NOT_HERE);
+            timeout(PATIENCE, work).await.ok().context("the other hosts did not answer in time; try again")?
+        };
+        done.await.map_err(|error| SecretError(format!("{error:#}")))
+    }
+
+    /// Sends a new key to all keepers, and returns when a majority of the voters has it: then it
+    /// survives whatever its event survives.
+    async fn share(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
+        let _turn = self.turns.acquire().await?;
+        let mut answers = FuturesUnordered::new();
+        for host in self.other_keepers() {
+            answers.push(tokio::spawn(timeout(PATIENCE, self.clone().hand_over(host, id, key))));
+        }
+        let (voters, mut have) = (self.voters(), BTreeSet::from([self.host.identity.host]));
+        let mut reasons = String::new();
+        while 2 * voters.intersection(&have).count() <= voters.len() {
+            match answers.next().await.transpose()? {
+                Some(Ok(Ok(host))) => _ = have.insert(host),
+                Some(Ok(Err(error))) => reasons.push_str(&format!("; {error:#}")),
+                Some(Err(_late)) => {}
+                None => bail!("a majority of the hosts must be up, and upgraded, to store a secret{reasons}"),
+            }
+        }
+        Ok(())
+    }
+
+    async fn hand_over(self, host: HostId, id: SecretId, key: Key) -> anyhow::Result<HostId> {
+        let attempt = || async {
+            self.connect(host).await?.owner(Request::Keep(id, key).encode()).await?;
+            anyhow::Ok(host)
+        };
+        for _ in 1..ATTEMPTS {
+            if attempt().await.is_ok() {
+                return Ok(host);
+            }
+            sleep(RETRY_AFTER).await;
+        }
+        attempt().await
+    }
+
+    async fn connect(&self, host: HostId) -> anyhow::Result<BulkClient> {
+        let address =
+            self.host.address_of(host).with_context(|| format!("host {host} has no known address"))?;
+        self.host.connect(host, address).await
+    }
+
+    /// The hosts that may have keys. The first voters count before the log names them.
+    fn keepers(&self) -> BTreeSet<HostId> {
+        let mut keepers = self.voters();
+        for row in self.host.views().hosts.rows() {
+            if row.state == HostState::Removed {
+                keepers.remove(&row.host);
+            } else if row.role == HostRole::VoterCapable {
+                keepers.insert(row.host);
+            }
+        }
+        keepers
+    }
+
+    fn other_keepers(&self) -> BTreeSet<HostId> {
+        &self.keepers() - &BTreeSet::from([self.host.identity.host])
+    }
+
+    fn voters(&self) -> BTreeSet<HostId> {
+        self.host.picture().iter().flat_map(|picture| &picture.voters).copied().collect()
+    }
+
+    fn store(&self) -> MutexGuard<'_, KeyStore> {
+        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

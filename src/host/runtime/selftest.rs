@@ -1,0 +1,365 @@
+//! Tests whether telephone systems are protected. Another host sends each of them OPTIONS requests;
+//! while this host drops the sender's port, the system must not answer ([`rounds`]).
+//!
+//! ```text
+//!  this host                              another host           telephone system
+//!  TestRequest::Ask (mutual TLS) ───────> asker ──OPTIONS, past this host──> answers
+//!  FirewallCommand::Probe ──> kernel      asker ──OPTIONS──X
+//!  FirewallCommand::EndProbe ──> kernel   asker ──OPTIONS──────────────────> answers
+//!  CommandBody::RecordTest ──> the log
+//! ```
+//!
+//! If the host crashes in between, the drop in the kernel ends by itself ([`DROPPED_FOR`]).
+
+#![expect(clippy::disallowed_methods, reason = "this shell draws the token of a test and starts its task")]
+
+pub(crate) mod asker;
+mod candidates;
+mod rounds;
+pub(super) mod watch;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use actuators::system;
+use anyhow::Context;
+use bytes::Bytes;
+use config::{Config, SelfTestConfig};
+use consensus::rt::bulk::BulkClient;
+use log_format::event::{PortRange, ProtectionTested, TestOutcome, Text};
+use log_format::ids::{CommandId, HostId};
+use node::HostPicture;
+use node::wire::{
+    MAX_ASKED, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
+    encode_report,
+};
+use projections::decide::{Caller, CommandBody, Refusal};
+use projections::host_status::{Presence, ProtectionTest, TestedSystem};
+use tokio::time::Instant;
+
+use self::asker::Asker;
+use self::candidates::{Candidate, Known};
+use self::rounds::TestActions;
+use self::watch::Watch;
+use super::firewall::commands::FirewallHandle;
+use super::handle::HostHandle;
+use super::runner::{BackgroundTask, Next, TaskOutcome};
+use super::sensing::sensor;
+use super::workers::Workers;
+use super::workers::job::tested_devices;
+use crate::exemptions;
+
+/// Prefix of requests about tests.
+const REQUEST: &[u8] = b"self-test:";
+/// How long the tester's port is dropped at most: longer than one round.
+const DROPPED_FOR: Duration = Duration::from_secs(20);
+/// How long after the answer the capture may still deliver the request.
+const SEEN_WITHIN: Duration = Duration::from_secs(1);
+/// How often to check for it.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// When a host tests itself after its start, and how often it retries while no other host can help.
+const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
+/// How often a host tests itself.
+const TEST_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+/// Systems that passed within this time must answer.
+const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+pub(crate) struct SelfTest {
+    config: SelfTestConfig,
+    own: Vec<IpAddr>,
+    devices: Vec<String>,
+    host: Arc<HostHandle>,
+    workers: Arc<Workers>,
+    orders: FirewallHandle,
+    asker: Arc<Asker>,
+    /// Set once the sensors run.
+    sensors: OnceLock<Arc<sensor::SensorState>>,
+    report: Mutex<ProtectionTest>,
+}
+
+impl SelfTest {
+    pub(crate) fn new(
+        config: &Config,
+        host: Arc<HostHandle>,
+        workers: Arc<Workers>,
+        orders: FirewallHandle,
+    ) -> Arc<Self> {
+        let own = config.cluster.hosts.get(&config.host);
+        Arc::new(Self {
+            config: config.selftest.clone(),
+            own: own.map(|own| own.addresses().collect()).unwrap_or_default(),
+            devices: tested_devices(config).to_vec(),
+            host,
+            workers,
+            orders,
+            asker: Arc::default(),
+            sensors: OnceLock::new(),
+            report: Mutex::default(),
+        })
+    }
+
+    /// Sets the sensors: tests include the systems that they see.
+    pub(crate) fn use_sensors(&self, sensors: Arc<sensor::SensorState>) {
+        self.sensors.get_or_init(|| sensors);
+    }
+
+    /// Starts a test, unless one runs or no other host can help.
+    pub(crate) fn start(self: &Arc<Self>) -> Result<ProtectionTest, Refusal> {
+        let testers = self.testers()?;
+        {
+            let mut report = self.report();
+            if report.is_running {
+                let detail = "this host is being tested already; wait until that test has ended";
+                return Err(refused("selftest_running", detail));
+            }
+            let started = Some(self.host.clocks.now().wall);
+            *report = ProtectionTest { is_running: true, started, ..ProtectionTest::default() };
+        }
+        tokio::spawn(Arc::clone(self).run(testers));
+        Ok(self.show())
+    }
+
+    /// The state of the current test or of the last one.
+    pub(crate) fn show(&self) -> ProtectionTest {
+        self.report().clone()
+    }
+
+    /// Starts a test on another host, or shows its state.
+    pub(crate) async fn elsewhere(
+        &self,
+        host: HostId,
+        request: &TestRequest,
+    ) -> Result<ProtectionTest, Refusal> {
+        let Some(address) = self.host.peers().get(&host).copied() else {
+            return Err(refused("unknown_host", format!("{host} is no host of the cluster")));
+        };
+        let asked = async {
+            let mut client = self.host.connect(host, address).await?;
+            let answer = client.owner(travelling(request)).await?;
+            decode_report(&answer).context("its answer does not make sense")
+        };
+        asked.await.unwrap_or_else(|error: anyhow::Error| {
+            Err(refused("host_not_reached", format!("host {host} does not answer: {error:#}")))
+        })
+    }
+
+    /// Answers another host's request; `None` if it is about something else.
+    pub(crate) async fn answer(
+        self: &Arc<Self>,
+        from: HostId,
+        request: &[u8],
+    ) -> Option<Result<Bytes, String>> {
+        let request = TestRequest::decode(request.strip_prefix(REQUEST)?);
+        Some(match request {
+            None => Err("this version does not know the request".to_owned()),
+            Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
+            Some(TestRequest::Show) => Ok(encode_report(&Ok(self.show())).into()),
+            Some(TestRequest::Ask(question)) => {
+                let heard = self.asker.ask(from, &question, &self.sip_ports()).await;
+                heard.map(|heard| encode_answers(&heard).into())
+            }
+        })
+    }
+
+    /// The hosts that can send requests, or why there are none.
+    fn testers(&self) -> Result<Vec<(HostId, SocketAddr)>, Refusal> {
+        let members = self.host.peers();
+        if members.is_empty() {
+            let detail = "a second host must ask the telephone systems, and this cluster has one host; \
+                          `palisade cluster token issue` lets another join";
+            return Err(refused("selftest_alone", detail));
+        }
+        let picture = self.host.picture();
+        let is_active = |host: &&HostPicture| host.presence == Presence::Active;
+        let active = picture.iter().flat_map(|picture| &picture.hosts).filter(is_active);
+        let testers: Vec<_> =
+            active.filter_map(|host| Some((host.host, *members.get(&host.host)?))).collect();
+        if testers.is_empty() {
+            let detail = "another host must ask the telephone systems, and none answers; see `palisade cluster status`";
+            return Err(refused("selftest_alone", detail));
+        }
+        Ok(testers)
+    }
+
+    async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) {
+        // Also ends the report if the task panics.
+        let _ended = Ended(&self);
+        if let Err(error) = self.test(testers).await {
+            let error = format!("{error:#}");
+            tracing::warn!(error, "the test of this host's protection failed");
+            self.report().failure = error;
+        }
+    }
+
+    async fn test(&self, testers: Vec<(HostId, SocketAddr)>) -> anyhow::Result<()> {
+        let sip_ports = self.sip_ports();
+        let candidates = self.candidates(&sip_ports);
+        let (tester, client) = self.first_of(testers).await?;
+        self.report().tester = Some(tester);
+        let token = system::random()?;
+        let (devices, ports) = (self.devices.clone(), watched(&sip_ports, &candidates));
+        let workers = Arc::clone(&self.workers);
+        let watch =
+            tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token)).await?;
+        let mut hands = LiveActions { client, token, watch, orders: self.orders.clone() };
+        let numbered: Vec<_> =
+            (0_u32..).zip(&candidates).map(|(number, known)| (number, known.system)).collect();
+        for (systems, known) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
+            for tested in rounds::test(&mut hands, systems).await? {
+                let is_expected = known.iter().any(|one| one.system == tested.system && one.is_expected);
+                if is_expected || tested.outcome != Some(TestOutcome::Unanswered) {
+                    self.record(tester, tested).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Connects to the first host that answers.
+    async fn first_of(&self, testers: Vec<(HostId, SocketAddr)>) -> anyhow::Result<(HostId, BulkClient)> {
+        let mut failed = anyhow::anyhow!("no other host can ask");
+        for (tester, address) in testers {
+            match self.host.connect(tester, address).await {
+                Ok(client) => return Ok((tester, client)),
+                Err(error) => failed = error,
+            }
+        }
+        Err(failed)
+    }
+
+    /// Records a system's result in the log and in the report.
+    async fn record(&self, tester: HostId, tested: TestedSystem) {
+        if let Some(outcome) = tested.outcome {
+            let (host, system) = (self.host.identity.host, tested.system);
+            let detail = Text::new(tested.detail.as_bytes());
+            let fact = ProtectionTested { host, tester, system, outcome, detail };
+            match system::random().map(CommandId::new) {
+                Ok(id)
+                    if self.host.submit(id, Caller::SYSTEM, CommandBody::RecordTest(fact)).await.is_ok() => {}
+                Ok(_) | Err(_) => {
+                    tracing::warn!(%system, outcome = outcome.name(), "a test is not in the log")
+                }
+            }
+        }
+        self.report().systems.push(tested);
+    }
+
+    fn candidates(&self, sip_ports: &[PortRange]) -> Vec<Candidate> {
+        let now = self.host.clocks.now().wall;
+        let views = self.host.views();
+        let tests = views.hosts.get(self.host.identity.host).into_iter().flat_map(|row| &row.tests);
+        let is_fresh = |passed| now.since(passed) < REMEMBERED_FOR;
+        let passed = tests.filter(|(_, test)| test.passed.is_some_and(is_fresh)).map(|(system, _)| *system);
+        let seen = self.sensors.get().map(|sensors| sensors.systems().into_iter().collect());
+        let (own, seen) = (self.own.clone(), seen.unwrap_or_default());
+        let (connected, passed) = (exemptions::connected(), passed.collect());
+        Known { config: &self.config, own, connected, seen, passed, sip_ports }.candidates()
+    }
+
+    fn sip_ports(&self) -> Vec<PortRange> {
+        self.host.views().settings.current().sip_ports.clone()
+    }
+
+    fn report(&self) -> MutexGuard<'_, ProtectionTest> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Background task that tests this host some minutes after its start, and once a day.
+pub(crate) struct DailySelfTest {
+    pub(crate) selftest: Arc<SelfTest>,
+    /// Whether the first minutes are over.
+    pub(crate) is_due: bool,
+}
+
+impl BackgroundTask for DailySelfTest {
+    const NAME: &'static str = "selftest";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        if !std::mem::replace(&mut self.is_due, true) {
+            return TaskOutcome::ok(Next::After(FIRST_AFTER));
+        }
+        match self.selftest.start() {
+            Ok(_) => TaskOutcome::ok(Next::After(TEST_EVERY)),
+            Err(Refusal { detail: reason, .. }) => {
+                tracing::debug!(reason, "this host does not test its protection now");
+                TaskOutcome::failed(Next::After(FIRST_AFTER), reason)
+            }
+        }
+    }
+}
+
+/// Marks the report as ended when the test's task ends.
+struct Ended<'a>(&'a SelfTest);
+
+impl Drop for Ended<'_> {
+    fn drop(&mut self) {
+        self.0.report().is_running = false;
+    }
+}
+
+/// The ports of all requests.
+fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
+    let is_sip = |port: &u16| sip_ports.iter().any(|range| (range.first..=range.last).contains(port));
+    let others: BTreeSet<u16> =
+        candidates.iter().map(|known| known.system.port()).filter(|port| !is_sip(port)).collect();
+    let others = others.into_iter().map(|port| PortRange { first: port, last: port });
+    sip_ports.iter().copied().chain(others).collect()
+}
+
+fn refused(code: &str, detail: impl Into<String>) -> Refusal {
+    Refusal { code: code.to_owned(), field: None, detail: detail.into() }
+}
+
+fn travelling(request: &TestRequest) -> Bytes {
+    [REQUEST, &request.encode()].concat().into()
+}
+
+/// Carries out a test's actions on this host and the tester.
+struct LiveActions {
+    client: BulkClient,
+    token: [u8; 16],
+    watch: Watch,
+    orders: FirewallHandle,
+}
+
+impl TestActions for LiveActions {
+    async fn ask(&mut self, round: u32, systems: &[(u32, SocketAddr)]) -> anyhow::Result<Vec<SystemAnswer>> {
+        let question = Question { token: self.token, round, systems: systems.to_vec() };
+        let answer = self.client.owner(travelling(&TestRequest::Ask(question))).await?;
+        decode_answers(&answer).context("what the other host heard does not make sense")
+    }
+
+    async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
+        if !self.watch.is_open() {
+            // Without a capture only the tester knows its source address.
+            let told = answered.iter().filter_map(|heard| Some((heard.number, heard.source?)));
+            return told.map(|(number, source)| (number, [source].into())).collect();
+        }
+        let until = Instant::now() + SEEN_WITHIN;
+        let mut every = tokio::time::interval(LOOK_EVERY);
+        loop {
+            let now = every.tick().await;
+            let mut seen = self.watch.seen();
+            if until <= now || answered.iter().all(|heard| seen.contains_key(&heard.number)) {
+                seen.retain(|number, _| answered.iter().any(|heard| heard.number == *number));
+                return seen;
+            }
+        }
+    }
+
+    async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
+        let orders = self.orders.clone();
+        done(tokio::task::spawn_blocking(move || orders.probe(source, DROPPED_FOR)).await)
+    }
+
+    async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
+        let orders = self.orders.clone();
+        done(tokio::task::spawn_blocking(move || orders.end_probe(source)).await)
+    }
+}
+
+fn done<E: ToString>(answered: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
+    answered.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}

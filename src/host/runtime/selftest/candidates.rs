@@ -1,0 +1,113 @@
+//! Selects the telephone systems for a test.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use config::SelfTestConfig;
+use ipnet::IpNet;
+use log_format::event::PortRange;
+use node::wire::MAX_REPORTED;
+
+use super::asker::may_ask;
+
+/// The default SIP port.
+const SIP: u16 = 5060;
+
+/// Sources of systems.
+pub(super) struct Known<'a> {
+    /// The start-up configuration.
+    pub(super) config: &'a SelfTestConfig,
+    /// This host's own addresses.
+    pub(super) own: Vec<IpAddr>,
+    /// Networks that it reaches without a gateway.
+    pub(super) connected: BTreeSet<IpNet>,
+    /// Systems that this host's sensors have seen.
+    pub(super) seen: Vec<SocketAddr>,
+    /// Systems that passed a recent test, from the log.
+    pub(super) passed: Vec<SocketAddr>,
+    /// The cluster's SIP ports.
+    pub(super) sip_ports: &'a [PortRange],
+}
+
+/// A system to be tested.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Candidate {
+    /// The system.
+    pub(super) system: SocketAddr,
+    /// Whether it must answer: an address of the host itself may have no telephone system.
+    pub(super) is_expected: bool,
+}
+
+impl Known<'_> {
+    /// The systems to test, configured ones first, at most [`MAX_REPORTED`].
+    pub(super) fn candidates(&self) -> Vec<Candidate> {
+        let ports = || self.sip_ports.iter().map(|range| range.first);
+        let first = ports().next().unwrap_or(SIP);
+        let named = self.config.systems.iter().map(|(address, port)| (*address, port.unwrap_or(first)));
+        let named = named.map(|system| Candidate { system: system.into(), is_expected: true });
+        let others = self.passed.iter().chain(&self.seen).filter(|system| self.belongs_here(system.ip()));
+        let others = others.map(|system| Candidate { system: *system, is_expected: true });
+        let own =
+            self.own.iter().flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
+        let own = own.map(|system| Candidate { system, is_expected: self.passed.contains(&system) });
+        // Configured systems stay: the tester reports what is wrong with them.
+        let others = others.chain(own).filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
+        let mut known = BTreeSet::new();
+        named.chain(others).filter(|candidate| known.insert(candidate.system)).take(MAX_REPORTED).collect()
+    }
+
+    /// Whether a seen system may be tested. Sensors also see systems of others, such as carriers,
+    /// which must not get requests. Without configured networks, guests are systems next to the
+    /// host.
+    fn belongs_here(&self, address: IpAddr) -> bool {
+        let named = &self.config.networks;
+        let networks = if named.is_empty() { &self.connected } else { named };
+        networks.iter().any(|network| network.contains(&address))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PORTS: [PortRange; 2] =
+        [PortRange { first: 5060, last: 5061 }, PortRange { first: 5080, last: 5080 }];
+
+    fn addresses(texts: &[&str]) -> Vec<SocketAddr> {
+        texts.iter().map(|text| text.parse().unwrap()).collect()
+    }
+
+    fn tested(config: &SelfTestConfig) -> Vec<(String, bool)> {
+        let known = Known {
+            config,
+            own: vec!["192.0.2.1".parse().unwrap(), "127.0.0.1".parse().unwrap()],
+            connected: BTreeSet::from(["198.51.100.0/31".parse().unwrap()]),
+            seen: addresses(&["203.0.113.9:5060", "198.51.100.1:5060", "198.51.100.2:9999"]),
+            passed: addresses(&["203.0.113.8:5061", "192.0.2.1:5080", "198.51.100.3:5060"]),
+            sip_ports: &PORTS,
+        };
+        let candidates = known.candidates();
+        candidates.iter().map(|candidate| (candidate.system.to_string(), candidate.is_expected)).collect()
+    }
+
+    #[test]
+    fn each_system_is_tested_once_and_foreign_ones_are_not() {
+        let mut config = SelfTestConfig::default();
+        let text = |expected: &[(&str, bool)]| -> Vec<(String, bool)> {
+            expected.iter().map(|(system, is_expected)| ((*system).to_owned(), *is_expected)).collect()
+        };
+        // An address of the host itself must answer only if it passed recently.
+        let own = [("192.0.2.1:5060", false), ("192.0.2.1:5080", true)];
+        assert_eq!(tested(&config), text(&[&[("198.51.100.1:5060", true)][..], &own].concat()));
+
+        config.networks = ["203.0.113.0/24".parse().unwrap()].into();
+        let seen = [("203.0.113.8:5061", true), ("203.0.113.9:5060", true)];
+        assert_eq!(tested(&config), text(&[&seen[..], &own].concat()));
+
+        // Configured systems stay even if the tester will refuse them.
+        config.systems =
+            [("192.0.2.1".parse().unwrap(), None), ("127.0.0.1".parse().unwrap(), Some(22))].into();
+        let named = [("127.0.0.1:22", true), ("192.0.2.1:5060", true)];
+        assert_eq!(tested(&config), text(&[&named[..], &seen, &own[1..]].concat()));
+    }
+}

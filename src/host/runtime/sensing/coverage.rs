@@ -1,0 +1,264 @@
+//! What this host does not protect: collects the sensors' clues, and words the warnings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::event::PortRange;
+use log_format::time::Timestamp;
+use projections::host_status::ReportsStatus;
+use sensors::{Coverage, Policy};
+
+/// Maximum number of clues held. A new one replaces the oldest.
+const MAX_CLUES: usize = 2_048;
+/// Maximum number of systems that a warning names.
+const MAX_NAMED: usize = 5;
+/// How long TLS data counts. Phones register at least once an hour.
+const ENCRYPTED_LASTS: Duration = Duration::from_secs(3_600);
+/// How long a report or a response on an unwatched port counts. A report outlasts TLS data, since
+/// keep-alives between two registrations are not reported.
+const LASTS: Duration = Duration::from_secs(2 * 3_600);
+/// How long the report of a TLS message may take to be known here, through another host's ping too.
+const REPORT_TAKES: Duration = Duration::from_secs(10);
+/// How long after its start a host waits for the first report before it warns.
+const FIRST_REPORT_TAKES: Duration = Duration::from_secs(300);
+
+/// When a clue came first and last.
+#[derive(Clone, Copy)]
+struct Held {
+    first: Timestamp,
+    last: Timestamp,
+}
+
+/// The recent clues of all sensors of this host.
+#[derive(Default)]
+pub(crate) struct Clues {
+    held: BTreeMap<Coverage, Held>,
+    /// The addresses of virtual servers that report to this host, and when that was last known.
+    reporting_servers: BTreeMap<IpAddr, Timestamp>,
+    reports: u64,
+    last_report: Option<Timestamp>,
+}
+
+impl Clues {
+    pub(crate) fn note(&mut self, clues: &[Coverage], now: Timestamp) {
+        self.held.retain(|clue, held| is_recent(*clue, *held, now));
+        for clue in clues.iter().take(Coverage::MOST) {
+            self.held.entry(*clue).or_insert(Held { first: now, last: now }).last = now;
+            if MAX_CLUES < self.held.len()
+                && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, held)| held.last)
+            {
+                self.held.remove(&oldest);
+            }
+        }
+    }
+
+    /// Notes that the engine service listens for the reports of the server with these addresses.
+    pub(crate) fn note_reporting_server(&mut self, addresses: &[IpAddr], now: Timestamp) {
+        self.reporting_servers.retain(|_, last| now.since(*last) < LASTS);
+        self.reporting_servers.extend(addresses.iter().map(|address| (*address, now)));
+    }
+
+    /// Whether the engine service listens for the reports of the server with this address.
+    pub(super) fn is_reporting_server(&self, address: IpAddr, now: Timestamp) -> bool {
+        self.reporting_servers.get(&address).is_some_and(|last| now.since(*last) < LASTS)
+    }
+
+    /// Counts reports that were accepted.
+    pub(crate) const fn count_reports(&mut self, new: u64, now: Timestamp) {
+        if 0 < new {
+            (self.reports, self.last_report) = (self.reports.saturating_add(new), Some(now));
+        }
+    }
+
+    /// The reports that arrived at this address.
+    pub(crate) fn reports(&self, listen: SocketAddr, now: Timestamp) -> ReportsStatus {
+        let system = |(clue, _)| if let Coverage::Reported(system) = clue { Some(system) } else { None };
+        let systems = self.recent(now).filter_map(system).take(ReportsStatus::MAX_SYSTEMS).collect();
+        ReportsStatus { listen, received: self.reports, last_at: self.last_report, systems }
+    }
+
+    /// The warning about TLS ports of systems that report to none of these hosts.
+    pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<String> {
+        let patience = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
+        let port =
+            |(clue, held)| if let Coverage::Encrypted(port) = clue { Some((port, held)) } else { None };
+        let ports: Vec<(SocketAddr, Held)> = self.recent(now).filter_map(port).collect();
+        let reported: BTreeSet<IpAddr> = reports.iter().flat_map(|host| &host.systems).copied().collect();
+        // A system behind address translation, or bound to 0.0.0.0, does not report the address
+        // that the wire shows. Such a report may be about any system.
+        let is_on_wire = |address: IpAddr| ports.iter().any(|(port, _)| port.ip() == address);
+        let has_alias =
+            reported.iter().any(|it| it.is_unspecified() || (is_private(*it) && !is_on_wire(*it)));
+        let is_reported = |system: IpAddr| {
+            reported.contains(&system)
+                || self.is_reporting_server(system, now)
+                || (has_alias && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
+        };
+        let unseen =
+            ports.iter().filter(|(port, held)| patience <= now.since(held.first) && !is_reported(port.ip()));
+        let unseen = named(unseen.map(|(port, _)| port.to_string()).collect())?;
+        let advice = match reports.first() {
+            None => "Set sensor.hep in palisade.toml, and let the system report there over HEP".to_owned(),
+            Some(host) => format!("Let the system report over HEP to {} (sensor.hep)", host.listen),
+        };
+        Some(format!(
+            "password guessing over TLS is not seen at {unseen}: no report about it comes. {advice}"
+        ))
+    }
+
+    /// The warning about SIP on ports that this policy does not watch.
+    pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
+        let has = |ranges: &[PortRange], port| ranges.iter().any(|it| (it.first..=it.last).contains(&port));
+        let tcp = [&policy.sip_tcp_ports[..], &policy.websocket_ports, &policy.tls_ports].concat();
+        let unwatched = self.recent(now).filter_map(|(clue, _)| match clue {
+            Coverage::UnwatchedUdp(system) => Some(system),
+            Coverage::UnwatchedTcp(system) => Some(system).filter(|_| !has(&tcp, system.port())),
+            Coverage::Encrypted(_) | Coverage::Reported(_) => None,
+        });
+        let systems: BTreeSet<SocketAddr> =
+            unwatched.filter(|it| !has(&policy.sip_ports, it.port())).collect();
+        let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
+        let new: BTreeSet<u16> = systems.iter().take(MAX_NAMED).map(SocketAddr::port).collect();
+        let watched = policy.sip_ports.iter().map(|PortRange { first, last }| {
+            if first == last { first.to_string() } else { format!("{first}-{last}") }
+        });
+        let ports = watched.chain(new.iter().map(u16::to_string)).collect::<Vec<_>>().join(",");
+        Some(format!(
+            "attacks are not seen at {names}: SIP is answered there, and the port is not watched \
+             (`palisade settings set sip_ports {ports}`)"
+        ))
+    }
+
+    fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, Held)> {
+        let all = self.held.iter().map(|(clue, held)| (*clue, *held));
+        all.filter(move |(clue, held)| is_recent(*clue, *held, now))
+    }
+}
+
+/// The warning about reports that never came or have stopped, at a host that has run for so long.
+pub(crate) fn silence_warning(reports: &ReportsStatus, running: Duration, now: Timestamp) -> Option<String> {
+    let is_silent = reports.last_at.map_or(FIRST_REPORT_TAKES <= running, |last| LASTS <= now.since(last));
+    is_silent.then(|| no_report(reports.listen, reports.last_at))
+}
+
+/// Says that no report has come after this one, and what to check.
+pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> String {
+    let since = last.map_or_else(|| "since the host started".to_owned(), |_| "for over 2 hours".to_owned());
+    format!(
+        "no report has come on {listen} {since}; check that the telephone system sends HEP version 3 \
+         there, with the key in sensor.hep_key"
+    )
+}
+
+fn is_recent(clue: Coverage, held: Held, now: Timestamp) -> bool {
+    now.since(held.last) < if matches!(clue, Coverage::Encrypted(_)) { ENCRYPTED_LASTS } else { LASTS }
+}
+
+const fn is_private(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(v4) => v4.is_private(),
+        IpAddr::V6(v6) => v6.is_unique_local(),
+    }
+}
+
+/// The first few names; `None` if there are none.
+fn named(mut names: Vec<String>) -> Option<String> {
+    let more = names.len().saturating_sub(MAX_NAMED);
+    names.truncate(MAX_NAMED);
+    let list = Some(names.join(", ")).filter(|list| !list.is_empty())?;
+    Some(if more == 0 { list } else { format!("{list} and {more} more") })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> Timestamp {
+        Timestamp::from_seconds(1_000_000 + seconds)
+    }
+
+    fn socket(text: &str) -> SocketAddr {
+        text.parse().unwrap()
+    }
+
+    fn reports_about(systems: &[&str]) -> ReportsStatus {
+        let mut clues = Clues::default();
+        let systems: Vec<_> = systems.iter().map(|it| Coverage::Reported(it.parse().unwrap())).collect();
+        clues.note(&systems, at(0));
+        clues.reports(socket("10.0.0.2:9060"), at(0))
+    }
+
+    #[test]
+    fn tls_is_named_until_its_system_reports_or_its_sessions_end() {
+        let mut clues = Clues::default();
+        clues.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
+        let warning = clues.tls_warning(&[], at(0)).unwrap();
+        assert!(warning.contains("at 192.0.2.1:5061:") && warning.contains("Set sensor.hep"), "{warning}");
+        assert_eq!(clues.tls_warning(&[], at(3_600)), None);
+
+        let other = reports_about(&["192.0.2.2"]);
+        assert_eq!(clues.tls_warning(&[&other], at(9)), None, "the report may be on its way");
+        assert!(clues.tls_warning(&[&other], at(10)).unwrap().contains("to 10.0.0.2:9060"));
+        for address in ["192.0.2.1", "0.0.0.0", "172.17.0.2"] {
+            assert_eq!(clues.tls_warning(&[&other, &reports_about(&[address])], at(10)), None, "{address}");
+        }
+        // This private address is a system of its own.
+        clues.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
+        let warning = clues.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap();
+        assert!(warning.contains("at 192.0.2.1:5061:"), "{warning}");
+    }
+
+    #[test]
+    fn tls_of_a_virtual_server_that_reports_is_not_named() {
+        let mut clues = Clues::default();
+        let ports = ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
+        clues.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
+        clues.note(&ports, at(0));
+        assert!(clues.tls_warning(&[], at(0)).unwrap().contains("at 192.0.2.2:5061:"));
+        clues.note(&ports, at(7_200));
+        assert!(clues.tls_warning(&[], at(7_200)).unwrap().contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
+    }
+
+    #[test]
+    fn a_port_is_named_until_it_is_watched_or_silent() {
+        let (mut clues, mut policy) = (Clues::default(), Policy::default());
+        let system = socket("192.0.2.1:5160");
+        clues.note(&[Coverage::UnwatchedUdp(system), Coverage::UnwatchedTcp(system)], at(0));
+        let warning = clues.ports_warning(&policy, at(7_199)).unwrap();
+        assert!(
+            warning.contains("at 192.0.2.1:5160:") && warning.contains("sip_ports 5060,5160`"),
+            "{warning}"
+        );
+        assert_eq!(clues.ports_warning(&policy, at(7_200)), None);
+        policy.sip_ports.push(PortRange { first: 5100, last: 5199 });
+        assert_eq!(clues.ports_warning(&policy, at(1)), None);
+    }
+
+    #[test]
+    fn clues_and_warnings_are_bounded() {
+        let mut clues = Clues::default();
+        for port in 10_000..12_100 {
+            clues.note(&[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())], at(u64::from(port)));
+        }
+        let warning = clues.ports_warning(&Policy::default(), at(12_100)).unwrap();
+        assert!(warning.contains("at 192.0.2.1:10052,") && warning.contains("and 2043 more:"), "{warning}");
+    }
+
+    #[test]
+    fn reports_that_never_came_or_stopped_bring_a_warning() {
+        let mut clues = Clues::default();
+        let warning = |clues: &Clues, seconds| {
+            let reports = clues.reports(socket("10.0.0.2:9060"), at(seconds));
+            silence_warning(&reports, Duration::from_secs(seconds), at(seconds))
+        };
+        clues.count_reports(0, at(1));
+        assert_eq!(warning(&clues, 299), None);
+        assert!(warning(&clues, 300).unwrap().contains("on 10.0.0.2:9060 since the host started"));
+        clues.count_reports(3, at(400));
+        clues.note(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
+        assert_eq!(warning(&clues, 7_599), None);
+        assert!(warning(&clues, 7_600).unwrap().contains("for over 2 hours"));
+        assert!(clues.reports(socket("10.0.0.2:9060"), at(7_600)).systems.is_empty());
+    }
+}

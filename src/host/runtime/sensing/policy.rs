@@ -1,0 +1,185 @@
+//! Derives the policy of this host's sensors from the cluster's settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use config::Surroundings;
+use ipnet::IpNet;
+use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, VpsOption};
+use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
+use sensors::{Card, Mode, Policy, SystemRules, VirtualServer};
+
+/// Names (RFC 1035).
+const DNS: u16 = 53;
+/// Files for phones (RFC 1350).
+const TFTP: u16 = 69;
+/// Pages and files for phones.
+const HTTP: u16 = 80;
+/// The same over TLS.
+const HTTPS: u16 = 443;
+
+/// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
+pub(crate) fn policy_of(
+    settings: &Settings,
+    own: &[IpAddr],
+    never_block: &BTreeSet<IpNet>,
+    surroundings: &Surroundings,
+) -> Policy {
+    let base = match Preset::of(settings) {
+        Some(Preset::SipprotCompat) => Policy::sipprot_compat(),
+        Some(Preset::Standard) | None => Policy::default(),
+    };
+    let mut policy = Policy {
+        sip_ports: settings.sip_ports.clone(),
+        bad_registrations_per_minute: settings.bad_registrations_per_minute,
+        blocked_user_agents: settings.blocked_user_agents.clone(),
+        block_seconds: settings.seconds_of_block(1),
+        never: own.to_vec(),
+        allowed: never_block.iter().copied().collect(),
+        decoys: surroundings.decoys.iter().copied().collect(),
+        canary_users: surroundings.canary_users.iter().map(|user| Text::new(user.as_bytes())).collect(),
+        ..base
+    };
+    for (told, place) in [
+        (&surroundings.tcp_ports, &mut policy.sip_tcp_ports),
+        (&surroundings.websocket_ports, &mut policy.websocket_ports),
+        (&surroundings.tls_ports, &mut policy.tls_ports),
+    ] {
+        if let Some(ports) = told {
+            place.clone_from(ports);
+        }
+    }
+    for rule in Rule::ALL {
+        policy.modes.set(rule, mode_of(settings.mode_of(rule)));
+    }
+    policy
+}
+
+/// What the sensors know of the virtual servers of all hosts, since a server can change its host.
+#[derive(Default)]
+pub(crate) struct Servers {
+    /// Of the state from which this was made.
+    pub(crate) revision: u64,
+    all: Vec<VirtualServer>,
+    /// Whether all hosts can block a server at other servers only.
+    may_be_blocked: bool,
+    decoys: Vec<IpNet>,
+    rules: BTreeMap<IpAddr, SystemRules>,
+}
+
+impl Servers {
+    pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
+        let with_own_rules =
+            compute.servers_with_address().filter(|(_, vps)| vps.profile.rules != OwnRules::default());
+        let own = with_own_rules.map(|(address, vps)| {
+            let OwnRules { modes, bad_registrations_per_minute } = vps.profile.rules.clone();
+            let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
+            (address, SystemRules { modes, bad_registrations_per_minute })
+        });
+        Self {
+            revision: compute.revision(),
+            all: compute.servers().map(|vps| virtual_server(compute, vps)).collect(),
+            may_be_blocked: compute.has_level_9(),
+            decoys: compute.decoys(hosts),
+            rules: own.collect(),
+        }
+    }
+
+    /// They are not blamed as strangers are, the gaps between them may be decoys, and each may have
+    /// its own rules.
+    pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
+        policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
+        policy.decoys.extend(&self.decoys);
+        let (servers, may_block_servers) = (self.all.clone(), self.may_be_blocked);
+        Policy { systems: self.rules.clone(), servers, may_block_servers, ..policy }
+    }
+}
+
+fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {
+    let partition = &vps.profile.partition;
+    let card = |nic: &Nic| {
+        let networks = || nic.addresses.iter().filter_map(|own| compute.network(&own.network));
+        let is_chosen = partition != SYSTEM && networks().any(|network| network.partition == *partition);
+        let own = networks().filter(|network| network.partition == *partition).map(|network| network.range);
+        Card { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
+    };
+    let allowed = VpsOption::allowed_addresses(&vps.profile.options).into_iter().flat_map(|all| &all.0);
+    let ranges = allowed.filter_map(|allowed| match allowed {
+        AllowedAddress::Range(range) => Some(*range),
+        AllowedAddress::Mac(_) => None,
+    });
+    VirtualServer {
+        partition: partition.clone(),
+        addresses: compute.sending_addresses(vps).collect(),
+        allowed: ranges.collect(),
+        cards: vps.profile.nics.iter().map(card).collect(),
+    }
+}
+
+/// Ports that a block closes besides the cluster's SIP ports: SIP over connections, and what phones
+/// need for provisioning (DNS, TFTP and HTTP).
+pub(crate) fn ports_beside_sip(surroundings: &Surroundings) -> Vec<PortRange> {
+    let Policy { sip_tcp_ports, websocket_ports, tls_ports, .. } =
+        policy_of(&Settings::default(), &[], &BTreeSet::new(), surroundings);
+    let provisioning = [DNS, TFTP, HTTP, HTTPS].map(|port| PortRange { first: port, last: port });
+    [sip_tcp_ports, websocket_ports, tls_ports, provisioning.to_vec()].concat()
+}
+
+const fn mode_of(mode: RuleMode) -> Mode {
+    match mode {
+        RuleMode::Off => Mode::Off,
+        RuleMode::Observe => Mode::Observe,
+        RuleMode::Enforce => Mode::Enforce,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use log_format::event::{Actor, SettingChange, SettingsChanged, SettingsEvent};
+
+    use super::*;
+
+    fn changed(changes: Vec<SettingChange>) -> Settings {
+        let mut settings = Settings::default();
+        settings.evolve(&SettingsEvent::Changed(SettingsChanged { by: Actor::System, changes }));
+        settings
+    }
+
+    #[test]
+    fn new_settings_are_the_sensors_own_defaults() {
+        assert_eq!(
+            policy_of(&Settings::default(), &[], &BTreeSet::new(), &Surroundings::default()),
+            Policy::default()
+        );
+    }
+
+    #[test]
+    fn modes_addresses_and_networks_are_taken_over() {
+        let own = [IpAddr::from([192, 0, 2, 1])];
+        let gateway: IpNet = "192.0.2.254/32".parse().unwrap();
+        let set = |rule, mode| SettingChange::RuleMode { rule, mode };
+        let settings =
+            changed(vec![set(Rule::Sweep, RuleMode::Observe), set(Rule::NotSip, RuleMode::Enforce)]);
+        let ports = vec![log_format::event::PortRange { first: 5081, last: 5081 }];
+        let surroundings = Surroundings {
+            canary_users: vec!["9999".to_owned()],
+            tls_ports: Some(ports.clone()),
+            ..Surroundings::default()
+        };
+        let policy = policy_of(&settings, &own, &BTreeSet::from([gateway]), &surroundings);
+        assert_eq!((policy.canary_users, policy.tls_ports), (vec![Text::new(b"9999")], ports));
+        assert_eq!(policy.websocket_ports, Policy::default().websocket_ports);
+        assert_eq!((policy.never, policy.allowed), (own.to_vec(), vec![gateway]));
+        assert_eq!(policy.modes.of(Rule::Sweep), Mode::Observe);
+        assert_eq!(policy.modes.of(Rule::NotSip), Mode::Enforce);
+    }
+
+    #[test]
+    fn the_compatible_preset_is_the_sensors_own() {
+        let settings = changed(Preset::SipprotCompat.changes(&Settings::default()));
+        assert_eq!(
+            policy_of(&settings, &[], &BTreeSet::new(), &Surroundings::default()),
+            Policy::sipprot_compat()
+        );
+    }
+}

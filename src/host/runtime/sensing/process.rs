@@ -1,0 +1,326 @@
+//! A sensor's process: it reads what strangers send, and so it has no capability, no file and no
+//! network. All that it can do is report to the host.
+//!
+//! A panic while a packet is read costs that packet: the engine keeps its counts, so a packet that
+//! is sent again and again blinds nothing. Any other panic ends the process, and the host starts
+//! another.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, sync_channel};
+use std::time::Duration;
+
+use actuators::system;
+use anyhow::Context;
+use log_format::event::PortRange;
+use log_format::time::Timestamp;
+use sensors::{Engine, Finding, LiveCapture, PcapFile, Policy};
+
+use super::guest_reports::HeldReports;
+use super::hep::{Complaints, Listener};
+use super::messages::{Counts, Order, Report, Settings};
+use crate::panics;
+use crate::runtime::clocks::Clocks;
+use crate::runtime::workers::channel::{Receiver, Sender};
+use crate::runtime::workers::job::Job;
+use crate::runtime::workers::worker::{Link, Starting};
+
+/// How often strikes below the threshold are reported.
+const STRIKES_EVERY: Duration = Duration::from_millis(500);
+/// How often active and flooded telephone systems are listed.
+const SYSTEMS_EVERY: Duration = Duration::from_secs(5);
+/// Frames between two checks of the clock under load.
+const FRAMES_AT_ONCE: u32 = 64;
+/// Orders that wait for the next packet at most; further ones wait in the host.
+const MAX_ORDERS: usize = 256;
+
+/// Whether regular work was due.
+#[derive(PartialEq, Eq)]
+enum Due {
+    Yes,
+    No,
+}
+
+/// What a capture must show.
+#[derive(Clone, PartialEq, Eq)]
+struct Watched {
+    ports: Vec<PortRange>,
+    /// Whether marks count. Without virtual servers, only other programs set them.
+    has_marks: bool,
+}
+
+impl Watched {
+    fn of(policy: &Policy) -> Self {
+        Self { ports: policy.watched_ports(), has_marks: !policy.servers.is_empty() }
+    }
+
+    fn apply(&self, capture: &mut LiveCapture) -> anyhow::Result<()> {
+        capture.set_ports(&self.ports).context("capture the new ports")?;
+        if self.has_marks {
+            capture.show_marks(&self.ports)?;
+        }
+        Ok(())
+    }
+}
+
+struct Sensor {
+    engine: Engine,
+    host: Sender,
+    orders: mpsc::Receiver<Order>,
+    /// Cheap enough to read for each packet.
+    has_orders: Arc<AtomicBool>,
+    clocks: Clocks,
+    watched: Watched,
+    findings: Vec<Finding>,
+    guest_reports: HeldReports,
+    next_report: Duration,
+    next_systems: Duration,
+    lost: u64,
+    panics: u64,
+    panic_complaints: Complaints,
+}
+
+impl Sensor {
+    fn new(link: Link, settings: Settings) -> io::Result<Self> {
+        let Link { orders: from_host, reports: host } = link;
+        let ((queue, orders), has_orders) = (sync_channel(MAX_ORDERS), Arc::new(AtomicBool::new(false)));
+        let flag = Arc::clone(&has_orders);
+        std::thread::Builder::new()
+            .name("orders".to_owned())
+            .spawn(move || take(from_host, &queue, &flag))?;
+        let watched = Watched::of(&settings.policy);
+        let mut engine = Engine::new(settings.policy, settings.secret);
+        settings.standing.apply(&mut engine, settings.now);
+        Ok(Self {
+            watched,
+            engine,
+            host,
+            orders,
+            has_orders,
+            clocks: Clocks::start_at(settings.now),
+            findings: Vec::new(),
+            guest_reports: HeldReports::default(),
+            next_report: STRIKES_EVERY,
+            next_systems: Duration::ZERO,
+            lost: 0,
+            panics: 0,
+            panic_complaints: Complaints::default(),
+        })
+    }
+
+    /// Gives the engine one packet, and reports what it finds.
+    fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
+        self.follow_orders();
+        self.analyse(packet)
+    }
+
+    /// Gives the engine the reports of virtual servers whose connections the engine has seen by
+    /// now. `is_capture_empty`: the capture has had no frame since the last orders were followed.
+    fn read_guest_reports(&mut self, is_capture_empty: bool) -> io::Result<()> {
+        if self.guest_reports.is_empty() {
+            return Ok(());
+        }
+        let now = self.clocks.now();
+        while let Some(held) = self.guest_reports.next_due(is_capture_empty, now.monotonic) {
+            self.analyse(|engine, findings| {
+                if let Ok(report) = sensors::hep::parse(&held.datagram) {
+                    engine.guest_report(&report, &held.addresses, now.wall, findings);
+                }
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Runs the engine, survives its panic, and reports what it finds.
+    fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
+        if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
+            self.panics += 1;
+            if let Some(count) = self.panic_complaints.note(self.clocks.now().monotonic) {
+                self.host.send(&Report::Panicked { count, message })?;
+            }
+        }
+        self.report_findings()
+    }
+
+    fn follow_orders(&mut self) {
+        if !self.has_orders.load(Ordering::Relaxed) || !self.has_orders.swap(false, Ordering::Acquire) {
+            return;
+        }
+        for order in self.orders.try_iter() {
+            match order {
+                Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
+                Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
+                Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
+                Order::Policy(policy) => {
+                    self.watched = Watched::of(&policy);
+                    self.engine.set_policy(*policy);
+                }
+            }
+        }
+    }
+
+    fn report_findings(&mut self) -> io::Result<()> {
+        self.findings.drain(..).try_for_each(|finding| self.host.send(&Report::Found(Box::new(finding))))
+    }
+
+    /// Work between packets: orders, and every half second strikes and counters.
+    fn housekeeping(&mut self) -> io::Result<Due> {
+        self.follow_orders();
+        let now = self.clocks.now();
+        if now.monotonic < self.next_report {
+            return Ok(Due::No);
+        }
+        self.next_report = now.monotonic + STRIKES_EVERY;
+        self.engine.idle(now.wall, &mut self.findings);
+        self.report_findings()?;
+        self.report_counts(now.wall)?;
+        if self.next_systems <= now.monotonic {
+            self.next_systems = now.monotonic + SYSTEMS_EVERY;
+            let (active, flooded) = (self.engine.systems(now.wall), self.engine.flooded(now.wall));
+            self.host.send(&Report::Systems { active, flooded })?;
+        }
+        Ok(Due::Yes)
+    }
+
+    fn report_counts(&mut self, now: Timestamp) -> io::Result<()> {
+        let (strikes, registered) = (self.engine.drain_strikes(now), self.engine.drain_registered());
+        if !strikes.is_empty() {
+            self.host.send(&Report::Strikes(strikes))?;
+        }
+        let standings = self.engine.drain_standing(now);
+        if !standings.is_empty() {
+            self.host.send(&Report::Standing(standings))?;
+        }
+        if !registered.is_empty() {
+            self.host.send(&Report::Registered(registered))?;
+        }
+        self.host.send(&Report::Service(self.engine.drain_activity()))?;
+        let (statistics, tables) = (self.engine.statistics(), self.engine.tables().into_iter());
+        self.host.send(&Report::Counts(Counts {
+            packets: statistics.packets,
+            sip_messages: statistics.sip_messages,
+            malformed: statistics.malformed,
+            lost: self.lost,
+            panics: self.panics,
+            evicted: statistics.evicted,
+            tables: tables.map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity)).collect(),
+            coverage: self.engine.drain_coverage(),
+        }))
+    }
+
+    /// Reports the strikes of the last half second, and the end.
+    fn end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
+        self.report_counts(self.clocks.now().wall)?;
+        Ok(self.host.send(&Report::Ended(ended.map_err(|error| format!("{error:#}"))))?)
+    }
+}
+
+/// Queues the host's orders, and ends the process when the host closes the channel: the main thread
+/// may be waiting for a FIFO.
+fn take(mut host: Receiver, queue: &mpsc::SyncSender<Order>, has_orders: &AtomicBool) {
+    while host.receive().is_ok_and(|order| queue.send(order).is_ok()) {
+        has_orders.store(true, Ordering::Release);
+    }
+    std::process::exit(0);
+}
+
+/// Watches a device until it disappears.
+pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
+    let (starting, settings) = Starting::begin::<Settings>(&Job::Sensor(device.to_owned()))?;
+    system::raise_priority();
+    let mut capture = match LiveCapture::open(device, &settings.policy.watched_ports()) {
+        Ok(capture) => capture,
+        Err(error) => return starting.give_up(error),
+    };
+    let mut sensor = Sensor::new(starting.confine()?, settings)?;
+    sensor.host.send(&Report::Capturing(capture.buffer_mib()))?;
+    let ended = watch_open(&mut capture, &mut sensor);
+    sensor.end(ended)
+}
+
+fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
+    let (mut frames, mut is_alarmed) = (0, false);
+    let mut watched = Watched { has_marks: false, ..sensor.watched.clone() };
+    let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
+    loop {
+        let mut is_capture_empty = true;
+        if let Some(frame) = capture.next()? {
+            is_capture_empty = false;
+            sensor.read(|engine, findings| {
+                if watched.has_marks && sensors::is_marked(&frame) {
+                    engine.marked_frame(&frame, findings);
+                } else {
+                    engine.frame(&frame, findings);
+                }
+                is_alarmed |= engine.take_suspicion() || findings.iter().any(is_attack);
+            })?;
+            frames += 1;
+            if frames < FRAMES_AT_ONCE {
+                continue;
+            }
+        }
+        frames = 0;
+        sensor.read_guest_reports(is_capture_empty)?;
+        if std::mem::take(&mut is_alarmed) {
+            capture.hurry();
+        }
+        if sensor.housekeeping()? == Due::Yes {
+            sensor.lost = capture.lost().unwrap_or(sensor.lost);
+        }
+        if watched != sensor.watched {
+            watched.clone_from(&sensor.watched);
+            if let Err(error) = watched.apply(capture) {
+                sensor.host.send(&Report::Problem(format!("{error:#}")))?;
+            }
+        }
+    }
+}
+
+/// Receives reports of telephone systems.
+pub(crate) fn listen() -> anyhow::Result<()> {
+    let (mut starting, mut settings) = Starting::begin::<Settings>(&Job::Reports)?;
+    let socket = starting.file.take().context("the host has passed no socket")?;
+    let mut listener = Listener::new(socket.into(), settings.key.take());
+    let mut sensor = Sensor::new(starting.confine()?, settings)?;
+    let ended = listen_on(&mut listener, &mut sensor);
+    sensor.end(ended)
+}
+
+fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()> {
+    let mut complaints = Complaints::default();
+    loop {
+        if let Some(datagram) = listener.next()? {
+            let (now, mut refused) = (sensor.clocks.now(), None);
+            sensor.read(|engine, findings| match datagram.admit() {
+                Ok(report) => engine.hep(&report, now.wall, findings),
+                Err(why) => refused = Some(why),
+            })?;
+            if let Some((why, count)) = refused.and_then(|why| Some((why, complaints.note(now.monotonic)?))) {
+                let reason = format!("{:#}", anyhow::Error::from(why));
+                sensor.host.send(&Report::Refused { count, reason })?;
+            }
+        }
+        sensor.housekeeping()?;
+    }
+}
+
+/// Plays a capture back: a file once, a FIFO until its writer ends.
+pub(crate) fn play_back() -> anyhow::Result<()> {
+    let (mut starting, mut settings) = Starting::begin::<Settings>(&Job::Playback)?;
+    // Standard input is the only open file that libpcap takes by name.
+    rustix::stdio::dup2_stdin(starting.file.take().context("the host has passed no capture")?)?;
+    let name = std::mem::take(&mut settings.file);
+    let mut sensor = Sensor::new(starting.confine()?, settings)?;
+    let mut play = || {
+        let mut file = PcapFile::open_as(Path::new("-"), Path::new(&name))?;
+        while let Some(frame) = file.next().transpose()? {
+            sensor.read(|engine, findings| engine.frame(&frame, findings))?;
+            sensor.housekeeping()?;
+        }
+        Ok(())
+    };
+    let ended = play();
+    sensor.end(ended)
+}

@@ -1,0 +1,383 @@
+//! The host's side of a sensor: starts its process, again if it ends, and acts on its reports. A
+//! verdict goes to the firewall at once, as a provisional block, and to the node, as an
+//! observation.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::net::UdpSocket;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use actuators::geo::Geo;
+use anyhow::{Context, anyhow};
+use config::{Config, SensorConfig};
+use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StandingSeen, StrikesCounted};
+use node::wire::Warning;
+use node::{Input, Observation};
+use projections::decide::{Closed, Pair};
+use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
+
+use super::guest_reports::GuestReport;
+use super::messages::{Counts, Order, Report, Settings};
+use super::sensor::SensorState;
+use super::standing::{Exchange, News, Reader};
+use crate::runtime::firewall::commands::FirewallHandle;
+use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
+use crate::runtime::firewall::warnings::Warnings;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+use crate::runtime::urgent::Urgent;
+use crate::runtime::workers::channel::Sender;
+use crate::runtime::workers::job::Job;
+use crate::runtime::workers::{Worker, Workers};
+
+/// How long new sources are rationed after the last sign of a flood.
+const RATIONED: Duration = Duration::from_secs(30);
+/// How often a sensor is started at most, such as while its device is missing. One that has run for
+/// this long is replaced at once.
+const START_EVERY: Duration = Duration::from_secs(5);
+/// How often a new policy is looked for.
+const POLICY_EVERY: Duration = Duration::from_millis(250);
+/// Tables of a sensor that are shown; it has 38.
+const MAX_TABLES: usize = 64;
+/// A device's counters of frames that it had no room for.
+const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
+
+/// What a relay needs.
+#[derive(Clone)]
+pub(crate) struct SensorTools {
+    pub(crate) shared: Arc<SensorState>,
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) workers: Arc<Workers>,
+    pub(crate) actuator: FirewallHandle,
+    pub(crate) warnings: Warnings,
+    pub(crate) block_feed: BlockFeed,
+    pub(crate) geo: Geo,
+    /// The secret of the proof filter.
+    pub(crate) secret: [u8; 16],
+}
+
+/// Starts the configured sensors. `reports` is the socket for reports of telephone systems.
+pub(crate) fn start(
+    config: &Config,
+    reports: Option<UdpSocket>,
+    tools: &SensorTools,
+    urgent: &Urgent,
+) -> std::io::Result<()> {
+    let together = Arc::new(Together {
+        duplicates: Mutex::new(Duplicates::new(tools.secret)),
+        exchange: Mutex::default(),
+    });
+    tools.shared.start_service(&tools.host)?;
+    let mut number = 0;
+    let mut relay = |job| {
+        number += 1;
+        Relay::new(job, number, tools.clone(), Arc::clone(&together))
+    };
+    let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
+    if let Some(socket) = reports {
+        let key = config.hep.as_ref().and_then(|hep| hep.key.as_ref()).map(|key| key.as_bytes().to_vec());
+        let relay = Relay { key, ..relay(Job::Reports) };
+        thread("sensor hep").spawn(move || relay.keep_running(Some(socket.as_fd())))?;
+    }
+    match &config.sensor {
+        SensorConfig::Off => {}
+        SensorConfig::Playback(path) => {
+            let (relay, path) = (relay(Job::Playback), path.clone());
+            thread("playback").spawn(move || relay.play_back(&path))?;
+        }
+        SensorConfig::Devices(devices) => {
+            // Two sensors of one device would replace each other.
+            for device in BTreeSet::from_iter(devices) {
+                let relay = relay(Job::Sensor(device.clone()));
+                urgent.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// What makes the sensors of this host count as one.
+struct Together {
+    duplicates: Mutex<Duplicates>,
+    exchange: Mutex<Exchange>,
+}
+
+struct Relay {
+    job: Job,
+    /// Tells this sensor from the others of the host.
+    number: usize,
+    tools: SensorTools,
+    together: Arc<Together>,
+    key: Option<Vec<u8>>,
+    file: String,
+    /// The last counts of the running process.
+    counts: Counts,
+    /// What the device had missed then.
+    missed: u64,
+}
+
+impl Relay {
+    fn new(job: Job, number: usize, tools: SensorTools, together: Arc<Together>) -> Self {
+        Self {
+            job,
+            number,
+            tools,
+            together,
+            key: None,
+            file: String::new(),
+            counts: Counts::default(),
+            missed: 0,
+        }
+    }
+
+    /// The watched device; `None`: the packets do not come live.
+    const fn device(&self) -> Option<&str> {
+        if let Job::Sensor(device) = &self.job { Some(device.as_str()) } else { None }
+    }
+
+    /// Runs one process after another until the host stops.
+    fn keep_running(mut self, socket: Option<BorrowedFd<'_>>) {
+        let mut subscriber = self.tools.block_feed.subscribe();
+        loop {
+            let next = self.tools.host.clocks.now().monotonic + START_EVERY;
+            let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
+            if self.tools.shared.is_stopped() {
+                return;
+            }
+            if self.counts.packets != 0 {
+                self.tools.shared.service.tracker().interrupt();
+                self.counts = Counts::default();
+            }
+            match self.device() {
+                Some(device) => tracing::error!(device, error, "cannot capture on this device"),
+                None => tracing::error!(error, "cannot receive reports of telephone systems"),
+            }
+            std::thread::park_timeout(next.saturating_sub(self.tools.host.clocks.now().monotonic));
+        }
+    }
+
+    fn play_back(mut self, path: &Path) {
+        let mut subscriber = self.tools.block_feed.subscribe();
+        self.file = path.display().to_string();
+        // For a FIFO this waits for the writer.
+        let opened = File::open(path).with_context(|| format!("open capture file {}", path.display()));
+        let played = opened.and_then(|file| {
+            tracing::info!(path = %path.display(), "playback started");
+            self.run(Some(file.as_fd()), &mut subscriber)
+        });
+        if let (Err(error), false) = (played, self.tools.shared.is_stopped()) {
+            tracing::error!(error = format!("{error:#}"), "playback failed");
+        }
+        tracing::info!(path = %path.display(), "playback ended");
+    }
+
+    /// Starts a process and serves it until its packets end.
+    fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
+        let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
+        let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
+        let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
+        let mut news = || {
+            let mut news = reader.read(&host.views().standing, host.clocks.now().wall);
+            news.standings.extend(lock(&together.exchange).hear(sensor));
+            news
+        };
+        let settings = Settings {
+            policy,
+            secret,
+            now,
+            standing: news(),
+            key: self.key.clone(),
+            file: self.file.clone(),
+        };
+        let Worker { orders, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
+        (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
+        let (orders, has_ended) = (&Mutex::new(orders), &AtomicBool::new(false));
+        let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
+        std::thread::scope(|threads| {
+            let policy = || {
+                let (newer, policy) = shared.policy_after(number)?;
+                number = newer;
+                Some(policy)
+            };
+            let inform = || inform(orders, subscriber, news, policy, has_ended);
+            std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
+            if let Some(waiting) = guest_reports {
+                let forward = move || forward_guest_reports(orders, &waiting, has_ended);
+                let thread = std::thread::Builder::new().name("guest reports".to_owned());
+                if let Err(error) = thread.spawn_scoped(threads, forward) {
+                    tracing::error!(%error, "cannot give the sensor the reports of virtual servers");
+                }
+            }
+            let ended = loop {
+                match reports.receive().context("hear the sensor's process") {
+                    Ok(Report::Ended(ended)) => break ended.map_err(|why| anyhow!(why)),
+                    Ok(_) if shared.is_stopped() => break Ok(()),
+                    Ok(report) => self.follow(report),
+                    Err(error) => break Err(error),
+                }
+            };
+            has_ended.store(true, Ordering::Relaxed);
+            reports.close();
+            ended
+        })
+    }
+
+    fn follow(&mut self, report: Report) {
+        let SensorTools { host, shared, actuator, .. } = &self.tools;
+        let (device, now) = (self.device(), host.clocks.now().wall);
+        let duplicates = || lock(&self.together.duplicates);
+        match report {
+            Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
+            Report::Found(finding) => match *finding {
+                Finding::Attack(verdict) => self.act_on(verdict),
+                Finding::Note(note) => {
+                    self.observe(Observation {
+                        observed_at: note.at,
+                        fact: AttackEvent::Noted(note.observed),
+                    });
+                }
+            },
+            Report::Strikes(rejections) => {
+                let deltas = duplicates().sum(self.number, &rejections, now);
+                if !deltas.is_empty() {
+                    let fact = AttackEvent::StrikesCounted(StrikesCounted { deltas });
+                    self.observe(Observation { observed_at: now, fact });
+                }
+            }
+            Report::Standing(standings) => {
+                lock(&self.together.exchange).tell(self.number, &standings, now);
+                for pairs in standings.chunks(StandingSeen::MAX_PAIRS) {
+                    let fact = AttackEvent::StandingSeen(StandingSeen { pairs: pairs.to_vec() });
+                    self.observe(Observation { observed_at: now, fact });
+                }
+            }
+            Report::Registered(sources) => {
+                host.state.registered.note(&sources, now);
+                actuator.welcome(sources);
+            }
+            Report::Systems { active, flooded } => {
+                shared.set_systems(&self.job.to_string(), active);
+                flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
+            }
+            Report::Counts(counts) => self.count(counts),
+            Report::Service(activities) => shared.service.tracker().hear(activities, now),
+            Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
+            Report::Panicked { count, message: panic } => {
+                tracing::error!(
+                    device,
+                    count,
+                    panic,
+                    "skipped packets that made a reader panic; please report it"
+                );
+            }
+            Report::Refused { count, reason: error } => {
+                tracing::warn!(error, count, "refused reports of a telephone system");
+            }
+            Report::Problem(error) => tracing::error!(device, error, "the sensor has a problem"),
+            Report::Ended(_) => {}
+        }
+    }
+
+    /// Blocks the source here, then warns the other hosts, then informs the cluster.
+    fn act_on(&self, verdict: Verdict) {
+        let HostHandle { state, clocks, .. } = &*self.tools.host;
+        state.measures.note_verdict(verdict.observed.rule, clocks.now());
+        let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
+            // A warning would block the whole address. The victim's host sees the attack itself.
+            let pair = Pair { source, victim, closed: Closed::of(scope, sanction) };
+            self.tools.actuator.provisional_pair(pair, Duration::from_secs(verdict.seconds));
+        } else if Sanction::SoftBlock <= sanction {
+            // Other phones behind the same address must not be blocked.
+            let port = match scope {
+                Scope::AddressPort(port) => Some(port),
+                Scope::Address | Scope::Prefix(_) => None,
+            };
+            let lasts = Duration::from_secs(verdict.seconds);
+            // The time until a block counts only for live packets.
+            let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
+            let warning = Warning { source: (source, port), sanction, lasts };
+            self.tools.actuator.provisional(warning, triggered_at);
+            self.tools.warnings.send(warning);
+        }
+        let country = self.tools.geo.country_of(source);
+        let fact = AttackEvent::Observed(AttackObserved { country, ..verdict.observed });
+        self.observe(Observation { observed_at: verdict.at, fact });
+    }
+
+    fn observe(&self, observation: Observation) {
+        if self.tools.host.inbox.offer(Input::Observe(observation)).is_err() {
+            let mut sums = self.tools.shared.counted();
+            sums.dropped = sums.dropped.saturating_add(1);
+        }
+    }
+
+    /// Adds what is new to the host's counters, which go on when a process is replaced.
+    fn count(&mut self, mut counts: Counts) {
+        let new = |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
+        let missed = self.device().map_or(0, missed);
+        let lost = new(|counts| counts.lost).saturating_add(missed.saturating_sub(self.missed));
+        {
+            let mut sums = self.tools.shared.counted();
+            sums.packets = sums.packets.saturating_add(new(|counts| counts.packets));
+            sums.sip_messages = sums.sip_messages.saturating_add(new(|counts| counts.sip_messages));
+            sums.malformed = sums.malformed.saturating_add(new(|counts| counts.malformed));
+            sums.dropped = sums.dropped.saturating_add(lost);
+        }
+        let reports = if self.job == Job::Reports { new(|counts| counts.packets) } else { 0 };
+        self.tools.shared.note_coverage(&counts.coverage, reports, self.tools.host.clocks.now().wall);
+        let measures = &self.tools.host.state.measures;
+        measures.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
+        let tables = counts.tables.drain(..).take(MAX_TABLES);
+        let tables = tables.map(|(name, held, capacity)| (name, Fill { held, capacity }));
+        measures.set_tables(&self.job.to_string(), tables.collect());
+        (self.counts, self.missed) = (counts, missed);
+    }
+}
+
+/// Sends a sensor the blocks, the standings and the policies that are new, until it has ended.
+fn inform(
+    orders: &Mutex<&mut Sender>,
+    subscriber: &mut Subscriber,
+    mut news: impl FnMut() -> News,
+    mut policy: impl FnMut() -> Option<Policy>,
+    has_ended: &AtomicBool,
+) -> std::io::Result<()> {
+    while !has_ended.load(Ordering::Relaxed) {
+        if let Some(update) = subscriber.next(POLICY_EVERY) {
+            lock(orders).send(&Order::Blocks(update))?;
+        }
+        if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
+            lock(orders).send(&Order::Standing(news))?;
+        }
+        if let Some(policy) = policy() {
+            lock(orders).send(&Order::Policy(Box::new(policy)))?;
+        }
+    }
+    Ok(())
+}
+
+/// Sends a sensor the reports of virtual servers as they arrive, until the sensor has ended.
+fn forward_guest_reports(
+    orders: &Mutex<&mut Sender>,
+    waiting: &Receiver<GuestReport>,
+    has_ended: &AtomicBool,
+) -> std::io::Result<()> {
+    while !has_ended.load(Ordering::Relaxed) {
+        if let Ok(report) = waiting.recv_timeout(POLICY_EVERY) {
+            lock(orders).send(&Order::GuestReport(report))?;
+        }
+    }
+    Ok(())
+}
+
+/// Frames that a device had no room for. The sensor's process can open no file to ask.
+fn missed(device: &str) -> u64 {
+    let read = |name: &&str| fs::read_to_string(format!("/sys/class/net/{device}/statistics/{name}")).ok();
+    MISSED.iter().filter_map(read).filter_map(|text| text.trim().parse::<u64>().ok()).sum()
+}

@@ -1,0 +1,167 @@
+//! What a host knows of its sensors: one for each network device, or one for a capture file, and
+//! one for reports of telephone systems.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use anyhow::bail;
+use config::{Config, SensorConfig};
+use log_format::time::Timestamp;
+use projections::host_status::SensorStatus;
+use sensors::service::{Phone, Summary};
+use sensors::{Coverage, Policy};
+
+use super::coverage::Clues;
+use super::guest_reports::GuestReportQueues;
+use super::service::ServiceState;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
+
+/// State that the sensors share with the rest of the host.
+pub(crate) struct SensorState {
+    /// The policy with its number; a sensor gets it when the number has changed.
+    policy: Mutex<(u64, Policy)>,
+    stop: AtomicBool,
+    /// The sums of all sensors.
+    counted: Mutex<SensorStatus>,
+    /// Active telephone systems, by sensor.
+    systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
+    clues: Mutex<Clues>,
+    /// The reports of virtual servers that are on their way to the sensors.
+    pub(crate) guest_reports: GuestReportQueues,
+    /// The phones, calls and trunks of telephone systems.
+    pub(crate) service: Arc<ServiceState>,
+}
+
+impl SensorState {
+    pub(crate) fn new(policy: Policy) -> Self {
+        Self {
+            policy: Mutex::new((0, policy)),
+            stop: AtomicBool::new(false),
+            counted: Mutex::default(),
+            systems: Mutex::new(BTreeMap::new()),
+            clues: Mutex::default(),
+            guest_reports: GuestReportQueues::default(),
+            service: Arc::default(),
+        }
+    }
+
+    pub(crate) fn set_policy(&self, policy: Policy) {
+        let mut held = lock(&self.policy);
+        if held.1 != policy {
+            *held = (held.0 + 1, policy);
+        }
+    }
+
+    pub(crate) fn stop(&self) {
+        self.stop.store(true, Ordering::Relaxed);
+        self.service.save();
+    }
+
+    /// What all sensors have counted; they read from `source`.
+    pub(crate) fn status(&self, source: String) -> SensorStatus {
+        SensorStatus { source, ..*lock(&self.counted) }
+    }
+
+    /// Active telephone systems on the watched devices.
+    pub(crate) fn systems(&self) -> BTreeSet<SocketAddr> {
+        let held = lock(&self.systems);
+        held.values().flatten().copied().collect()
+    }
+
+    pub(super) fn set_systems(&self, sensor: &str, systems: Vec<SocketAddr>) {
+        let mut held = lock(&self.systems);
+        held.insert(sensor.to_owned(), systems);
+    }
+
+    /// What the sensors have noticed about traffic that is not protected.
+    pub(crate) fn clues(&self) -> MutexGuard<'_, Clues> {
+        lock(&self.clues)
+    }
+
+    pub(super) fn note_coverage(&self, clues: &[Coverage], reports: u64, now: Timestamp) {
+        let mut held = self.clues();
+        held.note(clues, now);
+        held.count_reports(reports, now);
+        let is_gap = |clue: &&Coverage| !matches!(clue, Coverage::Encrypted(system) if held.is_reporting_server(system.ip(), now));
+        let gaps = Vec::from_iter(clues.iter().filter(is_gap).copied());
+        drop(held);
+        self.service.tracker().note_coverage(&gaps, now);
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    /// The policy with its number.
+    pub(crate) fn policy(&self) -> (u64, Policy) {
+        lock(&self.policy).clone()
+    }
+
+    /// The sums of all sensors, to add to them.
+    pub(super) fn counted(&self) -> MutexGuard<'_, SensorStatus> {
+        lock(&self.counted)
+    }
+
+    pub(super) fn policy_after(&self, number: u64) -> Option<(u64, Policy)> {
+        let held = lock(&self.policy);
+        (held.0 != number).then(|| held.clone())
+    }
+}
+
+impl SensorState {
+    /// Restores what the telephone systems served before this start, and has the first sensors
+    /// follow them.
+    pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
+        self.service.start(&host.data, host.clocks.now().wall)?;
+        let followed = self.service.follow(host);
+        self.set_policy(Policy { followed, ..self.policy().1 });
+        Ok(())
+    }
+
+    /// The service of the telephone system with these addresses.
+    pub(crate) fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
+        self.service.tracker().summary(addresses, now)
+    }
+
+    /// Its registered and lapsed phones.
+    pub(crate) fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
+        self.service.tracker().phones(addresses, now)
+    }
+
+    /// It has stopped or begun a new run, so its calls are over.
+    pub(crate) fn system_restarted(&self, addresses: &[IpAddr], now: Timestamp) {
+        self.service.tracker().restarted(addresses, now);
+    }
+}
+
+/// Checks the sensor's configuration against this machine.
+pub(crate) fn check(config: &Config) -> anyhow::Result<()> {
+    match &config.sensor {
+        SensorConfig::Playback(path) if !path.exists() => {
+            bail!("sensor.playback: {} is not there; name a capture or a FIFO", path.display())
+        }
+        SensorConfig::Off if config.hep.is_none() => {
+            tracing::warn!("this host has no sensor; list the network devices to watch in sensor.devices");
+        }
+        SensorConfig::Playback(_) | SensorConfig::Devices(_) | SensorConfig::Off => {}
+    }
+    Ok(())
+}
+
+/// The packets' source, for people.
+pub(crate) fn source(config: &Config) -> String {
+    let packets = match &config.sensor {
+        SensorConfig::Off => None,
+        SensorConfig::Playback(path) => Some(format!("playback of {}", path.display())),
+        SensorConfig::Devices(devices) => Some(devices.join(", ")),
+    };
+    let reports = config.hep.as_ref().map(|hep| format!("reports on {}", hep.listen));
+    match (packets, reports) {
+        (None, None) => "off".to_owned(),
+        (Some(one), None) | (None, Some(one)) => one,
+        (Some(packets), Some(reports)) => format!("{packets}, {reports}"),
+    }
+}

@@ -1,0 +1,539 @@
+//! Starts a host's services in this order: log and read models, sockets, the kernel's firewall,
+//! peers, the API, and last the sensors, since an attack can only be stopped once the firewall
+//! runs.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, TcpListener, UdpSocket};
+use std::sync::{Arc, PoisonError};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use actuators::fetch::Fetcher;
+use actuators::firewall::Layout;
+use actuators::geo::Geo;
+use actuators::system::{StopSignals, kernel_release, random};
+use anyhow::Context;
+use api::Server;
+use config::secret_files::SecretFiles;
+use config::{Config, HostConfig};
+use consensus::rt::transport::{Instance, PeerMessage, Services, Transport, TransportConfig};
+use consensus::rt::writer::Writer;
+use log_format::disk::StdDisk;
+use log_format::ids::LogIndex;
+use log_format::wal::Wal;
+use node::HaltReason;
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use super::api_backend::ApiBackend;
+use super::clocks::Clocks;
+use super::compute::bridges::BridgeTask;
+use super::compute::host::EngineHost;
+use super::compute::isolation::IsolationTask;
+use super::compute::manifests::ManifestTask;
+use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
+use super::compute::reconciler::ReconcilerTask;
+use super::compute::sip_reports::SipReportTask;
+use super::compute::sites::{SiteDesk, SiteTask};
+use super::compute::state_backup::StateBackupTask;
+use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
+use super::driver::{self, Outlets};
+use super::figures::handover::HandoverTask;
+use super::figures::reports::FigureReports;
+use super::figures::sampler::SamplerTask;
+use super::figures::usage::UsageTask;
+use super::firewall::commands::FirewallHandle;
+use super::firewall::enforced::BlockFeed;
+use super::firewall::exemptions::Exemptions;
+use super::firewall::layout::layout;
+use super::firewall::status::FirewallStatus;
+use super::firewall::warnings::{WarningReceiver, Warnings};
+use super::firewall::worker;
+use super::handle::HostHandle;
+use super::health::alerts::AlertListTask;
+use super::health::monitor::ServiceMonitor;
+use super::health::reports::HealthReports;
+use super::identity::{Addresses, CertificateFiles};
+use super::inbox::Inbox;
+use super::license_server::LicenseServer;
+use super::listeners::Listeners;
+use super::machine::{Machine, Survey};
+use super::notify::direct::DirectAlertTask;
+use super::notify::notifier::Notifier;
+use super::notify::tasks::{MailTask, WebhookTask};
+use super::peers::authority::KeyFile;
+use super::peers::bulk;
+use super::peers::ca_key::CaKeyTask;
+use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
+use super::peers::enrolment::EnrolmentService;
+use super::peers::file_sync::FileSyncTask;
+use super::restore::RestoredHost;
+use super::runner::{self, BackgroundTask};
+use super::secrets::upkeep::SecretKeyTask;
+use super::secrets::vault::Vault;
+use super::selftest::{DailySelfTest, SelfTest};
+use super::sensing::partners::Partners;
+use super::sensing::{relay, sensor};
+use super::state::SharedState;
+use super::storage::log_search::LogSearch;
+use super::storage::{chapters, checkpoints, disk_space, history, spool};
+use super::tasks::alerts::AlertTask;
+use super::tasks::country_blocks::CountryBlocks;
+use super::tasks::feed_downloads::FeedDownloadTask;
+use super::tasks::feeds::FeedTask;
+use super::tasks::geoip::{Examiner, GeoIpTask};
+use super::tasks::host_status::StatusReporter;
+use super::tasks::members::MemberList;
+use super::tasks::sensor_policy::SensorPolicy;
+use super::tasks::sign_ins::SignInTask;
+use super::tasks::support::SupportNotes;
+use super::tasks::syslog::Syslog;
+use super::tasks::versions::VersionReporter;
+use super::urgent::Urgent;
+use super::workers::Workers;
+use super::{api_server, twin};
+use crate::exemptions::networks;
+use crate::runtime::sensing::policy::{Servers, policy_of, ports_beside_sip};
+use crate::shared_files::SharedFiles;
+
+/// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
+/// million blocks take.
+const KERNEL_PATIENCE: Duration = Duration::from_secs(60);
+
+/// A running host.
+pub(crate) struct Host {
+    pub(crate) handle: Arc<HostHandle>,
+    pub(crate) driver: JoinHandle<Result<(), HaltReason>>,
+    pub(crate) firewall: JoinHandle<()>,
+    pub(crate) orders: FirewallHandle,
+    pub(crate) sensors: Arc<sensor::SensorState>,
+    pub(crate) transport: Transport,
+    pub(crate) server: Server,
+    /// Ends the server when it turns true.
+    pub(crate) stop: watch::Sender<bool>,
+    pub(crate) signals: StopSignals,
+    pub(crate) spared: Exemptions,
+    pub(crate) engines: Arc<EngineHost>,
+}
+
+impl Host {
+    pub(crate) fn start(
+        config: &Config,
+        tokio: &Runtime,
+        workers: &Arc<Workers>,
+        urgent: Urgent,
+        files: api::ConsoleFiles,
+    ) -> anyhow::Result<Self> {
+        let clocks = Clocks::start();
+        let layout = layout(&config.firewall).context("firewall configuration")?;
+        let restored = RestoredHost::open(config, &clocks, tokio)?;
+        let RestoredHost { identity, wal, spool, node, checkpoints, saved } = restored;
+        let instance = twin::instance(config)?;
+        let (inbox, messages) = Inbox::new();
+        let host = Arc::new(HostHandle {
+            identity,
+            data: config.data.clone(),
+            addresses: Addresses::new(config),
+            certificate: CertificateFiles::new(&config.cluster),
+            inbox,
+            state: SharedState::of(&node),
+            views: node.views(),
+            log: wal.reader(),
+            clocks,
+        });
+        let startup = Startup { config, tokio, host: &host, workers, urgent };
+        let Listeners { peers, console, reports } = Listeners::bind(config)?;
+        let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
+        let (orders, spared) = (firewall.orders.clone(), firewall.spared.clone());
+        let services = startup.start_services(&orders);
+        let transport = startup.start_transport(peers, instance, &services, &orders)?;
+        let writer = start_writer(wal, &transport, &host.inbox)?;
+        let durable = writer.durable_commit();
+        let (checkpoint_desk, checkpoint_orders) = checkpoints::channel();
+        let outlets = Outlets {
+            writer,
+            spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
+            peers: transport.sender(),
+            actuator: orders.clone(),
+            chapters: chapters::start(Arc::clone(&host), tokio.handle().clone())?,
+            checkpoints: checkpoint_orders.clone(),
+            host: Arc::clone(&host),
+            tokio: tokio.handle().clone(),
+        };
+        let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
+        checkpoints::start(checkpoint_desk, workshop)?;
+        let driver = driver::start(node, messages, outlets)?;
+        let backend = startup.api_backend(&services, checkpoint_orders)?;
+        startup.start_outside(&services, &orders);
+        startup.start_compute(&services);
+        let (stop, stopped) = watch::channel(false);
+        let signals = StopSignals::listen(tokio).context("listen for signals")?;
+        let server = startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
+        startup.start_renewal(&services, &transport, &server)?;
+        let warnings = Warnings::start(tokio, transport.sender());
+        let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
+        let engines = startup.start_watching(&services, &sensors);
+        startup.start_reports(firewall, services, &sensors, &server)?;
+        Ok(Self {
+            handle: host,
+            driver,
+            firewall: firewall_thread,
+            orders,
+            sensors,
+            transport,
+            server,
+            stop,
+            signals,
+            spared,
+            engines,
+        })
+    }
+}
+
+/// What every service needs at its start.
+struct Startup<'a> {
+    config: &'a Config,
+    tokio: &'a Runtime,
+    host: &'a Arc<HostHandle>,
+    workers: &'a Arc<Workers>,
+    urgent: Urgent,
+}
+
+/// The firewall, for the services that use it.
+struct Firewall {
+    orders: FirewallHandle,
+    status: Arc<FirewallStatus>,
+    /// The last committed entry at the start.
+    decided: LogIndex,
+    block_feed: BlockFeed,
+    spared: Exemptions,
+}
+
+/// Services for other hosts and for people.
+struct HostServices {
+    enrolment: Arc<EnrolmentService>,
+    files: Arc<SharedFiles>,
+    geo: Geo,
+    selftest: Arc<SelfTest>,
+    vault: Vault,
+    post: Arc<Notifier>,
+    engines: Arc<EngineHost>,
+    health: Arc<HealthReports>,
+    figures: Arc<FigureReports>,
+}
+
+impl Startup<'_> {
+    fn start_firewall(
+        &self,
+        layout: Layout,
+        decided: LogIndex,
+    ) -> anyhow::Result<(Firewall, JoinHandle<()>)> {
+        let spared = Exemptions::new(self.config, self.host.clocks.clone());
+        *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared.now([]);
+        if let Some(resolve) = spared.resolve(&self.config.data) {
+            self.start_task(resolve);
+        }
+        let setup = worker::Setup {
+            workers: Arc::clone(self.workers),
+            layout,
+            block_ports: ports_beside_sip(&self.config.surroundings),
+            never_block: networks(&spared.now([])),
+        };
+        let block_feed = BlockFeed::default();
+        let started =
+            worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.urgent);
+        let (orders, status, thread) = started.context("start the firewall's thread")?;
+        Ok((Firewall { orders, status, decided, block_feed, spared }, thread))
+    }
+
+    /// Starts the services for other hosts and for people.
+    fn start_services(&self, orders: &FirewallHandle) -> HostServices {
+        let host = || Arc::clone(self.host);
+        let files = Arc::new(SharedFiles::open(&self.config.data));
+        self.start_task(FileSyncTask::new(host(), Arc::clone(&files)));
+        let countries = GeoIpTask::start(self.config, Arc::clone(&files), host());
+        let geo = countries.geo();
+        self.start_task(countries);
+        let vault = Vault::new(self.config, host());
+        self.start_task(SecretKeyTask::new(vault.clone()));
+        HostServices {
+            enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
+            files,
+            geo,
+            selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
+            health: Arc::new(HealthReports::new(host())),
+            figures: Arc::new(FigureReports::new(self.config, host())),
+            post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
+            engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
+            vault,
+        }
+    }
+
+    fn start_transport(
+        &self,
+        listener: TcpListener,
+        instance: Instance,
+        services: &HostServices,
+        orders: &FirewallHandle,
+    ) -> anyhow::Result<Transport> {
+        let host = || Arc::clone(self.host);
+        let ca_key = KeyFile(self.config.cluster.ca_key.clone());
+        let source = bulk::Source {
+            history: self.host.history(),
+            ca_key: self.config.cluster.ca_key.clone(),
+            host: host(),
+            enrolment: Arc::clone(&services.enrolment),
+            shared_files: Arc::clone(&services.files),
+            selftest: Arc::clone(&services.selftest),
+            vault: services.vault.clone(),
+            engines: Arc::clone(&services.engines),
+            health: Arc::clone(&services.health),
+            figures: Arc::clone(&services.figures),
+            tokio: self.tokio.handle().clone(),
+        };
+        self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
+        let setup = TransportConfig {
+            identity: self.host.identity,
+            instance,
+            peers: self.host.addresses.peers(&self.host.state.members.borrow()),
+            tls: self.host.certificate.tls()?,
+            build: env!("CARGO_PKG_VERSION").to_owned(),
+            services: Services {
+                bulk: Some(Arc::new(source)),
+                desk: Some(services.enrolment.clone()),
+                datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),
+                pairings: Some(Arc::new(SiteDesk::new(
+                    Arc::clone(&services.engines),
+                    Arc::clone(&services.files),
+                ))),
+            },
+        };
+        self.start_task(MemberList { host: host(), written: None });
+        self.start_task(CaKeyTask { host: host(), ca_key });
+        let started = Transport::start(self.tokio.handle(), setup, listener, self.host.inbox.clone());
+        started.context("speak with peers (cluster.ca, cluster.certificate, cluster.key)")
+    }
+
+    fn api_backend(
+        &self,
+        services: &HostServices,
+        checkpoints: checkpoints::CheckpointHandle,
+    ) -> anyhow::Result<Arc<ApiBackend>> {
+        let host = || Arc::clone(self.host);
+        let past = history::start(host());
+        Ok(Arc::new(ApiBackend {
+            host: host(),
+            checkpoints,
+            enrolment: Arc::clone(&services.enrolment),
+            geo: Examiner {
+                geo: services.geo.clone(),
+                files: Arc::clone(&services.files),
+                fetcher: self.fetcher(),
+                url: self.config.geo.url.clone(),
+                host: host(),
+            },
+            license_server: LicenseServer { fetcher: self.fetcher(), url: self.config.license_url.clone() },
+            past: past.context("start the thread that folds the past")?,
+            log_search: LogSearch::new(host()),
+            selftest: Arc::clone(&services.selftest),
+            machine: Machine::new(self.config),
+            survey: Arc::new(Survey::new(Arc::clone(self.workers))),
+            workers: Arc::clone(self.workers),
+            vault: services.vault.clone(),
+            post: Arc::clone(&services.post),
+            engines: Arc::clone(&services.engines),
+            health: Arc::clone(&services.health),
+            figures: Arc::clone(&services.figures),
+        }))
+    }
+
+    /// Starts the tasks that use servers outside the cluster.
+    fn start_outside(&self, services: &HostServices, orders: &FirewallHandle) {
+        let host = || Arc::clone(self.host);
+        self.start_task(FeedTask {
+            host: host(),
+            files: Arc::clone(&services.files),
+            firewall: orders.clone(),
+            applied: None,
+        });
+        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), self.config));
+        self.start_task(MailTask::new(Arc::clone(&services.post)));
+        self.start_task(WebhookTask::new(Arc::clone(&services.post)));
+        self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_patience));
+        self.start_task(AlertListTask::new(host(), self.config.alert_patience));
+        if let Some(syslog) = &self.config.syslog {
+            self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
+        }
+    }
+
+    /// Starts the tasks for virtual servers. They rest on a host without an engine service.
+    fn start_compute(&self, services: &HostServices) {
+        let engines = || Arc::clone(&services.engines);
+        self.start_task(CapabilityReportTask { engines: engines(), misses: 0 });
+        self.start_task(LeaseTask(engines()));
+        self.start_task(ReconcilerTask::new(engines()));
+        self.start_task(BridgeTask(engines()));
+        self.start_task(IsolationTask::new(engines()));
+        self.start_task(LostSnapshotCheckTask(engines()));
+        self.start_task(SnapshotSizeTask::new(engines()));
+        self.start_task(ManifestTask::new(engines()));
+        self.start_task(SiteTask::new(engines()));
+        let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
+        self.start_task(StateBackupTask { engines: engines(), vault, files });
+        self.start_task(ScheduleTask {
+            engines: engines(),
+            asked: (0, Duration::ZERO),
+            looked: (0, Duration::ZERO),
+        });
+    }
+
+    /// Starts the tasks that watch virtual servers, which need the sensors. Returns the client of
+    /// the engine service, which counts calls from now on.
+    fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
+        services.engines.sensors.get_or_init(|| Arc::clone(sensors));
+        self.start_task(SipReportTask::new(&services.engines, sensors));
+        self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
+        self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
+        self.start_task(HandoverTask::new(Arc::clone(&services.figures)));
+        self.start_task(UsageTask::new(self.config, Arc::clone(&services.figures), services.health.clone()));
+        Arc::clone(&services.engines)
+    }
+
+    fn inside_tokio<T>(&self, start: impl FnOnce() -> T) -> T {
+        let _inside = self.tokio.enter();
+        start()
+    }
+
+    fn start_task(&self, task: impl BackgroundTask) {
+        self.tokio.spawn(runner::run(task, Arc::clone(self.host)));
+    }
+
+    fn fetcher(&self) -> Fetcher {
+        Fetcher::new(self.config.outside.clone(), self.hosts_addresses())
+    }
+
+    /// Every address of the configured hosts.
+    fn hosts_addresses(&self) -> Vec<IpAddr> {
+        self.config.cluster.hosts.values().flat_map(HostConfig::addresses).collect()
+    }
+
+    fn start_renewal(
+        &self,
+        services: &HostServices,
+        transport: &Transport,
+        server: &Server,
+    ) -> anyhow::Result<()> {
+        let renewal = CertificateTask {
+            host: Arc::clone(self.host),
+            enrolment: Arc::clone(&services.enrolment),
+            peers: transport.sender(),
+            console: config::console_certificate::has_host_key(self.config)
+                .then(|| server.certificate_setter()),
+            ca_key: KeyFile(self.config.cluster.ca_key.clone()),
+            trust: self.host.state.trust.subscribe(),
+            next: self.host.clocks.now().monotonic + LOOK_AT_ONCE,
+        };
+        // The log may name other authorities than the files; browsers and peers must see the right
+        // ones.
+        renewal.follow_the_log().context("trust the authorities that the log names")?;
+        self.start_task(renewal);
+        Ok(())
+    }
+
+    /// Starts the sensors once the kernel drops what the log has blocked.
+    fn start_sensors(
+        &self,
+        firewall: &Firewall,
+        geo: &Geo,
+        warnings: Warnings,
+        reports: Option<UdpSocket>,
+    ) -> anyhow::Result<Arc<sensor::SensorState>> {
+        let decided = firewall.decided;
+        if !firewall.status.wait_for(decided, KERNEL_PATIENCE) {
+            tracing::warn!(%decided, "the kernel does not hold all blocks yet; starting the sensors anyway");
+        }
+        let settings = self.host.views().settings.current().clone();
+        let never_block = networks(&firewall.spared.now([]));
+        let surroundings = &self.config.surroundings;
+        let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
+        let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
+        let sensors = Arc::new(sensor::SensorState::new(policy));
+        let tools = relay::SensorTools {
+            workers: Arc::clone(self.workers),
+            shared: Arc::clone(&sensors),
+            host: Arc::clone(self.host),
+            actuator: firewall.orders.clone(),
+            warnings,
+            block_feed: firewall.block_feed.clone(),
+            geo: geo.clone(),
+            secret: random()?,
+        };
+        relay::start(self.config, reports, &tools, &self.urgent).context("start the sensors")?;
+        Ok(sensors)
+    }
+
+    /// Starts the tasks that keep node, sensors and firewall informed of each other.
+    fn start_reports(
+        &self,
+        firewall: Firewall,
+        services: HostServices,
+        sensors: &Arc<sensor::SensorState>,
+        server: &Server,
+    ) -> anyhow::Result<()> {
+        let Firewall { orders, status, spared, .. } = firewall;
+        let HostServices { geo, selftest, .. } = services;
+        let host = || Arc::clone(self.host);
+        self.start_task(CountryBlocks::new(host(), geo.clone(), orders.clone()));
+        self.start_task(SensorPolicy {
+            host: host(),
+            sensors: Arc::clone(sensors),
+            orders: orders.clone(),
+            partners: Partners::new(self.host.state.registered.clone()),
+            own: self.hosts_addresses(),
+            protected: self.config.selftest.protected(),
+            surroundings: self.config.surroundings.clone(),
+            servers: Servers::default(),
+            passes: Default::default(),
+            vicinity: Default::default(),
+            guests: Default::default(),
+        });
+        self.start_task(StatusReporter {
+            host: host(),
+            reports: self.config.hep.as_ref().map(|hep| hep.listen),
+            sensors: Arc::clone(sensors),
+            firewall: status,
+            orders,
+            source: sensor::source(self.config),
+            kernel: kernel_release(),
+            space: disk_space::watch(&self.config.data).context("start the thread that watches the disk")?,
+            geo,
+            spared,
+            signed_in: server.session_sources(),
+        });
+        self.start_task(VersionReporter { host: host(), kernel: kernel_release() });
+        self.start_task(SupportNotes { host: host() });
+        self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
+        self.start_task(AlertTask {
+            host: host(),
+            secrets: SecretFiles::of(self.config),
+            reports: self.config.hep.as_ref().map(|hep| hep.listen),
+            sensors: Arc::clone(sensors),
+            fetcher: self.fetcher(),
+            logged: BTreeSet::new(),
+        });
+        selftest.use_sensors(Arc::clone(sensors));
+        if self.config.selftest.is_daily {
+            self.start_task(DailySelfTest { selftest, is_due: false });
+        }
+        Ok(())
+    }
+}
+
+/// Starts the thread that writes the log and then sends Raft's messages.
+fn start_writer(wal: Wal<StdDisk>, transport: &Transport, inbox: &Inbox) -> anyhow::Result<Writer> {
+    let (peers, waker) = (transport.sender(), inbox.clone());
+    let output = move |to, message| {
+        let _ = peers.send(to, PeerMessage::Raft(message)); // Raft repeats lost messages.
+    };
+    Ok(Writer::start(wal, output, move || waker.wake())?)
+}

@@ -1,0 +1,290 @@
+//! Thread that writes checkpoints of the projections, and rebuilds them on request. It folds its
+//! own copies, so the driver neither waits nor copies.
+//!
+//! ```text
+//!  checkpoint: last checkpoint ──log's tail──> copy ──> disk
+//!  rebuild:    empty ──chapters, log──> new state ──> driver swaps ──> old state
+//!                                           └─ copy ──same entry──> equal? else log a divergence
+//! ```
+
+#![expect(clippy::disallowed_methods, reason = "this shell owns the thread of the checkpoints")]
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use actuators::system;
+use anyhow::{Context, anyhow, bail};
+use consensus::rt::writer::DurableCommit;
+use log_format::disk::StdDisk;
+use log_format::history::History;
+use log_format::ids::LogIndex;
+use node::{Handover, Input};
+use projections::projection::{Folded, Part, Progress};
+
+use super::fold;
+use crate::checkpoints::{Checkpoints, Earlier};
+use crate::runtime::handle::HostHandle;
+use crate::runtime::state::{CheckpointStatus, EndedRebuild, SharedState};
+
+/// How often to check whether a checkpoint is due.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// The same while checkpoints contain erased data.
+const LOOK_SOON: Duration = Duration::from_secs(1);
+/// Entries after which a checkpoint is due; a start folds as many in a tenth of a second.
+const ENTRIES: u64 = 50_000;
+/// Time after which a checkpoint is due if the log has advanced.
+const SECONDS: Duration = Duration::from_secs(60);
+/// The thread rests this many times as long as it works. Reading and writing a million blocks takes
+/// seconds: without rests, checkpoints cost an eighth of the throughput of three hosts on one
+/// machine.
+const REST: u32 = 40;
+/// How often to offer rebuilt projections to the driver. Each offer is closer to the log's end,
+/// unless the log grows faster than it is folded.
+const HANDOVERS: u32 = 64;
+/// How long to wait for the driver, which never sleeps nearly as long.
+const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
+enum Command {
+    /// Rebuild all projections.
+    Rebuild,
+    /// The driver's answer to an offer.
+    Answer(Handover),
+}
+
+/// Sends commands to the thread. At most one rebuild and one answer wait.
+#[derive(Clone)]
+pub(crate) struct CheckpointHandle(Sender<Command>);
+
+impl CheckpointHandle {
+    /// Rebuilds all projections, unless a rebuild runs. Returns the rebuild's number since the
+    /// start.
+    pub(crate) fn rebuild(&self, shared: &SharedState) -> u64 {
+        let mut frame = frame(shared);
+        if frame.rebuild.is_none() {
+            frame.rebuilds += 1;
+            frame.rebuild = Some(LogIndex::default());
+            let _ = self.0.send(Command::Rebuild); // Without the thread the process is stopping.
+        }
+        frame.rebuilds
+    }
+
+    /// Passes on the driver's answer to an offer.
+    pub(crate) fn hand_back(&self, handover: Handover) {
+        let _ = self.0.send(Command::Answer(handover)); // Without the thread the process is stopping.
+    }
+}
+
+/// Receives commands, on the thread.
+pub(crate) struct CommandReceiver(Receiver<Command>);
+
+/// The two ends of the thread's queue. The thread ends when all senders are gone; an unfinished
+/// checkpoint is not needed.
+pub(crate) fn channel() -> (CommandReceiver, CheckpointHandle) {
+    let (sender, orders) = std::sync::mpsc::channel();
+    (CommandReceiver(orders), CheckpointHandle(sender))
+}
+
+/// What the thread starts with.
+pub(crate) struct CheckpointSetup {
+    pub(crate) checkpoints: Checkpoints,
+    pub(crate) saved: [LogIndex; 2],
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) durable: DurableCommit,
+}
+
+struct CheckpointWorker {
+    checkpoints: Checkpoints,
+    history: History<StdDisk>,
+    host: Arc<HostHandle>,
+    durable: DurableCommit,
+    saved: LogIndex,
+    /// Whether checkpoints on disk may contain data that was erased from the log.
+    must_renew: bool,
+}
+
+/// Starts the thread.
+pub(crate) fn start(
+    CommandReceiver(orders): CommandReceiver,
+    workshop: CheckpointSetup,
+) -> std::io::Result<()> {
+    let CheckpointSetup { checkpoints, saved, host, durable } = workshop;
+    let history = host.history();
+    frame(&host.state).saved = saved;
+    let saved = saved.into_iter().min().unwrap_or_default();
+    let writer = CheckpointWorker { checkpoints, history, host, durable, saved, must_renew: false };
+    let run = move || {
+        system::lower_priority();
+        writer.run(&orders);
+    };
+    std::thread::Builder::new().name("checkpoints".to_owned()).spawn(run)?;
+    Ok(())
+}
+
+fn frame(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
+    shared.frame.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl CheckpointWorker {
+    fn run(mut self, orders: &Receiver<Command>) {
+        let (mut rested, mut next) = (Instant::now(), Instant::now() + SECONDS);
+        loop {
+            match orders.recv_timeout(self.pause()) {
+                Ok(Command::Rebuild) => self.rebuild(orders),
+                Ok(Command::Answer(_)) => {} // Too late: the rebuild has failed.
+                Err(RecvTimeoutError::Disconnected) => return,
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+            // A checkpoint must not be ahead of the durable log: a host that lost its log's end is
+            // recognised by that.
+            let upto = self.applied().min(self.durable.get());
+            let must_erase = (self.saved.next()..=upto).contains(&*self.host.state.erased.borrow());
+            let many = ENTRIES <= upto.get().saturating_sub(self.saved.get());
+            let started = Instant::now();
+            let is_due = (many && rested <= started) || next <= started;
+            if upto <= self.saved || !(is_due || must_erase) {
+                continue;
+            }
+            self.write(upto);
+            let took = started.elapsed();
+            rested = Instant::now() + took * REST;
+            next = rested.max(Instant::now() + SECONDS);
+        }
+    }
+
+    fn applied(&self) -> LogIndex {
+        *self.host.state.applied.borrow()
+    }
+
+    fn pause(&self) -> Duration {
+        if self.saved < *self.host.state.erased.borrow() { LOOK_SOON } else { LOOK_EVERY }
+    }
+
+    /// The parts of the read models in use: checkpoints share most of their attacks with them.
+    fn served(&self) -> Vec<Part> {
+        self.host.views().attacks.parts()
+    }
+
+    fn write(&mut self, upto: LogIndex) {
+        let mut folded = self.checkpoints.read(&self.served());
+        if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
+            tracing::warn!(error = format!("{error:#}"), "cannot fold the log for a checkpoint");
+            return;
+        }
+        let written = match self.must_renew {
+            true => self.checkpoints.replace(&folded),
+            false => self.checkpoints.save(&folded),
+        };
+        match written {
+            Ok(()) => {
+                tracing::debug!(%upto, full = self.must_renew, "wrote a checkpoint");
+                self.must_renew = false;
+                frame(&self.host.state).saved = [folded.model.applied(), folded.views.applied()];
+            }
+            Err(error) => {
+                tracing::warn!(
+                    error = format!("{:#}", anyhow::Error::new(error)),
+                    "cannot write a checkpoint"
+                );
+                self.discard();
+            }
+        }
+        self.saved = upto; // After a failure, too: the next checkpoint comes when it is due.
+    }
+
+    fn discard(&mut self) {
+        self.checkpoints.clear();
+        frame(&self.host.state).saved = Default::default();
+    }
+
+    fn fold(&mut self, folded: &mut Folded, upto: LogIndex, report: impl Fn(LogIndex)) -> anyhow::Result<()> {
+        let earlier = Earlier::of_host(&self.host.data);
+        self.must_renew |= fold::beside(&self.history, folded, upto, &earlier, report)?.erases;
+        Ok(())
+    }
+
+    /// Rebuilds the projections from the first entry on, puts them in use, and compares them with
+    /// the old ones.
+    fn rebuild(&mut self, orders: &Receiver<Command>) {
+        let result = self.replace(orders);
+        let mut frame = frame(&self.host.state);
+        let number = frame.rebuilds;
+        frame.rebuild = None;
+        let ended = match result {
+            Ok((index, differed)) => EndedRebuild { number, index, differed, failure: String::new() },
+            Err(error) => {
+                let failure = format!("{error:#}");
+                tracing::error!(error = failure, "cannot rebuild the projections; the old ones stay in use");
+                EndedRebuild { number, index: LogIndex::default(), differed: Vec::new(), failure }
+            }
+        };
+        frame.diverged.extend(ended.differed.iter().map(|name| (name.clone(), ended.index)));
+        let is_divergence = !ended.differed.is_empty();
+        frame.last = Some(ended);
+        drop(frame);
+        if is_divergence {
+            self.discard(); // The wrong state came from the checkpoint.
+            self.saved = LogIndex::default();
+            let _ = self.host.inbox.offer(Input::Plan); // Otherwise the firewall compares with the log later.
+        }
+    }
+
+    /// Returns the entry at which the new projections took over, and the old ones that differed.
+    fn replace(&mut self, orders: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
+        let host = Arc::clone(&self.host);
+        let report = |index| frame(&host.state).rebuild = Some(index);
+        let mut green = Box::<Folded>::default();
+        self.fold(&mut green, self.applied(), report).context("fold chapters and log")?;
+        let mut copy = green.clone();
+        for _ in 0..HANDOVERS {
+            self.fold(&mut green, self.applied(), report).context("fold the log's tail")?;
+            let offered = self.host.inbox.offer(Input::Folded(green));
+            offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
+            match answer(orders)? {
+                Handover::Taken { index, old } => {
+                    self.fold(&mut copy, index, report).context("fold the log's tail")?;
+                    let differed = compare(index, &old, &copy);
+                    return Ok((index, differed));
+                }
+                Handover::TooFarBehind { applied: _, green: given_back } => green = given_back,
+            }
+        }
+        bail!("the log grows faster than it is folded; ask again when less is written")
+    }
+}
+
+fn answer(orders: &Receiver<Command>) -> anyhow::Result<Handover> {
+    let waits_until = Instant::now() + ANSWER_WITHIN;
+    loop {
+        let left = waits_until.saturating_duration_since(Instant::now());
+        match orders.recv_timeout(left).context("this host's driver does not answer")? {
+            Command::Answer(handover) => return Ok(handover),
+            Command::Rebuild => {} // A rebuild runs already.
+        }
+    }
+}
+
+/// The projections in use whose state differs from the log's fold at this entry.
+fn compare(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
+    let mut differed = Vec::new();
+    for (served, folded) in served.progress().into_iter().zip(folded.progress()) {
+        let Progress { state_hash, .. } = served;
+        if state_hash == folded.state_hash {
+            tracing::info!(projection = %folded, %index, "rebuilt; equal to the projection in use");
+        } else {
+            tracing::error!(
+                projection = %folded,
+                %index,
+                served = hex(&state_hash),
+                folded = hex(&folded.state_hash),
+                "DIVERGED: what was served is not the fold of the log. The new fold serves now; keep the data directory \
+                 and this host's log for analysis"
+            );
+            differed.push(folded.to_string());
+        }
+    }
+    differed
+}
+
+fn hex(hash: &[u8; 32]) -> String {
+    log_format::seal::hex(hash)
+}

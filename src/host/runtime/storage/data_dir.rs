@@ -1,0 +1,242 @@
+//! Small files in the data directory, beside the log: the count of starts, tokens, the list of
+//! members. The log holds the directory's lock.
+
+#![expect(clippy::disallowed_methods, reason = "this shell keeps the host's own files")]
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use log_format::disk::{Disk, DiskError, NO_LINK, StdDisk, leave_to_owner};
+use log_format::ids::{HostId, Incarnation};
+use log_format::reserve;
+use thiserror::Error;
+
+/// The token of `/metrics`. It stays the same after a restart, since other machines have copies.
+pub const METRICS_TOKEN: &str = "metrics-token";
+/// How often a process was started on this directory.
+const STARTS: &str = "starts";
+/// The incarnation of the host in this directory.
+pub const INCARNATION: &str = "incarnation";
+/// The last known members: id and address, one a line.
+const MEMBERS: &str = "members";
+/// The incarnation of directories from before incarnations were random.
+const UNDRAWN_INCARNATION: Incarnation = Incarnation::new(1);
+
+/// An error with one of these files.
+#[derive(Debug, Error)]
+pub enum FileError {
+    /// A file does not contain a number.
+    #[error("{} does not hold a number; restore it or remove it with the whole data directory", path.display())]
+    Damaged {
+        /// The file.
+        path: PathBuf,
+    },
+    /// The directory cannot be made.
+    #[error(transparent)]
+    Directory(#[from] DiskError),
+    /// A file cannot be read or written.
+    #[error("{doing} {}", path.display())]
+    Io {
+        /// What was being done.
+        doing: &'static str,
+        /// To which file.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: io::Error,
+    },
+}
+
+fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
+    let path = path.to_owned();
+    move |source| FileError::Io { doing, path, source }
+}
+
+/// The data directory of a host whose log is open.
+pub struct DataDirectory {
+    path: PathBuf,
+}
+
+impl DataDirectory {
+    /// The directory, which the log has made.
+    pub fn open(path: &Path) -> Self {
+        Self { path: path.to_owned() }
+    }
+
+    /// The incarnation of the host in this directory.
+    pub fn incarnation(&self) -> Result<Incarnation, FileError> {
+        let number = self.number(INCARNATION)?;
+        Ok(number.map_or(UNDRAWN_INCARNATION, Incarnation::new))
+    }
+
+    /// Saves a random number as the incarnation of a directory that gets a new log.
+    pub fn begin_incarnation(&self, drawn: u32) -> Result<Incarnation, FileError> {
+        let incarnation = Incarnation::new(drawn.max(UNDRAWN_INCARNATION.get() + 1));
+        StdDisk.create_dir(&self.path)?;
+        self.replace(INCARNATION, &format!("{incarnation}\n"))?;
+        Ok(incarnation)
+    }
+
+    /// Saves the other members, for a start with a damaged log.
+    pub fn remember_members(&self, members: &BTreeMap<HostId, SocketAddr>) -> Result<(), FileError> {
+        let lines = members.iter().map(|(host, address)| format!("{host} {address}\n"));
+        self.replace(MEMBERS, &lines.collect::<String>())
+    }
+
+    /// The saved members. Missing or damaged lines are skipped: the list only says which hosts to
+    /// ask.
+    pub fn members(&self) -> BTreeMap<HostId, SocketAddr> {
+        let text = fs::read_to_string(self.path.join(MEMBERS)).unwrap_or_default();
+        let member = |line: &str| {
+            let (host, address) = line.split_once(' ')?;
+            Some((HostId::new(host.parse().ok()?), address.parse().ok()?))
+        };
+        text.lines().filter_map(member).collect()
+    }
+
+    /// Counts this start, durably. Returns its number, from 1.
+    pub fn count_start(&self) -> Result<u32, FileError> {
+        let now = self.number(STARTS)?.unwrap_or_default().saturating_add(1);
+        self.replace(STARTS, &format!("{now}\n"))?;
+        Ok(now)
+    }
+
+    /// The number in a file; `None` if there is no file.
+    fn number(&self, name: &str) -> Result<Option<u32>, FileError> {
+        let path = self.path.join(name);
+        match fs::read_to_string(&path) {
+            Ok(text) => text.trim().parse().map(Some).map_err(|_| FileError::Damaged { path: path.clone() }),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(io("read", &path)(error)),
+        }
+    }
+
+    /// A file's text; empty if there is no file.
+    pub fn text(&self, name: &str) -> Result<String, FileError> {
+        let path = self.path.join(name);
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+            read => read.map_err(io("read", &path)),
+        }
+    }
+
+    /// Replaces a file. After a power failure it has the old content or the new one.
+    pub fn replace(&self, name: &str, text: &str) -> Result<(), FileError> {
+        self.replace_bytes(name, text.as_bytes())
+    }
+
+    /// The same for binary data.
+    pub fn replace_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), FileError> {
+        let (path, new) = (self.path.join(name), self.path.join(format!("{name}.new")));
+        let write = || {
+            let mut options = OpenOptions::new();
+            options.create(true).truncate(true).write(true).mode(0o600).custom_flags(NO_LINK);
+            let mut file = options.open(&new)?;
+            leave_to_owner(&file, &new)?;
+            file.write_all(bytes)?;
+            file.sync_all()?;
+            fs::rename(&new, &path)?;
+            File::open(&self.path)?.sync_all()
+        };
+        let written = match write() {
+            // A host must start on a full disk, too, to unblock and to erase.
+            Err(error) if is_full(&error) && reserve::spend(&StdDisk, &self.path)? => write(),
+            written => written,
+        };
+        written.map_err(io("write", &path))
+    }
+
+    /// Removes a file, if there is one.
+    pub fn remove(&self, name: &str) {
+        if let Err(error) = fs::remove_file(self.path.join(name))
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, name, "remove file");
+        }
+    }
+}
+
+fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Bytes free for this process at a path.
+pub fn free_space(path: &Path) -> Result<u64, DiskError> {
+    StdDisk.free_space(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::MetadataExt;
+
+    use super::*;
+
+    fn scratch(name: &str) -> PathBuf {
+        let path = std::env::temp_dir().join(format!("palisade-files-{name}-{}", std::process::id()));
+        fs::create_dir_all(&path).unwrap();
+        path
+    }
+
+    #[test]
+    fn starts_are_counted_across_processes() {
+        let path = scratch("starts");
+        let held = DataDirectory::open(&path);
+        assert_eq!((held.count_start().unwrap(), held.count_start().unwrap()), (1, 2));
+        assert_eq!(DataDirectory::open(&path).count_start().unwrap(), 3);
+        fs::remove_dir_all(&path).unwrap();
+    }
+
+    #[test]
+    fn a_directory_is_the_incarnation_that_was_drawn_for_it_and_old_ones_are_the_first() {
+        let path = scratch("incarnation");
+        let held = DataDirectory::open(&path);
+        assert_eq!(held.incarnation().unwrap(), Incarnation::new(1));
+        for (drawn, kept) in [(77, 77), (0, 2), (1, 2), (u32::MAX, u32::MAX)] {
+            assert_eq!(held.begin_incarnation(drawn).unwrap(), Incarnation::new(kept));
+            assert_eq!(DataDirectory::open(&path).incarnation().unwrap(), Incarnation::new(kept));
+        }
+        fs::remove_dir_all(&path).unwrap();
+    }
+
+    #[test]
+    fn members_are_remembered_as_far_as_they_can_be_read() {
+        let path = scratch("members");
+        let held = DataDirectory::open(&path);
+        assert_eq!(held.members(), BTreeMap::new());
+        let members: BTreeMap<HostId, SocketAddr> = [(4, "10.0.0.4:7100"), (5, "[2001:db8::5]:7100")]
+            .map(|(host, address)| (HostId::new(host), address.parse().unwrap()))
+            .into();
+        held.remember_members(&members).unwrap();
+        assert_eq!(held.members(), members);
+        held.replace(MEMBERS, "4 10.0.0.4:7100\n5\nx 10.0.0.6:7100\n5 [2001:db8::5]:7100").unwrap();
+        assert_eq!(held.members(), members);
+        fs::remove_dir_all(&path).unwrap();
+    }
+
+    #[test]
+    fn files_that_root_writes_belong_to_the_owner_of_the_directory() {
+        let path = scratch("owner");
+        let _ = std::os::unix::fs::chown(&path, Some(65_534), Some(65_534)); // Other users than root cannot, and need not.
+        DataDirectory::open(&path).replace("switch", "watch").unwrap();
+        let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
+        assert_eq!(owner(&path.join("switch")), owner(&path));
+        fs::write(path.join("other"), "kept").unwrap();
+        std::os::unix::fs::symlink(path.join("other"), path.join("switch.new")).unwrap();
+        DataDirectory::open(&path).replace("switch", "watch").unwrap_err();
+        assert_eq!(fs::read_to_string(path.join("other")).unwrap(), "kept", "no link is followed");
+        fs::remove_dir_all(&path).unwrap();
+    }
+
+    #[test]
+    fn a_damaged_count_is_refused_by_name() {
+        let path = scratch("damaged");
+        let held = DataDirectory::open(&path);
+        held.replace(STARTS, "many").unwrap();
+        let error = held.count_start().unwrap_err();
+        fs::remove_dir_all(&path).unwrap();
+        assert!(error.to_string().contains("starts does not hold a number"), "{error}");
+    }
+}

@@ -1,0 +1,317 @@
+//! Read models of an earlier moment, folded beside the current ones.
+//!
+//! ```text
+//!  request ──> cached? ──yes──> answer
+//!                │ no
+//!                v
+//!             thread: nearest earlier state ──chapters, log──> + the present's attacks ──> cache
+//! ```
+//!
+//! A request does not wait long: it gets the thread's progress, and when to ask again. States stay
+//! cached for a while, so that the next page of the same moment is there at once, and later moments
+//! start from there.
+
+#![expect(clippy::disallowed_methods, reason = "this shell owns the thread that folds the past")]
+use std::collections::VecDeque;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use actuators::system;
+use anyhow::Context;
+use api::ports::{At, Past, PastError};
+use log_format::disk::{Disk, StdDisk};
+use log_format::history::History;
+use log_format::ids::LogIndex;
+use log_format::time::Timestamp;
+use log_format::verify;
+use projections::read::ReadModels;
+use tokio::sync::watch;
+
+use super::fold;
+use crate::checkpoints::{Earlier, Saved};
+use crate::runtime::handle::HostHandle;
+
+/// Cached states: each may need as much memory as the current read models without their attacks.
+const KEPT: usize = 2;
+/// How long a state stays cached, also while it is in use: data that the cluster erases must
+/// disappear here, too.
+const KEPT_FOR: Duration = Duration::from_secs(600);
+/// Requested moments at most, including the one in work.
+const WANTED: usize = 4;
+/// A request that is not repeated within this time is dropped; clients ask at least every
+/// [`LONGEST_PAUSE`].
+const WANTED_FOR: Duration = Duration::from_secs(3 * LONGEST_PAUSE.as_secs());
+/// How long a request waits: most logs are folded within that time.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The longest pause that a client is told to wait.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+
+/// Cached states, and requests for others.
+#[derive(Clone)]
+pub(crate) struct HistoryCache(Arc<Inner>);
+
+struct Inner {
+    cache: Mutex<Cache>,
+    /// Wakes the thread.
+    wanted: Condvar,
+    /// Wakes waiting requests.
+    done: watch::Sender<()>,
+    host: Arc<HostHandle>,
+}
+
+#[derive(Default)]
+struct Cache {
+    /// The oldest first.
+    kept: VecDeque<Kept>,
+    /// The one in work first, each with the time of its last request.
+    wanted: VecDeque<(At, Instant)>,
+    progress: Option<Progress>,
+    /// The last failure, until a request has got it.
+    failed: Option<(At, PastError)>,
+}
+
+struct Kept {
+    at: At,
+    past: Past,
+    until: Instant,
+    /// The erasure that it includes.
+    erased: LogIndex,
+}
+
+/// The progress of a fold.
+#[derive(Debug, Clone, Copy)]
+struct Progress {
+    from: LogIndex,
+    folded: LogIndex,
+    upto: LogIndex,
+    since: Instant,
+}
+
+/// Starts the thread. It ends with the process.
+pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
+    let history = host.history();
+    let (cache, wanted, done) = (Mutex::default(), Condvar::new(), watch::Sender::new(()));
+    let library = HistoryCache(Arc::new(Inner { cache, wanted, done, host }));
+    let own = library.clone();
+    let run = move || {
+        system::lower_priority();
+        own.run(&history);
+    };
+    std::thread::Builder::new().name("past".to_owned()).spawn(run)?;
+    Ok(library)
+}
+
+impl HistoryCache {
+    /// The read models at a moment, if they can be had within [`PATIENCE`].
+    pub(crate) async fn find(&self, at: At) -> Result<Past, PastError> {
+        let (last, now) = (*self.0.host.state.applied.borrow(), self.0.host.clocks.now().wall);
+        check_reached(at, last, now)?;
+        let mut done = self.0.done.subscribe();
+        let found = async {
+            loop {
+                if let Some(found) = self.look(at) {
+                    return found;
+                }
+                if done.changed().await.is_err() {
+                    return Err(PastError::Busy); // Without the thread the process is stopping.
+                }
+            }
+        };
+        match tokio::time::timeout(PATIENCE, found).await {
+            Ok(found) => found,
+            Err(_) => Err(self.cache().progress.map_or(PastError::Busy, Progress::answer)),
+        }
+    }
+
+    /// The answer for a moment, if it is known; `None`: the thread will find out.
+    fn look(&self, at: At) -> Option<Result<Past, PastError>> {
+        let (mut cache, now) = (self.cache(), Instant::now());
+        cache.forget(now, *self.0.host.state.erased.borrow());
+        if let Some(kept) = cache.kept.iter().find(|kept| kept.at == at) {
+            return Some(Ok(kept.past.clone()));
+        }
+        if let Some((_, why)) = cache.failed.take_if(|(failed, _)| *failed == at) {
+            return Some(Err(why));
+        }
+        if let Some((_, asked)) = cache.wanted.iter_mut().find(|(wanted, _)| *wanted == at) {
+            *asked = now;
+        } else if WANTED <= cache.wanted.len() {
+            return Some(Err(PastError::Busy));
+        } else {
+            cache.wanted.push_back((at, now));
+            self.0.wanted.notify_one();
+        }
+        None
+    }
+
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.0.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn run(&self, history: &History<StdDisk>) {
+        loop {
+            let at = self.next();
+            let erased = *self.0.host.state.erased.borrow();
+            let made = self.make(history, at);
+            let mut cache = self.cache();
+            cache.wanted.retain(|(wanted, _)| *wanted != at);
+            cache.progress = None;
+            match made {
+                Ok(past) => {
+                    cache.make_room();
+                    cache.kept.push_back(Kept { at, past, until: Instant::now() + KEPT_FOR, erased });
+                }
+                Err(why) => cache.failed = Some((at, why)),
+            }
+            drop(cache);
+            self.0.done.send_replace(());
+        }
+    }
+
+    /// Waits for a request, and drops expired states.
+    fn next(&self) -> At {
+        let mut cache = self.cache();
+        loop {
+            let now = Instant::now();
+            cache.forget(now, *self.0.host.state.erased.borrow());
+            cache.wanted.retain(|(_, asked)| now.duration_since(*asked) < WANTED_FOR);
+            if let Some((at, _)) = cache.wanted.front() {
+                return *at;
+            }
+            let waited = self.0.wanted.wait_timeout(cache, LONGEST_PAUSE);
+            cache = waited.unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
+    fn make(&self, history: &History<StdDisk>, at: At) -> Result<Past, PastError> {
+        let unreadable = |error: anyhow::Error| {
+            tracing::error!(error = format!("{error:#}"), "cannot fold the log up to an earlier moment");
+            PastError::Unreadable(format!("{error:#}"))
+        };
+        let applied = *self.0.host.state.applied.borrow();
+        let mut views = self.nearest(at);
+        let (from, since) = (views.applied(), Instant::now());
+        let index = match at {
+            At::Index(index) => index,
+            At::Time(time) => accepted_after(history, time, from, applied).map_err(unreadable)?,
+        };
+        let report = |folded| self.cache().progress = Some(Progress { from, folded, upto: index, since });
+        report(from);
+        drop(views.take_attacks());
+        fold::views(history, &mut views, index, report).map_err(unreadable)?;
+        if views.applied() == LogIndex::default() {
+            let first = first_command(history, applied).map_err(unreadable)?;
+            return Err(first.map_or(PastError::Busy, |(index, at)| PastError::Before { index, at }));
+        }
+        let now = match at {
+            At::Index(_) => views.last_accepted_at(),
+            At::Time(time) => time,
+        };
+        let (attacks, erasure) = {
+            let present = self.0.host.views();
+            (present.attacks.clone(), present.history.erased())
+        };
+        erasure.into_iter().for_each(|erasure| views.erase(erasure));
+        views.share_attacks(&attacks);
+        Ok(Past { views: Arc::new(views), index, now })
+    }
+
+    /// The nearest state at or before a moment: a cached one, an earlier checkpoint, or the empty one.
+    fn nearest(&self, at: At) -> ReadModels {
+        let is_before = |index, accepted_at| match at {
+            At::Index(wanted) => index <= wanted,
+            At::Time(wanted) => accepted_at <= wanted,
+        };
+        let cached = self.cache().take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
+        let earlier = Earlier::of_host(&self.0.host.data);
+        let is_nearer = |saved: &Saved| cached.applied() < saved.index && is_before(saved.index, saved.at);
+        let saved = earlier.list().into_iter().rev().filter(is_nearer).find_map(|saved| earlier.read(saved));
+        saved.unwrap_or_else(|| Arc::unwrap_or_clone(cached))
+    }
+}
+
+impl Cache {
+    fn forget(&mut self, now: Instant, erased: LogIndex) {
+        self.kept.retain(|kept| now < kept.until && kept.erased == erased);
+    }
+
+    fn make_room(&mut self) {
+        while KEPT <= self.kept.len() {
+            self.kept.pop_front();
+        }
+    }
+
+    /// Frees space first, so that a state that would be dropped anyway is reused without a copy.
+    fn take_nearest(&mut self, is_before: impl Fn(&ReadModels) -> bool) -> Arc<ReadModels> {
+        let before = self.kept.iter().map(|kept| &kept.past.views).filter(|views| is_before(views));
+        let nearest = before.max_by_key(|views| views.applied()).cloned();
+        self.make_room();
+        nearest.unwrap_or_default()
+    }
+}
+
+impl Progress {
+    /// The answer for a client that must ask again.
+    fn answer(self) -> PastError {
+        let Self { from, folded, upto, since } = self;
+        let count = |from: LogIndex, upto: LogIndex| {
+            u32::try_from(upto.get().saturating_sub(from.get())).unwrap_or(u32::MAX)
+        };
+        let left = since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
+        PastError::Folding { folded, upto, left: left.clamp(Duration::from_secs(1), LONGEST_PAUSE) }
+    }
+}
+
+/// Refuses moments in the future.
+pub(crate) fn check_reached(at: At, last: LogIndex, now: Timestamp) -> Result<(), PastError> {
+    let is_ahead = match at {
+        At::Index(index) => last < index,
+        At::Time(time) => now < time,
+    };
+    if is_ahead { Err(PastError::Ahead { last, now }) } else { Ok(()) }
+}
+
+/// The last entry before the first that was accepted after a time.
+pub(crate) fn accepted_by<D: Disk>(
+    history: &History<D>,
+    time: Timestamp,
+    last: LogIndex,
+) -> anyhow::Result<LogIndex> {
+    accepted_after(history, time, LogIndex::default(), last)
+}
+
+/// The same, if the entry `known` was accepted by that time.
+fn accepted_after<D: Disk>(
+    history: &History<D>,
+    time: Timestamp,
+    known: LogIndex,
+    last: LogIndex,
+) -> anyhow::Result<LogIndex> {
+    let seals = history.seals().context("read the seals of the chapters")?;
+    let over = seals.partition_point(|seal| seal.last_accepted <= time);
+    let before = over.checked_sub(1).and_then(|place| seals.get(place));
+    let mut index = before.map_or(known, |seal| seal.last.index.max(known)).min(last);
+    for entry in history.iter(index.next(), last.next()) {
+        let entry = entry.context("read committed entries")?;
+        let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        if envelope.is_some_and(|envelope| time < envelope.accepted_at) {
+            break;
+        }
+        index = entry.index;
+    }
+    Ok(index)
+}
+
+/// The first entry with a command, and when it was accepted.
+fn first_command(
+    history: &History<StdDisk>,
+    last: LogIndex,
+) -> anyhow::Result<Option<(LogIndex, Timestamp)>> {
+    for entry in history.iter(LogIndex::new(1), last.next()) {
+        let entry = entry.context("read committed entries")?;
+        if let Some(envelope) = verify::decode(&entry).context("decode an entry")? {
+            return Ok(Some((entry.index, envelope.accepted_at)));
+        }
+    }
+    Ok(None)
+}

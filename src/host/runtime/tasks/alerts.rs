@@ -1,0 +1,181 @@
+//! Background task that looks for dangers which only an administrator can end. Pings carry them to
+//! all hosts, where `cluster status`, `doctor` and the dashboard show them.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use actuators::fetch::Fetcher;
+use actuators::system::has_address;
+use api::ports::{ClusterView, HostView};
+use config::secret_files::SecretFiles;
+use log_format::event::{LEVEL, OLDEST_LEVEL, TOO_OLD};
+use log_format::ids::HostId;
+use projections::decide::Times;
+use projections::host_status::Alert;
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::coverage::silence_warning;
+use crate::runtime::sensing::sensor::SensorState;
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long a refused copy of a host is shown after its last attempt.
+const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
+
+/// What waits for the upgrade of a host of each level. Add a row with each new level.
+const HELD_UP: [(u32, &str); 13] = [
+    (2, "mail cannot be set up, and no licence can be applied"),
+    (3, "no host can have virtual servers"),
+    (
+        4,
+        "moves and takeovers do not check their target, lost recovery points and failed checks are not marked or \
+         mailed, and a host may make a bridge that it lacks",
+    ),
+    (
+        5,
+        "hosts do not share which phones work, a restart forgets them, and business partners cannot be removed",
+    ),
+    (
+        6,
+        "virtual servers get no limit for the processor, and their addresses cannot be added, changed or removed",
+    ),
+    (
+        7,
+        "virtual servers cannot be entered, restarted or rolled back, and have no snapshots, added images, name servers or NAT",
+    ),
+    (
+        8,
+        "virtual servers get no address filter and no limits for disk, I/O or bandwidth, quotas cannot be set, and \
+         hosts report no capacity",
+    ),
+    (9, "alerts are neither recorded nor mailed, silent servers raise none, and checks cannot be chosen"),
+    (
+        10,
+        "no server fails over by itself, a takeover waits for lease and grace period, a stop of Palisade takes no \
+         long lease, and hosts cannot be drained",
+    ),
+    (11, "there are no sites and no repositories, and no server is imported or adopted"),
+    (
+        12,
+        "partitions have no lists and no mails of their own and cannot be suspended, and usage waits on each host",
+    ),
+    (13, "virtual machines have no ISO, no screen and no guest agent, and cannot move live"),
+    (
+        14,
+        "mail has no OAuth 2 and no name for EHLO, and a session holds at other hosts for its first hour only",
+    ),
+];
+const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
+
+pub(crate) struct AlertTask {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) secrets: SecretFiles,
+    /// Where telephone systems report.
+    pub(crate) reports: Option<SocketAddr>,
+    pub(crate) sensors: Arc<SensorState>,
+    pub(crate) fetcher: Fetcher,
+    /// The current alerts that this host's log has already.
+    pub(crate) logged: BTreeSet<(HostId, String)>,
+}
+
+impl BackgroundTask for AlertTask {
+    const NAME: &'static str = "alerts";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let (this, cluster) = (self.host.identity.host, self.host.cluster());
+        let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
+        let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
+        let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
+        let older =
+            cluster.hosts.iter().filter_map(|host| Some(alert(host.id, "version", held_up_by(host)?)));
+        let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
+        let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
+        self.log_new(noticed.iter().cloned().chain(about_this));
+        self.host.state.alerts.send_replace(noticed);
+        TaskOutcome::ok(Next::After(LOOK_EVERY))
+    }
+}
+
+impl AlertTask {
+    fn clock(&self) -> Option<String> {
+        let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
+        times.is_log_ahead().then(|| {
+            let minutes = times.log.since(times.clock).as_secs() / 60;
+            format!(
+                "the log is {} h {} min ahead of the system's clock, and so are the times that it shows. Set the clocks of all \
+                 hosts, and restart a host that started with a wrong one; the log then runs at half speed until they agree",
+                minutes / 60,
+                minutes % 60
+            )
+        })
+    }
+
+    fn webhook(&self) -> Option<String> {
+        let url =
+            Some(self.host.views().settings.current().webhook.visible()).filter(|url| !url.is_empty())?;
+        let reason = self.fetcher.with_hosts(self.host.hosts_addresses()).objection(&url)?;
+        Some(format!("the webhook gets no incidents while this host leads: {reason}"))
+    }
+
+    fn reports(&self) -> Option<String> {
+        let address = self.reports.filter(|address| !has_address(*address))?.ip();
+        Some(format!(
+            "reports of telephone systems are off until this machine has the address {address} (sensor.hep)"
+        ))
+    }
+
+    /// Traffic that is not protected. A system may report to any host of the cluster.
+    fn coverage(&self, cluster: &ClusterView) -> [(&'static str, Option<String>); 3] {
+        let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
+        let listen = self.reports.filter(|address| has_address(*address));
+        let others =
+            cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());
+        let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
+        let clues = self.sensors.clues();
+        let own = listen.map(|listen| clues.reports(listen, now.wall));
+        let all: Vec<_> = own.iter().chain(others).collect();
+        [
+            ("tls", clues.tls_warning(&all, now.wall)),
+            ("ports", clues.ports_warning(&policy, now.wall)),
+            ("no-reports", own.as_ref().and_then(|own| silence_warning(own, now.monotonic, now.wall))),
+        ]
+    }
+
+    fn twins(&self) -> Vec<Alert> {
+        let now = self.host.clocks.now().monotonic;
+        let mut twins = self.host.state.twins.lock().unwrap_or_else(PoisonError::into_inner);
+        twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
+        let advice = "Empty the copy's folder and let it join as a new host";
+        let detail = |source| {
+            format!("two machines have this host's identity; the copy at {source} was refused. {advice}")
+        };
+        twins.iter().map(|(host, (source, _))| alert(*host, "twin", detail(source))).collect()
+    }
+
+    fn log_new(&mut self, alerts: impl Iterator<Item = Alert>) {
+        let before = std::mem::take(&mut self.logged);
+        for Alert { host, kind, detail } in alerts {
+            let key = (host, kind);
+            let is_new = !before.contains(&key);
+            if self.logged.insert(key) && is_new {
+                tracing::warn!("host {host}: {detail}");
+            }
+        }
+    }
+}
+
+/// What the cluster cannot do because of this host's version.
+fn held_up_by(host: &HostView) -> Option<String> {
+    let level = host.status.as_ref()?.level;
+    if level < OLDEST_LEVEL {
+        return Some(format!("its version is too old, so newer hosts refuse it. {TOO_OLD}"));
+    }
+    let (_, held_up) = HELD_UP.into_iter().find(|(known, _)| *known == level.get())?;
+    Some(format!("it runs an older version. Until it is upgraded, {held_up}"))
+}
+
+fn alert(host: HostId, kind: &str, detail: String) -> Alert {
+    Alert { host, kind: kind.to_owned(), detail }
+}

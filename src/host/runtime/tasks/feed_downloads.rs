@@ -1,0 +1,276 @@
+//! The leader downloads the feeds that are due, as their providers ask.
+//!
+//! ```text
+//!  due ──fetch, page by page──> read, leave out ──> shared file ──> FeedRefreshed or FeedFailed
+//! ```
+//!
+//! When a feed is due follows from the log, so a restart or a new leader does not ask earlier.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use actuators::fetch::{Fetched, Fetcher, Outside, Reason, Version, Wanted};
+use api::ports::RunsOn;
+use config::{Config, SharedKey};
+use hyper::StatusCode;
+use ipnet::IpNet;
+use log_format::event::{FeedEvent, FeedFailed, FeedRefreshed, Text};
+use log_format::ids::{CommandId, Term};
+use log_format::time::Timestamp;
+use projections::decide::{Caller, CommandBody, Feed, HostState};
+use projections::feeds::{Pages, provider};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
+
+/// How often to check for feeds that are due.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long the pages of one feed may take in a row; other feeds wait.
+const WITHIN: Duration = Duration::from_secs(60);
+/// Pages that a provider is asked for in a row, and the pause behind them: APIBan limits its
+/// requests within a few minutes.
+const PAGES_IN_A_ROW: usize = 10;
+const BETWEEN_ROWS: Duration = Duration::from_secs(150);
+/// Maximum pages of a feed: 100,000 addresses of APIBan, which has some thousands.
+const MOST_PAGES: usize = 400;
+
+/// What the leader remembers of a feed between two downloads.
+#[derive(Default)]
+struct Tried {
+    /// When the feed was added, changed or refreshed: a new request starts over.
+    asked_at: Timestamp,
+    url: Text,
+    at: Option<Timestamp>,
+    /// A provider's `Retry-After`, which a new request does not end.
+    wait: Option<Timestamp>,
+    /// The last file's version and its result; failures keep it.
+    came: Option<(Version, FeedRefreshed)>,
+    /// A download that goes on later.
+    begun: Option<Download>,
+}
+
+/// The pages of one download so far.
+struct Download {
+    /// The next page, without its key.
+    url: String,
+    pages: Pages,
+    count: usize,
+    /// When to go on; `None`: when the feed is due again.
+    goes_on: Option<Timestamp>,
+}
+
+/// Background task that downloads feeds that are due.
+pub(crate) struct FeedDownloadTask {
+    host: Arc<HostHandle>,
+    files: Arc<SharedFiles>,
+    outside: Outside,
+    keys: BTreeMap<String, SharedKey>,
+    tried: BTreeMap<Text, Tried>,
+    /// The term of this leader, and when it began.
+    office: Option<(Option<Term>, Timestamp)>,
+}
+
+impl BackgroundTask for FeedDownloadTask {
+    const NAME: &'static str = "feed_downloads";
+    const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let term = self.host.picture().as_ref().map(|picture| picture.term);
+        let office = self.office.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
+        self.office = Some(office);
+        let feeds: BTreeMap<Text, Feed> =
+            self.host.views().feeds.iter().map(|(name, feed)| (name.clone(), feed.clone())).collect();
+        self.tried.retain(|name, tried| feeds.get(name).is_some_and(|feed| feed.url == tried.url));
+        for (name, feed) in &feeds {
+            let mut tried = self.tried.remove(name).unwrap_or_default();
+            if tried.asked_at != feed.asked_at {
+                tried = Tried {
+                    asked_at: feed.asked_at,
+                    url: feed.url.clone(),
+                    wait: tried.wait,
+                    ..Tried::default()
+                };
+            }
+            tried.wait = tried.wait.max(feed.waits_until());
+            let goes_on = tried.begun.as_ref().and_then(|begun| begun.goes_on);
+            if goes_on.or(feed.due(tried.at, office.1)).is_some_and(|due| due <= self.now()) {
+                let result = self.download(name, &mut tried).await;
+                tried.at = Some(self.now());
+                if let Some(result) = result.transpose() {
+                    self.record(name, feed, result).await;
+                }
+            }
+            self.tried.insert(name.clone(), tried);
+        }
+        TaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(LOOK_EVERY) })
+    }
+}
+
+impl FeedDownloadTask {
+    pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, config: &Config) -> Self {
+        let (outside, keys) = (config.outside.clone(), config.feed_keys.clone());
+        Self { host, files, outside, keys, tried: BTreeMap::new(), office: None }
+    }
+
+    fn now(&self) -> Timestamp {
+        self.host.views().log_time(self.host.clocks.now().wall)
+    }
+
+    /// Fetches a feed's pages; `None` if more of them come after a pause.
+    async fn download(&self, name: &Text, tried: &mut Tried) -> Result<Option<FeedRefreshed>, String> {
+        if let Some(until) = tried.wait.filter(|until| self.now() < *until) {
+            return Err(provider::with_wait("the server was not asked", until));
+        }
+        let fresh =
+            || Download { url: tried.url.visible(), pages: Pages::default(), count: 0, goes_on: None };
+        let (mut download, began) = (tried.begun.take().unwrap_or_else(fresh), self.now());
+        let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
+        for _ in 0..PAGES_IN_A_ROW {
+            let came =
+                tried.came.as_ref().filter(|(_, came)| download.count == 0 && self.files.has(&came.file));
+            let known = came.map(|(version, _)| version.clone()).unwrap_or_default();
+            let (bytes, version) = match self.fetch(&download.url, &known).await? {
+                Ok(Fetched::File { bytes, version }) => (bytes, version),
+                Ok(Fetched::Unchanged) => return Ok(came.map(|(_, refreshed)| refreshed.clone())),
+                // APIBan says "no new bans" with this status; the reader tells that from an error.
+                Err(Reason::Declined { status: StatusCode::BAD_REQUEST, body, .. }) if 0 < download.count => {
+                    (body, Version::default())
+                }
+                Err(Reason::Declined { status, retry_after, .. }) => {
+                    tried.wait = retry_after.and_then(|header| provider::retry_after(&header, self.now()));
+                    tried.begun = Some(Download { goes_on: None, ..download });
+                    let reason = format!("the server says {status}");
+                    return Err(tried
+                        .wait
+                        .map_or_else(|| reason.clone(), |until| provider::with_wait(&reason, until)));
+                }
+                Err(reason) => return Err(self.explained(&download.url, &reason)),
+            };
+            let next;
+            (download, next) = self.read(name, download, bytes).await?;
+            let Some(next) = next else {
+                // An unchanged first page says nothing about the others.
+                let version = Some(version).filter(|_| download.count == 1);
+                let refreshed = self.store(name.clone(), download.pages).await?;
+                tried.came = version.map(|version| (version, refreshed.clone()));
+                return Ok(Some(refreshed));
+            };
+            if MOST_PAGES <= download.count {
+                return Err(format!("it has more than {MOST_PAGES} pages"));
+            }
+            download.url = next;
+            if WITHIN < self.now().since(began) {
+                break;
+            }
+        }
+        tried.begun = Some(Download { goes_on: Some(self.now().after(pause)), ..download });
+        Ok(None)
+    }
+
+    /// Fetches one page. A key goes only to the server for which the configuration has it, so a
+    /// changed URL cannot send it elsewhere.
+    async fn fetch(&self, url: &str, known: &Version) -> Result<Result<Fetched, Reason>, String> {
+        let url = match self.key(url) {
+            Some(key) => url.replace(provider::KEY, &key),
+            None if url.contains(provider::KEY) => {
+                let (server, host) = (provider::server(url).unwrap_or_default(), self.host.identity.host);
+                return Err(format!(
+                    "host {host} has no key for {server}; add it to outside.feed_keys on every host, restart \
+                     them, and refresh the feed"
+                ));
+            }
+            None => url.to_owned(),
+        };
+        let fetcher = Fetcher::new(self.outside.clone(), self.spared().iter().map(IpNet::addr));
+        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: Some(known) };
+        Ok(fetcher.fetch(wanted).await.map_err(|error| error.reason))
+    }
+
+    fn key(&self, url: &str) -> Option<String> {
+        let key = self.keys.get(&provider::server(url)?).filter(|_| url.contains(provider::KEY))?;
+        Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
+    }
+
+    /// A reason for the log, which must not hold the key.
+    fn explained(&self, url: &str, reason: &Reason) -> String {
+        match (self.key(url), reason) {
+            (Some(_), Reason::Redirect(_)) => {
+                "the server leads to another host; give the URL where the file is".into()
+            }
+            (Some(_), Reason::Status(status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN))) => {
+                format!("the server says {status}; check its key in outside.feed_keys")
+            }
+            _ => reason.to_string(),
+        }
+    }
+
+    /// Adds a page to a download, and returns the URL of the next one.
+    async fn read(
+        &self,
+        name: &Text,
+        mut download: Download,
+        bytes: Vec<u8>,
+    ) -> Result<(Download, Option<String>), String> {
+        let (spared, now, key) = (self.spared(), self.now(), self.key(&download.url));
+        let reading =
+            tokio::task::spawn_blocking(move || (download.pages.add(&bytes, &spared, now), download));
+        let (summary, mut download) = reading.await.map_err(|_| "it cannot be read".to_owned())?;
+        let hidden = |text: String| {
+            if key.is_some() { "its answer is not a list; check the URL and the key".into() } else { text }
+        };
+        let summary = summary.map_err(|error| hidden(error.to_string()))?;
+        download.count += 1;
+        let next = summary.next_page.and_then(|id| provider::next_page(&download.url, &id));
+        if next.is_none() {
+            let (pages, left_out) = (download.count, download.pages.first_left_out());
+            tracing::info!(
+                feed = name.visible(),
+                form = summary.form,
+                pages,
+                left_out,
+                "blocklist feed read"
+            );
+        }
+        Ok((download, next))
+    }
+
+    /// Stores a feed's addresses for all hosts.
+    async fn store(&self, feed: Text, pages: Pages) -> Result<FeedRefreshed, String> {
+        let files = Arc::clone(&self.files);
+        let storing = tokio::task::spawn_blocking(move || {
+            let read = pages.finish().map_err(|error| error.to_string())?;
+            let file = files.put(read.named.write().as_bytes()).map_err(|error| error.to_string())?;
+            let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+            Ok(FeedRefreshed { feed, file, entries: count(read.named.len()), left_out: count(read.left_out) })
+        });
+        storing.await.unwrap_or_else(|_| Err("it cannot be read".to_owned()))
+    }
+
+    /// Writes the result of a download to the log.
+    async fn record(&self, name: &Text, feed: &Feed, result: Result<FeedRefreshed, String>) {
+        let event = result.map(FeedEvent::Refreshed).unwrap_or_else(|reason| {
+            tracing::warn!(feed = name.visible(), reason, "cannot refresh a blocklist feed");
+            FeedEvent::Failed(FeedFailed { feed: name.clone(), reason: Text::new(reason.as_bytes()) })
+        });
+        // The URL may have changed during the download.
+        let is_asked = self.host.views().feeds.get(name).is_some_and(|held| held.asked_at == feed.asked_at);
+        let mut id = [0; 16];
+        // If the command is refused, the feed is downloaded again after its pause.
+        if is_asked && getrandom::fill(&mut id).is_ok() {
+            let _ = self.host.submit(CommandId::new(id), Caller::SYSTEM, CommandBody::Feed(event)).await;
+        }
+    }
+
+    /// The cluster's hosts and this host's exemptions.
+    fn spared(&self) -> Vec<IpNet> {
+        let views = self.host.views();
+        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        let mut spared: Vec<IpNet> =
+            members.flat_map(|row| row.addresses.iter().copied().map(IpNet::from)).collect();
+        let own = self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner);
+        spared.extend(own.keys().copied());
+        spared
+    }
+}

@@ -1,0 +1,257 @@
+//! Uses the GeoIP database that the cluster has chosen, and checks new ones.
+//!
+//! ```text
+//!  upload or download ──> checked against the one in use ──> shared files ──GeoDatabaseChosen──> every host
+//! ```
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actuators::fetch::{self, FetchError, Fetched, Fetcher, Reason, Wanted};
+use actuators::geo::{Database, Geo, installed};
+use api::ports::{GeoDatabase, GeoSource, OnDoubt};
+use chrono::{DateTime, Months, Utc};
+use config::{Config, URL_IS_EMPTY};
+use hyper::StatusCode;
+use log_format::event::SharedFile;
+use log_format::time::Timestamp;
+use projections::decide::Refusal;
+use projections::host_status::GeoStatus;
+use sensors::{MAX_COUNTRIES_BYTES, Unfit};
+
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::shared_files::SharedFiles;
+
+/// How often to retry a file that could not be used.
+const RETRY_EVERY: Duration = Duration::from_secs(10);
+/// How often a lasting problem is logged again.
+const REMIND_EVERY: Duration = Duration::from_secs(24 * 3_600);
+/// How long a download may take: 4 MB over a slow line.
+const FETCH_WITHIN: Duration = Duration::from_secs(120);
+/// Placeholder for year and month in a URL.
+const MONTH: &str = "{month}";
+
+/// Background task that loads the chosen database. Until the cluster has chosen one, it is that of
+/// the configuration or the system.
+pub(crate) struct GeoIpTask {
+    chosen: Arc<ChosenDatabase>,
+    /// The chosen file, whether it was there, and when it was tried last.
+    tried: Option<(Option<(SharedFile, bool)>, Duration)>,
+    /// When to log a lasting problem again; `None` while there is none.
+    reminder: Option<Duration>,
+}
+
+struct ChosenDatabase {
+    geo: Geo,
+    files: Arc<SharedFiles>,
+    host: Arc<HostHandle>,
+    /// The database until the cluster has chosen one.
+    own: Option<PathBuf>,
+}
+
+impl GeoIpTask {
+    /// Loads the available database at once, so that sensors have it from their start.
+    pub(crate) fn start(config: &Config, files: Arc<SharedFiles>, host: Arc<HostHandle>) -> Self {
+        let own = config.geo.database.clone().or_else(installed);
+        let chosen = ChosenDatabase { geo: Geo::default(), files, host, own };
+        chosen.look();
+        Self { chosen: Arc::new(chosen), tried: None, reminder: None }
+    }
+
+    /// Looks up countries.
+    pub(crate) fn geo(&self) -> Geo {
+        self.chosen.geo.clone()
+    }
+}
+
+impl BackgroundTask for GeoIpTask {
+    const NAME: &'static str = "geoip";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let wanted = self.chosen.wanted();
+        if self.chosen.is_settled(wanted) {
+            self.reminder = None;
+            return TaskOutcome::ok(Next::OnLog);
+        }
+        let now = self.chosen.host.clocks.now().monotonic;
+        let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
+        let is_tried = |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_EVERY;
+        if !self.tried.as_ref().is_some_and(is_tried) {
+            self.tried = Some((found, now));
+            let chosen = Arc::clone(&self.chosen);
+            let _ = tokio::task::spawn_blocking(move || chosen.look()).await; // The next run retries it.
+        }
+        let problem = self.chosen.geo.now().problem;
+        if self.reminder.take_if(|due| *due <= now).is_some() && !problem.is_empty() {
+            tracing::warn!(problem, "countries");
+        }
+        self.reminder.get_or_insert(now + REMIND_EVERY);
+        let next = Next::OnLogOrAfter(RETRY_EVERY);
+        if problem.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, problem) }
+    }
+}
+
+impl ChosenDatabase {
+    /// The chosen file.
+    fn wanted(&self) -> Option<SharedFile> {
+        let views = self.host.views();
+        views.settings.current().geo_database.as_ref().map(|chosen| chosen.file)
+    }
+
+    fn is_settled(&self, wanted: Option<SharedFile>) -> bool {
+        let in_use = self.geo.now().database.map(|database| database.file);
+        in_use.is_some() && (wanted.is_none() || in_use == wanted)
+    }
+
+    /// Loads the chosen database. If that fails, the current one stays in use.
+    fn look(&self) {
+        let wanted = self.wanted();
+        if self.is_settled(wanted) {
+            return;
+        }
+        let mut problem = String::new();
+        if let Some(file) = wanted {
+            match self.open(file) {
+                Ok(database) => return self.take(database),
+                Err(error) => problem = format!("the cluster's database is not in use here: {error:#}"),
+            }
+        }
+        if self.geo.now().database.is_none() {
+            let own = self.own.as_deref().map(Database::open);
+            match own {
+                Some(Ok(database)) => self.take(database),
+                Some(Err(error)) if problem.is_empty() => {
+                    problem =
+                        format!("no country is known: {error:#}; `palisade geo update` fetches a database");
+                }
+                Some(Err(_)) | None => {}
+            }
+        }
+        if !problem.is_empty() && problem != self.geo.now().problem {
+            tracing::warn!(problem, "countries");
+        }
+        self.geo.tell(problem);
+    }
+
+    fn open(&self, file: SharedFile) -> anyhow::Result<Database> {
+        match Database::open(&self.files.path(file.digest)) {
+            Ok(database) if database.file == file => Ok(database),
+            // This says what is wrong, and removes a damaged file.
+            Ok(_) | Err(_) => Database::read(&self.files.get(file.digest)?),
+        }
+    }
+
+    fn take(&self, database: Database) {
+        let (digest, built_at) = (database.file.digest, database.countries.built_at());
+        tracing::info!(%digest, %built_at, "GeoIP database loaded");
+        self.geo.take(database);
+        self.host.wake_tasks();
+    }
+}
+
+/// The database's state, for the cluster.
+pub(crate) fn state(geo: &Geo) -> GeoStatus {
+    let in_use = geo.now();
+    let database = in_use.database.map(|database| (database.file.digest, database.countries.built_at()));
+    GeoStatus { database, problem: in_use.problem, ..GeoStatus::default() }
+}
+
+/// Checks new databases.
+pub(crate) struct Examiner {
+    pub(crate) geo: Geo,
+    pub(crate) files: Arc<SharedFiles>,
+    pub(crate) fetcher: Fetcher,
+    pub(crate) url: String,
+    pub(crate) host: Arc<HostHandle>,
+}
+
+impl Examiner {
+    /// Checks a database against the one in use, and stores it for all hosts.
+    pub(crate) async fn prepare(&self, source: GeoSource, doubts: OnDoubt) -> Result<GeoDatabase, Refusal> {
+        let now = self.host.clocks.now().wall;
+        let bytes = match source {
+            GeoSource::Upload(bytes) => bytes,
+            GeoSource::Configured if self.url.is_empty() => {
+                return Err(refusal("not_fetched", None, URL_IS_EMPTY.to_owned()));
+            }
+            GeoSource::Configured => {
+                self.fetch(now).await.map_err(|error| refusal("not_fetched", None, error.to_string()))?
+            }
+        };
+        let (geo, files) = (self.geo.clone(), Arc::clone(&self.files));
+        let examined = tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, doubts, now)).await;
+        examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
+    }
+
+    /// Downloads this month's database, or the last one if there is none yet.
+    async fn fetch(&self, now: Timestamp) -> Result<Vec<u8>, FetchError> {
+        let get = |url: String| async move {
+            let wanted =
+                Wanted { url: &url, max_bytes: MAX_COUNTRIES_BYTES, within: FETCH_WITHIN, known: None };
+            self.fetcher.with_hosts(self.host.hosts_addresses()).fetch(wanted).await
+        };
+        let fetched = match get(dated(&self.url, now, 0)).await {
+            Err(FetchError { reason: Reason::Status(StatusCode::NOT_FOUND), .. })
+                if self.url.contains(MONTH) =>
+            {
+                get(dated(&self.url, now, 1)).await?
+            }
+            fetched => fetched?,
+        };
+        match fetched {
+            Fetched::File { bytes, version: _ } => Ok(bytes),
+            Fetched::Unchanged => Ok(Vec::new()), // Only a request with an ETag gets this answer.
+        }
+    }
+}
+
+fn examine(
+    geo: &Geo,
+    files: &SharedFiles,
+    bytes: Vec<u8>,
+    doubts: OnDoubt,
+    now: Timestamp,
+) -> Result<GeoDatabase, Refusal> {
+    let wrong = |detail: String| refusal("not_a_database", Some("database"), format!("database: {detail}"));
+    let bytes = fetch::unpack(bytes, MAX_COUNTRIES_BYTES).map_err(|error| wrong(error.to_string()))?;
+    let new = Database::read(&bytes).map_err(|error| wrong(format!("{error:#}")))?;
+    let current = geo.now().database;
+    match new.countries.examine(current.as_ref().map(|current| &current.countries), now) {
+        Ok(()) => {}
+        Err(Unfit::Changed { .. }) if doubts == OnDoubt::Accept => {}
+        Err(held @ Unfit::Changed { .. }) => return Err(refusal("countries_change", None, held.to_string())),
+        Err(unfit @ (Unfit::FewCountries { .. } | Unfit::FromFuture { .. } | Unfit::Older { .. })) => {
+            return Err(wrong(unfit.to_string()));
+        }
+    }
+    let file = files.put(&bytes).map_err(|error| refusal("not_kept", None, error.to_string()))?;
+    Ok(GeoDatabase { file, built_at: new.countries.built_at() })
+}
+
+fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
+    Refusal { code: code.to_owned(), field: field.map(str::to_owned), detail }
+}
+
+/// Fills the month, `ago` months back, into a URL.
+fn dated(url: &str, now: Timestamp, ago: u32) -> String {
+    let seconds = i64::try_from(now.since(Timestamp::ZERO).as_secs()).unwrap_or_default();
+    let then: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);
+    let then = then.and_then(|now| now.checked_sub_months(Months::new(ago))).unwrap_or_default();
+    url.replace(MONTH, &then.format("%Y-%m").to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_names_this_month_or_the_one_before() {
+        let january = Timestamp::from_seconds(1_768_435_200); // 2026-01-15
+        let url = "https://example.net/{month}.mmdb.gz";
+        assert_eq!(dated(url, january, 0), "https://example.net/2026-01.mmdb.gz");
+        assert_eq!(dated(url, january, 1), "https://example.net/2025-12.mmdb.gz");
+        assert_eq!(dated("https://example.net/a", january, 1), "https://example.net/a");
+    }
+}

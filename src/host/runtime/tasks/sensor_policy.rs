@@ -1,0 +1,112 @@
+//! Background task that updates the sensors' policy when settings, exemptions, virtual servers or
+//! business partners change.
+
+use std::net::IpAddr;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use actuators::firewall;
+use config::Surroundings;
+use ipnet::IpNet;
+use sensors::{Policy, Vicinity};
+
+use crate::exemptions::{connected, networks};
+use crate::runtime::firewall::commands::FirewallHandle;
+use crate::runtime::handle::HostHandle;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
+use crate::runtime::sensing::policy::{Servers, policy_of};
+use crate::runtime::sensing::{guests, sensor};
+
+/// How often the machine's addresses and routes are read.
+const VICINITY_EVERY: Duration = Duration::from_secs(30);
+/// How often the lists of partitions are read for entries that have ended, and for new names.
+const PASSES_EVERY: Duration = Duration::from_secs(5);
+/// Maximum number of the machine's addresses that the sensors know; they search the list.
+const MAX_ADDRESSES: usize = 256;
+
+pub(crate) struct SensorPolicy {
+    pub(crate) host: Arc<HostHandle>,
+    pub(crate) sensors: Arc<sensor::SensorState>,
+    pub(crate) orders: FirewallHandle,
+    pub(crate) partners: Partners,
+    /// Every address of the configured hosts.
+    pub(crate) own: Vec<IpAddr>,
+    /// Networks and systems that this host protects, as its configuration says.
+    pub(crate) protected: Vec<IpNet>,
+    pub(crate) surroundings: Surroundings,
+    pub(crate) servers: Servers,
+    /// What partitions let through, with the state's revision and the period from which that is.
+    pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
+    /// Where this machine is, and when that is read again.
+    pub(crate) vicinity: (Vicinity, Duration),
+    /// The MAC addresses of its guests, and when they are read again.
+    pub(crate) guests: (Vec<[u8; 6]>, Duration),
+}
+
+impl SensorPolicy {
+    fn guests(&mut self) -> Vec<[u8; 6]> {
+        let now = self.host.clocks.now().monotonic;
+        if self.guests.1 <= now {
+            self.guests = (guests::addresses(), now + LOOK_EVERY / 2);
+        }
+        self.guests.0.clone()
+    }
+
+    fn vicinity(&mut self) -> Vicinity {
+        let now = self.host.clocks.now().monotonic;
+        if self.vicinity.1 <= now
+            && let Ok(devices) = firewall::devices()
+        {
+            let addresses =
+                devices.into_iter().flat_map(|device| device.addresses).take(MAX_ADDRESSES).collect();
+            let networks = connected().into_iter().collect();
+            self.vicinity = (Vicinity { addresses, networks }, now + VICINITY_EVERY);
+        }
+        self.vicinity.0.clone()
+    }
+}
+
+impl BackgroundTask for SensorPolicy {
+    const NAME: &'static str = "sensor_policy";
+    const PAUSE: Duration = Duration::from_millis(200);
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
+        let settings = {
+            let views = self.host.views();
+            self.partners.look(&views, &self.orders, self.host.clocks.now());
+            if self.servers.revision != views.compute.revision() {
+                let hosts: Vec<IpAddr> =
+                    views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
+                self.servers = Servers::of(&views.compute, &hosts);
+            }
+            let now = self.host.clocks.now();
+            let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_EVERY.as_secs());
+            if self.passes.1 != age {
+                self.passes =
+                    (passes_of(projections::plan::partitions::rules(views.owners(), now.wall)), age);
+            }
+            views.settings.current().clone()
+        };
+        let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
+        let policy = Policy { vicinity: self.vicinity(), partitions: self.passes.0.clone(), ..policy };
+        let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
+        let guests = self.guests();
+        let followed = self.sensors.service.follow(&self.host);
+        self.sensors.set_policy(Policy { partners, no_partners, protected, followed, guests, ..policy });
+        // Partners are read at most this often, so the last change may still wait.
+        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
+    }
+}
+
+fn passes_of(
+    rules: Vec<projections::plan::partitions::PartitionRules>,
+) -> sensors::partitions::PartitionPasses {
+    let ends = |ranges: Vec<projections::spans::AddressRange>| {
+        ranges.iter().map(|range| (range.first, range.last)).collect()
+    };
+    sensors::partitions::PartitionPasses::new(
+        rules.into_iter().map(|own| (ends(own.systems), ends(own.allowed), own.unblocked)),
+    )
+}

@@ -1,0 +1,71 @@
+//! What a data directory remembers so that a copy of it cannot take its host's place. The other
+//! hosts judge (`consensus::rt::transport`).
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use actuators::system::random;
+use anyhow::{anyhow, bail};
+use config::Config;
+use consensus::rt::transport::{Instance, TwinSign};
+use node::HaltReason;
+
+use super::storage::data_dir::DataDirectory;
+
+/// The address at which this directory first ran.
+const HOME: &str = "home";
+/// Present once the host was found running twice. Otherwise this copy, with its older log and
+/// vote, would get in at the other one's next restart.
+const TWIN: &str = "twin";
+const FOR_A_COPY: &str =
+    "Nothing is lost. If this machine is the copy, empty its folder and let it join as a new host";
+
+/// How this process greets other hosts. The log has locked the directory.
+pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
+    let data = DataDirectory::open(&config.data);
+    let found = data.text(TWIN)?;
+    if !found.is_empty() {
+        bail!("{}", running_twice(found.trim(), &config.data));
+    }
+    let (address, home) = (own_address(config), data.text(HOME)?.trim().parse::<SocketAddr>().ok());
+    match home {
+        None => data.replace(HOME, &format!("{address}\n"))?,
+        Some(home) if home != address => {
+            tracing::info!(%home, "this data directory first ran at another address")
+        }
+        Some(_) => {}
+    }
+    let moved_to = home.is_some_and(|home| home != address).then_some(address);
+    Ok(Instance { run: u64::from_le_bytes(random()?).max(1), moved_to })
+}
+
+/// The error with which the process ends; for a copy it has the remedy.
+pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
+    let HaltReason::Twin { sign, .. } = reason else { return reason.into() };
+    match sign {
+        TwinSign::KnownAt(_) => anyhow!(
+            "{reason}. {FOR_A_COPY}. If the host has moved, give the other hosts its new address first, or delete {}",
+            data.join(HOME).display()
+        ),
+        TwinSign::ConnectedFrom(_) => {
+            if let Err(error) = DataDirectory::open(data).replace(TWIN, &format!("{reason}\n")) {
+                tracing::error!(%error, "cannot mark this data directory as a copy; do not start it again");
+            }
+            anyhow!("{}", running_twice(&reason.to_string(), data))
+        }
+    }
+}
+
+fn running_twice(found: &str, data: &Path) -> String {
+    format!(
+        "{found}. {FOR_A_COPY}. If it is the original, stop the copy for good and delete {}",
+        data.join(TWIN).display()
+    )
+}
+
+/// Where this host listens; its configured address stands in for "all addresses".
+fn own_address(config: &Config) -> SocketAddr {
+    let listen = config.cluster.listen;
+    let named = config.cluster.hosts.get(&config.host).filter(|_| listen.ip().is_unspecified());
+    named.map_or(listen, |own| SocketAddr::new(own.address.ip(), listen.port()))
+}

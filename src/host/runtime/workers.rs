@@ -1,0 +1,133 @@
+//! The host's workers: processes that do one job with the privileges of that job.
+//!
+//! ```text
+//!  host (no capabilities) ──job, socket──> launcher ──starts──> sensor, firewall, ...
+//!    └───────────────── typed messages over that socket ─────────────┘
+//! ```
+//!
+//! The launcher is started before the host gives up its privileges, with the list of jobs that the
+//! configuration needs. It starts no others. Every worker ends with the host.
+
+pub(super) mod channel;
+pub(super) mod job;
+pub(super) mod launcher;
+pub(super) mod worker;
+
+use std::collections::BTreeMap;
+use std::net::Shutdown;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::Child;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use api::ports::ProcessView;
+use config::Config;
+use serde::Serialize;
+
+use self::channel::{Receiver, Sender};
+use self::job::Job;
+use self::worker::Hello;
+use crate::runtime::locks::lock;
+
+/// How long a new process may take until it has confined itself.
+const START_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Starts workers, and knows those that run.
+pub(crate) struct Workers {
+    jobs: Vec<Job>,
+    launcher: Mutex<Child>,
+    requests: Mutex<UnixStream>,
+    /// By process id.
+    running: Mutex<BTreeMap<u32, ProcessView>>,
+}
+
+/// A running worker. It ends when this is dropped.
+pub(crate) struct Worker {
+    pub(crate) orders: Sender,
+    pub(crate) reports: Receiver,
+    pub(crate) listed: Listed,
+}
+
+/// Keeps a worker in the list of processes.
+pub(crate) struct Listed {
+    workers: Arc<Workers>,
+    id: u32,
+}
+
+impl Workers {
+    /// Starts the launcher, which takes over this process's privileges.
+    pub(crate) fn launch(config: &Config) -> anyhow::Result<Arc<Self>> {
+        let jobs = Job::all_of(config);
+        let (requests, theirs) = UnixStream::pair()?;
+        let mut command = worker::command(theirs.into());
+        command.arg(launcher::NAME).args(jobs.iter().map(Job::argument));
+        // The keys of a terminal stop the host, which still needs its firewall for that.
+        let launcher = command.process_group(0).spawn()?;
+        drop(command);
+        let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;
+        let running = Mutex::new(BTreeMap::from([(process.id, process)]));
+        Ok(Arc::new(Self { jobs, launcher: Mutex::new(launcher), requests: Mutex::new(requests), running }))
+    }
+
+    /// Starts a worker with these settings and this open file, and waits until it has confined
+    /// itself. An earlier worker with the same job is ended first.
+    pub(crate) fn start(
+        self: &Arc<Self>,
+        job: &Job,
+        settings: &impl Serialize,
+        file: Option<BorrowedFd<'_>>,
+    ) -> anyhow::Result<Worker> {
+        let number =
+            self.jobs.iter().position(|known| known == job).context("the launcher lacks this job")?;
+        let (ours, theirs) = UnixStream::pair()?;
+        channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
+            .context("ask the launcher")?;
+        drop(OwnedFd::from(theirs));
+        let (mut orders, mut reports) = (Sender::new(ours.try_clone()?), Receiver::of_worker(ours));
+        let sent = orders.send_file(file).and_then(|()| orders.send(settings));
+        // If the worker has ended, its last words say why.
+        let process = ProcessView { name: job.to_string(), ..hello(&mut reports)? };
+        sent?;
+        let listed = Listed { workers: Arc::clone(self), id: process.id };
+        self.note(process);
+        Ok(Worker { orders, reports, listed })
+    }
+
+    /// Adds a process to the list.
+    pub(crate) fn note(&self, process: ProcessView) {
+        lock(&self.running).insert(process.id, process);
+    }
+
+    /// The host's processes, each as it has reported itself.
+    pub(crate) fn processes(&self) -> Vec<ProcessView> {
+        lock(&self.running).values().cloned().collect()
+    }
+
+    /// Whether the launcher has ended, and all workers with it.
+    pub(crate) fn have_ended(&self) -> bool {
+        !matches!(lock(&self.launcher).try_wait(), Ok(None))
+    }
+
+    /// Ends all workers and waits for that: the next host needs their sockets and devices.
+    pub(crate) fn end(&self) {
+        // Both fail only if the launcher is gone already.
+        drop(lock(&self.requests).shutdown(Shutdown::Both));
+        drop(lock(&self.launcher).wait());
+    }
+}
+
+impl Drop for Listed {
+    fn drop(&mut self) {
+        lock(&self.workers.running).remove(&self.id);
+    }
+}
+
+fn hello(reports: &mut Receiver) -> anyhow::Result<ProcessView> {
+    reports.set_patience(Some(START_PATIENCE))?;
+    let hello: Hello = reports.receive().context("wait for the new process")?;
+    reports.set_patience(None)?;
+    hello.map_err(|why| anyhow!(why))
+}

@@ -1,0 +1,125 @@
+//! The jobs of workers, and the capabilities that each needs.
+
+use std::fmt;
+
+use config::{Config, SensorConfig};
+use rustix::thread::CapabilitySet as Set;
+
+/// What a worker does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Job {
+    /// Finds attacks in the packets of this device.
+    Sensor(String),
+    /// Finds attacks in a capture that the host has opened.
+    Playback,
+    /// Finds attacks in the reports of telephone systems, on a socket that the host has bound.
+    Reports,
+    /// Looks for the requests of a self-test on this device.
+    Selftest(String),
+    /// Changes the table of this name in nftables, and the XDP program.
+    Firewall(String),
+    /// Ends the open connections of blocked sources.
+    Flows,
+    /// Names the programs that listen on SIP ports.
+    Survey,
+}
+
+impl Job {
+    /// The jobs that a host with this configuration may need.
+    pub(super) fn all_of(config: &Config) -> Vec<Self> {
+        let mut jobs = vec![Self::Survey];
+        match &config.sensor {
+            SensorConfig::Devices(devices) => jobs.extend(devices.iter().cloned().map(Self::Sensor)),
+            SensorConfig::Playback(_) => jobs.push(Self::Playback),
+            SensorConfig::Off => {}
+        }
+        jobs.extend(config.hep.as_ref().map(|_| Self::Reports));
+        if config.firewall.enabled {
+            jobs.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
+        }
+        jobs.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
+        jobs
+    }
+
+    /// The capabilities with which the worker starts. It raises its priority and opens its capture
+    /// with them, and keeps only [`Self::keeps`].
+    pub(super) fn starts_with(&self) -> Set {
+        self.keeps()
+            | match self {
+                Self::Sensor(_) => Set::NET_RAW | Set::SYS_NICE,
+                Self::Selftest(_) => Set::NET_RAW,
+                Self::Firewall(_) => Set::SYS_NICE,
+                Self::Playback | Self::Reports | Self::Flows | Self::Survey => Set::empty(),
+            }
+    }
+
+    pub(super) fn keeps(&self) -> Set {
+        match self {
+            Self::Sensor(_) | Self::Playback | Self::Reports | Self::Selftest(_) => Set::empty(),
+            Self::Firewall(_) => Set::NET_ADMIN | Set::BPF | Set::PERFMON,
+            Self::Flows => Set::NET_ADMIN,
+            // For root: the open files of other users' programs.
+            Self::Survey => Set::SYS_PTRACE | Set::DAC_READ_SEARCH,
+        }
+    }
+
+    /// The job as one argument, such as `sensor=eth0`.
+    pub(super) fn argument(&self) -> String {
+        self.to_string().replacen(' ', "=", 1)
+    }
+
+    pub(crate) fn from_argument(argument: &str) -> Option<Self> {
+        let (name, subject) = argument.split_once('=').unwrap_or((argument, ""));
+        let subject = || subject.to_owned();
+        let named = [Self::Sensor(subject()), Self::Selftest(subject()), Self::Firewall(subject())];
+        let plain = [Self::Playback, Self::Reports, Self::Flows, Self::Survey];
+        named.into_iter().chain(plain).find(|job| job.name() == name && job.argument() == argument)
+    }
+
+    pub(super) const fn name(&self) -> &'static str {
+        match self {
+            Self::Sensor(_) => "sensor",
+            Self::Playback => "playback",
+            Self::Reports => "hep",
+            Self::Selftest(_) => "selftest",
+            Self::Firewall(_) => "firewall",
+            Self::Flows => "flows",
+            Self::Survey => "survey",
+        }
+    }
+}
+
+impl fmt::Display for Job {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Sensor(subject) | Self::Selftest(subject) | Self::Firewall(subject) => {
+                write!(f, "{} {subject}", self.name())
+            }
+            Self::Playback | Self::Reports | Self::Flows | Self::Survey => f.write_str(self.name()),
+        }
+    }
+}
+
+/// The devices on which the requests of a self-test pass.
+pub(crate) fn tested_devices(config: &Config) -> &[String] {
+    match &config.sensor {
+        SensorConfig::Devices(devices) => devices,
+        SensorConfig::Playback(_) | SensorConfig::Off if config.firewall.enabled => &config.firewall.devices,
+        SensorConfig::Playback(_) | SensorConfig::Off => &[],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_is_read_back_from_its_argument() {
+        for job in [Job::Sensor("eth0.7".to_owned()), Job::Firewall("palisade".to_owned()), Job::Reports] {
+            assert_eq!(Job::from_argument(&job.argument()), Some(job));
+        }
+        for bad in ["", "sensor", "flows=eth0", "shell=sh"] {
+            assert_eq!(Job::from_argument(bad), None, "{bad}");
+        }
+    }
+}

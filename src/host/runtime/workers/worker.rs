@@ -1,0 +1,111 @@
+//! How a worker begins, in its own process: it takes its settings, opens what it needs, confines
+//! itself, and tells the host.
+
+#![expect(clippy::disallowed_methods, reason = "this shell starts processes")]
+
+use std::ffi::CString;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, bail, ensure};
+use api::ports::ProcessView;
+use rustix::fs::FileType;
+use rustix::process::Signal;
+use serde::de::DeserializeOwned;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::channel::{self, Receiver, Sender};
+use super::job::Job;
+use crate::runtime::confinement::{self, Calls, Files, Rights};
+
+/// The first argument of a worker's command line.
+pub const COMMAND: &str = "worker";
+
+/// A worker's first message: what confines it, or why it cannot start.
+pub(super) type Hello = Result<ProcessView, String>;
+
+/// A worker that has not confined itself yet.
+pub(crate) struct Starting {
+    job: Job,
+    channel: RawFd,
+    host: Link,
+    /// What the host has opened for it.
+    pub(crate) file: Option<OwnedFd>,
+}
+
+/// A worker's end of the channel.
+pub(crate) struct Link {
+    pub(crate) orders: Receiver,
+    pub(crate) reports: Sender,
+}
+
+/// The command for a worker with this socket. It runs the host's own program, also after an upgrade
+/// has replaced the file.
+pub(super) fn command(socket: OwnedFd) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null()).env_remove("NOTIFY_SOCKET");
+    // The allocator returns freed memory only during later work, which an idle worker does not have.
+    command.env("MIMALLOC_PURGE_DELAY", "0");
+    command
+}
+
+/// Names the process, ties its life to its parent's, and returns the socket to the host.
+pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
+    let socket = std::io::stdin().as_fd().try_clone_to_owned()?;
+    let is_socket = FileType::from_raw_mode(rustix::fs::fstat(&socket)?.st_mode) == FileType::Socket;
+    ensure!(is_socket, "only `palisade serve` starts workers");
+    // If the parent has ended already, the socket is closed.
+    rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
+    rustix::thread::set_name(&CString::new(format!("palisade-{name}"))?)?;
+    ignore_signals().context("ignore signals")?;
+    confinement::prepare()?;
+    Ok(socket.into())
+}
+
+/// A service manager or `pkill` signals all processes, and only the host decides when a worker
+/// ends. The handlers outlive the runtime.
+fn ignore_signals() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let _inside = runtime.enter();
+    let signals = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()];
+    signals.into_iter().try_for_each(|kind| signal(kind).map(drop))
+}
+
+impl Starting {
+    /// Receives the worker's settings.
+    pub(crate) fn begin<T: DeserializeOwned>(job: &Job) -> anyhow::Result<(Self, T)> {
+        let socket = begin(job.name())?;
+        let (_, file) = channel::receive_file(&socket)?;
+        let mut orders = Receiver::of_host(socket.try_clone()?);
+        let (settings, channel) = (orders.receive()?, socket.as_raw_fd());
+        let host = Link { orders, reports: Sender::new(socket) };
+        Ok((Self { job: job.clone(), channel, host, file }, settings))
+    }
+
+    /// Gives up what the job does not need any more.
+    pub(crate) fn confine(self) -> anyhow::Result<Link> {
+        let (calls, files) = match self.job {
+            Job::Sensor(_) | Job::Playback | Job::Reports | Job::Selftest(_) => {
+                (Calls::Reader { channel: self.channel }, Files::None)
+            }
+            Job::Firewall(_) | Job::Flows => (Calls::Firewall, Files::Programs),
+            Job::Survey => (Calls::Survey, Files::All),
+        };
+        let rights = Rights { capabilities: self.job.keeps(), calls, files };
+        let confined = confinement::confine(self.job.to_string(), &rights);
+        let hello: Hello = confined.map_err(|error| format!("{error:#}"));
+        let mut host = self.host;
+        host.reports.send(&hello)?;
+        if let Err(why) = hello {
+            bail!(why);
+        }
+        Ok(host)
+    }
+
+    /// Tells the host why the job cannot be done.
+    pub(crate) fn give_up(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
+        Ok(self.host.reports.send(&Hello::Err(format!("{:#}", error.into())))?)
+    }
+}
