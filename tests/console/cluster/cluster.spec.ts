@@ -31,12 +31,10 @@ test('a block made at one host shows at the others without a reload', async ({ w
   for (const reader of readers) await expect(rowOf(reader, '198.51.100.41')).toBeVisible();
   const start = (await sent).timing().startTime;
   const [dashboard, list] = (await Promise.all(shown)).map((time) => Math.round(time - start));
-  test
-    .info()
-    .annotations.push({
-      type: 'measured',
-      description: `dashboard after ${dashboard} ms, list after ${list} ms`,
-    });
+  test.info().annotations.push({
+    type: 'measured',
+    description: `dashboard after ${dashboard} ms, list after ${list} ms`,
+  });
 });
 
 test('the moment before a block does not show it and cannot be changed', async ({ watch }) => {

@@ -108,13 +108,11 @@ test(
     await press(form, 'Save');
     await expect(form.getByRole('alert').filter({ hasText: 'Choose the key file.' })).toBeVisible();
     const key = { type: 'authorized_user', client_id: 'a', client_secret: 'b', refresh_token: 'c' };
-    await form
-      .getByLabel('Key file')
-      .setInputFiles({
-        name: 'key.json',
-        mimeType: 'application/json',
-        buffer: Buffer.from(JSON.stringify(key)),
-      });
+    await form.getByLabel('Key file').setInputFiles({
+      name: 'key.json',
+      mimeType: 'application/json',
+      buffer: Buffer.from(JSON.stringify(key)),
+    });
     await expect(form.getByLabel('Key file')).toHaveAttribute('aria-invalid', 'false');
     await save(form);
     await expect(form).toContainText('A key is stored.');
