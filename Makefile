@@ -60,13 +60,13 @@ setup-test:
 ## builds the web console
 console: setup api/console/dist/index.html
 
-api/console/dist/index.html: $(shell find api/console -mindepth 1 \( -name node_modules -o -name dist \) -prune -o -print) | setup
+api/console/dist/index.html: $(shell find api/console -mindepth 1 \( -name node_modules -o -name dist -o -name .svelte-check \) -prune -o -print) | setup
 	cd api/console && npm run --silent build
 
 ## deletes all that was built, and the results of `make verify`
 clean:
 	cargo clean
-	rm -rf api/console/dist api/console/node_modules tests/console/node_modules
+	rm -rf api/console/dist api/console/.svelte-check api/console/node_modules tests/console/node_modules
 
 ##@ Release
 

@@ -5,13 +5,20 @@ import globals from 'globals';
 import ts from 'typescript-eslint';
 
 export default defineConfig(
-  globalIgnores(['dist/', '**/test-results/']),
+  globalIgnores(['dist/', '.svelte-check/', '**/test-results/']),
   js.configs.recommended,
   ts.configs.recommended,
   svelte.configs.recommended,
   { files: ['src/**', 'public/**'], languageOptions: { globals: globals.browser } },
   { files: ['scripts/**'], languageOptions: { globals: globals.node } },
   { files: ['**/*.svelte', '**/*.svelte.ts'], languageOptions: { parserOptions: { parser: ts.parser } } },
+  {
+    // The rule knows no types, so TypeScript checks the names of components, as it does those of .ts files.
+    files: ['**/*.svelte'],
+    rules: { 'no-undef': 'off' },
+  },
+  // Without this, the parser declares all of TypeScript's library again for each file.
+  { languageOptions: { parserOptions: { lib: [] } } },
   {
     // As in TypeScript: a parameter may be there for its type, and a member to keep it out of `...rest`.
     rules: {

@@ -1,3 +1,2 @@
-import { vitePreprocess } from '@sveltejs/vite-plugin-svelte';
-
-export default { preprocess: vitePreprocess() };
+// No preprocessor: Svelte reads TypeScript itself, and the styles are plain CSS.
+export default {};

@@ -26,5 +26,12 @@ export default defineConfig({
     license: { fileName: 'licenses.txt' },
   },
   server: { proxy: { '/api': { target: HOST, secure: false, ws: true } } },
-  test: { include: ['src/**/*.test.ts'], setupFiles: ['src/words/all.setup.ts'] },
+  test: {
+    include: ['src/**/*.test.ts'],
+    setupFiles: ['src/words/all.setup.ts'],
+    // Starting a process and loading the texts for each file would take most of the time.
+    isolate: false,
+    pool: 'threads',
+    maxWorkers: 1,
+  },
 });

@@ -13,7 +13,7 @@ const LONGEST_FUNCTION: usize = 70;
 /// Maximum lines of a file, without its test module.
 const LARGEST_FILE: usize = 1_000;
 /// Folders without hand-written files.
-const SKIPPED: &[&str] = &["target", "node_modules", "dist", ".git", "test-results"];
+const SKIPPED: &[&str] = &["target", "node_modules", "dist", ".git", ".svelte-check", "test-results"];
 /// Extensions of hand-written text other than code.
 const TEXT: &[&str] = &["md", "toml", "txt", "html"];
 /// Extensions of hand-written code.
