@@ -30,7 +30,7 @@ pub use self::audit_format::AuditFormat;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "{T}List"))]
 pub struct List<T> {
-    #[serde(default = "Vec::new")]
+    #[serde(default = "Vec::<T>::new")]
     pub items: Vec<T>,
     /// Rows on all pages.
     #[serde(default)]
