@@ -9,7 +9,7 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, MAX_LINE, MAX_REPLY, Reply, Request, SOCKET_BYTES, ShortPath};
+use crate::wire::{self, COPY_TIMEOUT, MAX_LINE, MAX_REPLY, Reply, Request, SOCKET_BYTES, ShortPath};
 
 /// The state directory of a host that was installed from the Debian package.
 const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
@@ -38,7 +38,7 @@ impl Client {
 
     /// A client for the engine service that runs in `directory`.
     pub fn at(directory: PathBuf) -> Self {
-        Self { directory, copy_timeout: crate::streams::COPY_TIMEOUT }
+        Self { directory, copy_timeout: COPY_TIMEOUT }
     }
 
     /// Sets the time after which a transfer that makes no progress fails.

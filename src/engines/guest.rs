@@ -7,7 +7,7 @@ mod host_keys;
 mod hosts;
 mod identity;
 mod managed;
-pub(crate) mod name_servers;
+mod name_servers;
 pub(crate) mod time_zone;
 
 use std::path::Path;

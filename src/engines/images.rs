@@ -34,11 +34,11 @@ pub(crate) use self::room::Room;
 use self::root::Root;
 use self::source::Source;
 use crate::engine::VolumeSource;
-use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
 use crate::stores::CallContext;
 use crate::user::User;
+use crate::volume::ROOTFS;
 use crate::{guest, records};
 
 /// The source of the files that all servers from one image or large template share.

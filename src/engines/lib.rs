@@ -27,6 +27,7 @@ pub mod stores;
 pub mod streams;
 mod user;
 pub mod virtualization;
+mod volume;
 mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};

@@ -37,18 +37,17 @@ use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use self::launch::Launch;
-use crate::console;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, filter, ports};
-use crate::problem::{IoContext, failed, first_missing_program, invalid};
+use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
-use crate::stores::{CallContext, VolumeStore, program};
-use crate::{images, records};
+use crate::stores::program::{self, first_missing_program};
+use crate::stores::{CallContext, VolumeStore};
+use crate::volume::ROOTFS;
+use crate::{console, images, records};
 
-/// The folder in a volume that holds the container's root file system.
-pub(crate) const ROOTFS: &str = "rootfs";
 /// How long a new container may take to install its signal handlers or to get a usable address.
 const READY_TIMEOUT: Duration = Duration::from_secs(3);
 

@@ -6,6 +6,7 @@ pub(crate) mod deadline;
 pub(crate) mod dhcp;
 pub(crate) mod filter;
 pub(crate) mod macs;
+pub(crate) mod name_servers;
 pub(crate) mod nat;
 pub(crate) mod netlink;
 mod nftables;

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
-use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
+use log_format::event::{Problem, ProblemCode};
 
 /// Maximum characters of a value that an error quotes.
 const MAX_QUOTED: usize = 200;
@@ -23,15 +23,6 @@ pub(crate) fn failed(detail: impl Display) -> Problem {
 /// A value in quotes, short enough to leave room for the rest of the sentence.
 pub(crate) fn quoted(value: impl Display) -> String {
     format!("'{}'", value.to_string().chars().take(MAX_QUOTED).collect::<String>())
-}
-
-/// The first of these programs that is not installed, each given with its Debian package.
-pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
-    let (program, package) = programs.iter().find(|(name, _)| !crate::stores::program::is_installed(name))?;
-    Some(MissingPrerequisite {
-        what: format!("{program} is not installed"),
-        remedy: format!("apt-get install {package}"),
-    })
 }
 
 /// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".

@@ -41,7 +41,6 @@ use log_format::event::{
 use log_format::ids::PointId;
 use serde_json::{Value, json};
 
-use self::image::{INITRD, KERNEL};
 use self::qmp::Qmp;
 use crate::engine::{
     FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
@@ -50,10 +49,12 @@ use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::sip::SipProbe;
 use crate::network::{self, dhcp, ports};
-use crate::problem::{IoContext, failed, first_missing_program, invalid, missing};
+use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
-use crate::stores::{CallContext, DISK, DiskOrder, VolumeStore, program};
+use crate::stores::program::{self, first_missing_program};
+use crate::stores::{CallContext, DISK, DiskOrder, VolumeStore};
 use crate::virtualization;
+use crate::volume::{INITRD, KERNEL};
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
 /// The user and group of QEMU: the first id after those of the containers.

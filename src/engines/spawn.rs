@@ -12,11 +12,13 @@ use std::time::Duration;
 use engine_protocol::EngineRequest;
 use log_format::event::{Problem, ProblemCode};
 
+use crate::client::Client;
 use crate::problem::IoContext;
 use crate::process::wait_for;
+use crate::records;
 use crate::service::folder;
+use crate::user::User;
 use crate::wire::{self, Request, ShortPath};
-use crate::{Client, User, records};
 
 /// How long the service may take to start. It may have to end an older service, and to mount pools
 /// on a busy disk.

@@ -22,26 +22,15 @@ use std::time::Duration;
 
 use engine_protocol::{Progress, TransferRequest};
 use log_format::event::{Problem, ProblemCode, Transfer};
-use serde::{Deserialize, Serialize};
 
 pub use self::noise::measure;
 pub use self::receiver::{Admission, Arrival, receive, receive_admitted};
 pub use self::sender::{send, ship};
 pub(crate) use self::service::serve;
-use crate::Client;
-
-/// A transfer fails after this long without progress. There is no limit on its whole time.
-pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
+use crate::client::Client;
 
 /// A transfer has at most an incremental stream and a full one.
 const MAX_STREAMS: usize = 2;
-
-/// Whether an engine service sends or receives in a transfer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Side {
-    Source,
-    Target,
-}
 
 /// Copies a snapshot into another pool of this host. Dropping the future cancels it.
 pub async fn copy(

@@ -4,6 +4,7 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{EngineRequest, EngineResponse, Progress, TransferRequest};
@@ -11,14 +12,14 @@ use log_format::event::Problem;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
-use crate::streams::Side;
-
 /// Maximum bytes of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
 /// Maximum bytes of a reply. The longest lists the manifests of a pool or a repository.
 pub(crate) const MAX_REPLY: u64 = 256 << 20;
 /// The buffer size of a socket between a host process and its service, if the system allows it.
 pub(crate) const SOCKET_BYTES: usize = 1 << 20;
+/// A transfer fails after this long without progress. There is no limit on its whole time.
+pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The path of the service's socket in its folder.
 pub(crate) fn socket(directory: &Path) -> PathBuf {
@@ -54,6 +55,13 @@ pub(crate) enum Request {
     Stream(Side, TransferRequest),
     /// After a result without a problem, the connection carries the frames of a session.
     Session(SessionRequest),
+}
+
+/// Whether an engine service sends or receives in a transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Side {
+    Source,
+    Target,
 }
 
 /// A line that the service sends to its client.

@@ -19,8 +19,9 @@ pub(super) use self::units::{keep_addresses, mask_units};
 use super::programs;
 use super::root::{Access, Root};
 use crate::lxc::launch::{Launch, SIGTERM};
-use crate::problem::{IoContext, first_missing_program, invalid, missing, quoted};
-use crate::stores::{CallContext, program};
+use crate::problem::{IoContext, invalid, missing, quoted};
+use crate::stores::CallContext;
+use crate::stores::program::{self, first_missing_program};
 
 struct Recipe {
     name: &'static str,

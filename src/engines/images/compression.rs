@@ -6,8 +6,9 @@ use std::thread;
 use log_format::event::Problem;
 
 use super::image_problem;
-use crate::problem::{IoContext, first_missing_program, invalid, missing};
-use crate::stores::{CallContext, program};
+use crate::problem::{IoContext, invalid, missing};
+use crate::stores::CallContext;
+use crate::stores::program::{self, first_missing_program};
 use crate::user::User;
 
 const BUFFER_BYTES: usize = 128 << 10;

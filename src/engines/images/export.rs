@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use super::root::Root;
 use super::tar::Writer;
 use super::{close_volume, finish_volume, folder, image_problem, layer, measure};
-use crate::lxc::ROOTFS;
 use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, invalid};
 use crate::stores::CallContext;
+use crate::volume::ROOTFS;
 
 const SIGNATURE: &[u8] = b"palisade image 1\n";
 /// Maximum bytes of the preamble's line.

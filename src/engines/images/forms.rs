@@ -20,11 +20,11 @@ use super::root::{Access, Root};
 use super::source::{Place, Source};
 use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
-use crate::lxc::ROOTFS;
 use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records;
 use crate::stores::CallContext;
+use crate::volume::ROOTFS;
 
 /// The name of the temporary folder in a draft for an archive's files or a download.
 const SCRATCH_FOLDER: &str = "scratch";

@@ -12,8 +12,9 @@ use log_format::event::Problem;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::root::{Access, Root};
-use crate::problem::{IoContext, failed, first_missing_program, invalid, missing};
-use crate::stores::{CallContext, program};
+use crate::problem::{IoContext, failed, invalid, missing};
+use crate::stores::CallContext;
+use crate::stores::program::{self, first_missing_program};
 
 const MAX_BYTES: usize = 256;
 /// The script that hashes a password. An image's hash can demand any amount of work, so Perl is

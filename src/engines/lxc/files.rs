@@ -11,11 +11,11 @@ use std::path::Path;
 use log_format::event::Problem;
 use rustix::fs::{OFlags, fstatfs};
 
-use super::ROOTFS;
 use crate::engine::{FIRST_ID, IDS};
 use crate::images::root::Root;
 use crate::problem::IoContext;
 use crate::records;
+use crate::volume::ROOTFS;
 
 /// The numbers that `statfs` reports for tmpfs and ramfs.
 const MEMORY_FILE_SYSTEMS: [u32; 2] = [0x0102_1994, 0x8584_58f6];

@@ -13,12 +13,12 @@ use std::time::Duration;
 use engine_protocol::{NicConfig, RunConfig};
 use log_format::event::Problem;
 
-use super::bridges;
-use crate::guest::name_servers;
-use crate::problem::{IoContext, first_missing_program, missing};
+use super::{bridges, name_servers};
+use crate::problem::{IoContext, missing};
 use crate::process::{Process, wait_for};
 use crate::records::{self, held};
-use crate::stores::{CallContext, program};
+use crate::stores::CallContext;
+use crate::stores::program::{self, first_missing_program};
 
 /// The folder in the service's folder that has a folder for each bridge.
 const FOLDER: &str = "dhcp";

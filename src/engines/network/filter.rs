@@ -28,9 +28,10 @@ use self::rules::PortRules;
 use self::settings::Settings;
 use super::netlink::Link;
 use super::{ip, ports};
-use crate::problem::{IoContext, failed, first_missing_program, missing};
+use crate::problem::{IoContext, failed, missing};
 use crate::records;
-use crate::stores::{CallContext, program};
+use crate::stores::CallContext;
+use crate::stores::program::{self, first_missing_program};
 
 const SCRIPT: &str = "port-up";
 const SCRIPT_TEXT: &[u8] = include_bytes!("filter/port-up.sh");

@@ -16,14 +16,13 @@ use serde_json::{Value, json};
 
 use super::raw_file_arguments;
 use crate::engine::{InstanceDir, VolumeSource};
-use crate::guest::name_servers;
 use crate::images::password;
+use crate::network::name_servers;
 use crate::problem::IoContext;
 use crate::records;
 use crate::stores::{CallContext, program};
+use crate::volume::CLOUD_INIT_RECORD;
 
-/// The name of the file in a volume. A machine without it gets no disk for cloud-init.
-pub(crate) const RECORD: &str = "cloud-init.json";
 const FOLDER: &str = "cloud-init";
 const SEED: &str = "seed.raw";
 
@@ -40,7 +39,7 @@ pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallCont
     let hash = |word| password::check(word).and_then(|()| password::hash(word, context));
     let password_hash = source.password.map(hash).transpose()?;
     let (ssh_keys, user_data) = (source.setup.ssh_keys.clone(), source.setup.user_data.clone());
-    records::write(&draft.join(RECORD), &Record { ssh_keys, password_hash, user_data })
+    records::write(&draft.join(CLOUD_INIT_RECORD), &Record { ssh_keys, password_hash, user_data })
 }
 
 /// Makes the disk, and returns QEMU's arguments for it. They must follow those of the machine's own
@@ -50,7 +49,9 @@ pub(super) fn arguments(
     volume: &Path,
     definition: &RunConfig,
 ) -> Result<Vec<String>, Problem> {
-    let Some(record) = records::read::<Record>(&volume.join(RECORD))? else { return Ok(Vec::new()) };
+    let Some(record) = records::read::<Record>(&volume.join(CLOUD_INIT_RECORD))? else {
+        return Ok(Vec::new());
+    };
     let folder = place.folder.join(FOLDER);
     let files = folder.join("files");
     DirBuilder::new().recursive(true).mode(0o700).create(&files).doing("make the disk for cloud-init")?;

@@ -8,16 +8,17 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::qmp::items;
-use super::{Machine, PROGRAM, cloud_init, cpu_arguments, image, uefi};
+use super::{Machine, PROGRAM, cpu_arguments, image};
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records;
 use crate::stores::{CallContext, DISK, ISO, data_bytes, program};
+use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES};
 
 /// The file in a machine's folder with the settings of its last start.
 const FILE: &str = "machine.json";
 /// The files that a volume may have beside its disk.
-pub(crate) const FILES: [&str; 5] = [image::KERNEL, image::INITRD, cloud_init::RECORD, uefi::VARIABLES, ISO];
+pub(crate) const FILES: [&str; 5] = [KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO];
 /// How many missing features of a processor a refusal names.
 const NAMED_FEATURES: usize = 5;
 

@@ -13,9 +13,8 @@ use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::stores::{CallContext, Capacity, DISK, ISO, layers, program};
+use crate::volume::{INITRD, KERNEL};
 
-pub(crate) const KERNEL: &str = "vmlinuz";
-pub(crate) const INITRD: &str = "initrd";
 /// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;
 /// Bytes between two reports of progress.

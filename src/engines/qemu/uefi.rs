@@ -10,9 +10,8 @@ use log_format::event::{Problem, VpsOption};
 use super::raw_file_arguments;
 use crate::problem::{IoContext, invalid, missing};
 use crate::records;
+use crate::volume::UEFI_VARIABLES;
 
-/// The name of the file in a volume.
-pub(crate) const VARIABLES: &str = "uefi-variables";
 /// The variables fit only the build of this size, so no other is looked for.
 const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
@@ -31,15 +30,15 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
         return Ok(Vec::new());
     }
     admit(definition)?;
-    let variables = volume.join(VARIABLES);
+    let variables = volume.join(UEFI_VARIABLES);
     if fs::symlink_metadata(&variables).is_err() {
         records::write_bytes(&variables, &fs::read(FIRST_VARIABLES).doing("read the variables of OVMF")?)?;
     }
     records::open_regular_file(&variables).doing("read the machine's UEFI variables").map_err(invalid)?;
     Ok([
         raw_file_arguments("uefi-code", Path::new(CODE), true)?,
-        raw_file_arguments(VARIABLES, &variables, false)?,
-        ["-machine".to_owned(), format!("pflash0=uefi-code,pflash1={VARIABLES}")],
+        raw_file_arguments(UEFI_VARIABLES, &variables, false)?,
+        ["-machine".to_owned(), format!("pflash0=uefi-code,pflash1={UEFI_VARIABLES}")],
     ]
     .concat())
 }

@@ -14,9 +14,9 @@ use super::call::Call;
 use super::failure::{Cause, Failure};
 use super::snapshots::{self, TAG, VOIDS};
 use crate::engine::FIRST_ID;
-use crate::lxc::ROOTFS;
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
+use crate::volume::ROOTFS;
 
 /// A line of `restic backup --json`: a status, or the summary.
 #[derive(Default, Deserialize)]

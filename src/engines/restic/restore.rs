@@ -14,10 +14,10 @@ use super::snapshots::Backup;
 use super::{Repository, sandbox};
 use crate::engine::FIRST_ID;
 use crate::images::root::Root;
-use crate::lxc::ROOTFS;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::stores::{Capacity, RAW_DISK, program};
+use crate::volume::ROOTFS;
 
 /// The owner that a container sees on a file of the host's root.
 const UNKNOWN_ID: u32 = 65_534;

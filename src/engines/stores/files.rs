@@ -11,7 +11,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::time::Timestamp;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
-use super::{CallContext, Capacity};
+use super::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
 const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
@@ -132,13 +132,6 @@ pub(super) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
 pub(super) fn is_mounted(folder: &Path) -> bool {
     let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
     device(folder).is_some_and(|own| Some(own) != folder.parent().and_then(device))
-}
-
-/// The size of the file system of a folder.
-pub(super) fn capacity(folder: &Path) -> Result<Capacity, Problem> {
-    let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
-    let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
-    Ok(Capacity { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
 }
 
 /// The bytes that a file takes on its disk.

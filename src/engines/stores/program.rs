@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 use rustix::event::PollFlags;
 use rustix::fs::{MemfdFlags, OFlags};
 use rustix::process::{Pid, PidfdFlags};
@@ -45,6 +45,15 @@ pub(crate) fn is_installed(name: &str) -> bool {
 /// The path of an installed program, searched in `PATH` and the system folders.
 pub(crate) fn find(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&search_path()).map(|folder| folder.join(name)).find(|path| path.is_file())
+}
+
+/// The first of these programs that is not installed, each given with its Debian package.
+pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
+    let (program, package) = programs.iter().find(|(name, _)| !is_installed(name))?;
+    Some(MissingPrerequisite {
+        what: format!("{program} is not installed"),
+        remedy: format!("apt-get install {package}"),
+    })
 }
 
 /// A command whose program is killed when the thread that starts it ends.

@@ -1,12 +1,14 @@
 //! The room that a pool keeps for its own work, and the room of the disk under a loop file.
 
+use std::io;
 use std::path::Path;
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode};
 
+use super::Capacity;
+use super::files::failed;
 use super::pools::LOOP_FILE;
-use super::{Capacity, files};
 
 /// The reserve is the pool's size divided by this number, within the two bounds.
 const RESERVE_DIVISOR: u64 = 20;
@@ -16,7 +18,9 @@ const MAX_RESERVE_BYTES: u64 = 4 << 30;
 impl Capacity {
     /// The size of the file system of a folder.
     pub(crate) fn of(folder: &Path) -> Result<Self, Problem> {
-        files::capacity(folder)
+        let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
+        let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
+        Ok(Self { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
     }
 
     /// The bytes that the pool keeps free for metadata, snapshots and removals.

@@ -8,9 +8,9 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
-use super::{Side, timed_out};
-use crate::Client;
-use crate::wire::Request;
+use super::timed_out;
+use crate::client::Client;
+use crate::wire::{Request, Side};
 
 pub(super) fn unreachable(error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {

@@ -14,8 +14,9 @@ use tokio::net::unix::{ReadHalf, WriteHalf};
 
 use super::frame::{self, Message};
 use super::local::{self, Watchdog};
-use super::{Side, noise};
-use crate::Client;
+use super::noise;
+use crate::client::Client;
+use crate::wire::Side;
 
 /// How long the source has to read the last message and close. If the target closed first, a TCP
 /// reset could discard that message.

@@ -16,9 +16,10 @@ use tokio::time::{Instant, MissedTickBehavior};
 use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
+use super::retreat;
 use super::tcp::Probe;
-use super::{Side, retreat};
-use crate::Client;
+use crate::client::Client;
+use crate::wire::Side;
 
 /// How often progress is reported.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);

@@ -12,10 +12,9 @@ use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
-use super::{Side, source, target};
+use super::{source, target};
 use crate::stores::{CallContext, Pools, VolumeStore, failed};
-use crate::wire::Reply;
-use crate::wire::SOCKET_BYTES;
+use crate::wire::{Reply, SOCKET_BYTES, Side};
 
 /// How often a side that works without sending data sends `Busy`.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);

@@ -15,10 +15,10 @@ use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
 use crate::images::root::Root;
 use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
 use crate::images::{Room, close_volume, finish_volume, image_problem};
-use crate::lxc::ROOTFS;
 use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
 use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, convert_disk};
+use crate::volume::ROOTFS;
 
 const SUBJECT: &str = "the archive";
 /// Maximum bytes of a file beside the root folder of a container.

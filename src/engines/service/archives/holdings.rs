@@ -9,10 +9,10 @@ use log_format::ids::{Epoch, VpsId};
 use super::export::is_temporary;
 use crate::guest::HOST_NAME_FILE;
 use crate::images::root::Root;
-use crate::lxc::ROOTFS;
 use crate::problem::invalid;
 use crate::service::Service;
 use crate::stores::{CallContext, VolumeStore, manifests, modified_at};
+use crate::volume::ROOTFS;
 
 /// The most volumes and snapshots in one answer.
 const MAX_COPIES: usize = 65_536;

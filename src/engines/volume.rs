@@ -1,0 +1,9 @@
+//! The files in a server's volume, which engines, images and backups all read and write.
+
+/// The folder in a volume that holds the container's root file system.
+pub(crate) const ROOTFS: &str = "rootfs";
+pub(crate) const KERNEL: &str = "vmlinuz";
+pub(crate) const INITRD: &str = "initrd";
+/// A machine without this file gets no disk for cloud-init.
+pub(crate) const CLOUD_INIT_RECORD: &str = "cloud-init.json";
+pub(crate) const UEFI_VARIABLES: &str = "uefi-variables";
