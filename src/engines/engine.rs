@@ -8,10 +8,11 @@ use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem, Stop};
 use log_format::ids::{PointId, VpsId};
 
+use crate::context::CallContext;
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::process::{Process, millis};
-use crate::stores::{CallContext, VolumeStore};
+use crate::stores::VolumeStore;
 use crate::user::User;
 
 /// The host's user id to which root of every container is mapped. The id range is the same on all

@@ -1,7 +1,6 @@
 //! Gives a container what every runtime gives its guests: an identity, keys and variables once,
 //! and its name, name servers and time zone at each start. docs/internals/guests.md has the rules.
 
-pub(crate) mod accounts;
 mod config_files;
 mod host_keys;
 mod hosts;
@@ -19,9 +18,9 @@ use self::config_files::{ConfigFiles, Entry};
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 use crate::engine::VolumeSource;
-use crate::lxc::launch::{self, Launch};
 use crate::problem::IoContext;
 use crate::records;
+use crate::volume::launch::{self, Launch};
 
 pub(crate) const HOST_NAME_FILE: &str = "etc/hostname";
 

@@ -12,12 +12,9 @@ mod folder;
 mod forms;
 mod layer;
 mod layout;
-pub(crate) mod password;
-pub(crate) mod prefetch;
 mod programs;
 mod registry;
 mod room;
-pub(crate) mod root;
 mod source;
 mod tar;
 
@@ -31,14 +28,14 @@ use engine_protocol::Contents;
 use log_format::event::{Problem, ProblemCode};
 
 pub(crate) use self::room::Room;
-use self::root::Root;
 use self::source::Source;
+use crate::context::CallContext;
 use crate::engine::VolumeSource;
-use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
-use crate::stores::CallContext;
 use crate::user::User;
-use crate::volume::ROOTFS;
+use crate::volume::launch::{self, Launch};
+use crate::volume::root::Root;
+use crate::volume::{ROOTFS, password};
 use crate::{guest, records};
 
 /// The source of the files that all servers from one image or large template share.
@@ -161,11 +158,11 @@ fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Probl
 /// the pool is full or the error only wraps a problem.
 fn image_problem(action: impl Display, error: io::Error) -> Problem {
     if error.get_ref().is_some_and(|inner| inner.is::<Problem>()) {
-        return crate::stores::failed(action)(error);
+        return crate::files::failed(action)(error);
     }
     if error.kind() == io::ErrorKind::UnexpectedEof {
         return invalid(format!("cannot {action}: the archive is cut short; copy or download it again"));
     }
-    let problem = crate::stores::failed(action)(error);
+    let problem = crate::files::failed(action)(error);
     if problem.code == ProblemCode::NoSpace { problem } else { invalid(problem) }
 }

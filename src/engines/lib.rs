@@ -9,7 +9,9 @@
 
 mod client;
 mod console;
+mod context;
 mod engine;
+mod files;
 mod guest;
 mod images;
 mod limits;
@@ -17,6 +19,7 @@ mod lxc;
 mod network;
 mod problem;
 mod process;
+mod program;
 mod qemu;
 mod records;
 mod restic;
@@ -26,14 +29,14 @@ mod spawn;
 pub mod stores;
 pub mod streams;
 mod user;
-pub mod virtualization;
 mod volume;
 mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
-pub use images::prefetch::fetch_template;
 pub use network::bridges::{BridgeView, Interface, inspect_bridge};
 pub use process::since_boot;
+pub use qemu::virtualization;
+pub use service::prefetch::fetch_template;
 pub use service::{Lifetime, serve, set_port_deadline, stop_servers};
 pub use spawn::{spawn, spawn_child};
 pub use user::User;

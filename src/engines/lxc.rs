@@ -12,11 +12,9 @@
 pub(crate) mod attach;
 mod cgroup;
 mod config;
-pub(crate) mod files;
 mod groups;
 pub(crate) mod hang_up;
 pub(crate) mod invocation;
-pub(crate) mod launch;
 pub(crate) mod limits;
 mod live;
 pub(crate) mod log;
@@ -36,16 +34,17 @@ use log_format::ids::PointId;
 use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
-use self::launch::Launch;
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::sip::SipProbe;
 use crate::network::{self, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
-use crate::stores::program::{self, first_missing_program};
-use crate::stores::{CallContext, VolumeStore};
+use crate::program::{self, first_missing_program};
+use crate::stores::VolumeStore;
 use crate::volume::ROOTFS;
+use crate::volume::launch::{self, Launch};
 use crate::{console, images, records};
 
 /// How long a new container may take to install its signal handlers or to get a usable address.

@@ -21,8 +21,9 @@ use std::time::Duration;
 use engine_protocol::NicConfig;
 use log_format::event::{Mac, Nic, Problem, VpsSpec};
 
+use crate::context::CallContext;
 use crate::problem::IoContext;
-use crate::stores::{CallContext, program};
+use crate::program;
 
 /// How many times an address is announced, since a single packet can be lost.
 const ANNOUNCEMENTS: usize = 3;

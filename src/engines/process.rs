@@ -12,9 +12,9 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
-use crate::records;
-use crate::stores::{CallContext, program};
+use crate::{program, records};
 
 /// The pause between two checks of a condition that has to be polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -12,7 +12,7 @@
 pub(crate) mod agent;
 mod bitmaps;
 mod boot;
-pub(crate) mod cloud_init;
+mod cloud_init;
 mod convert;
 mod copy;
 pub(crate) mod events;
@@ -26,7 +26,8 @@ pub(crate) mod reader;
 pub(crate) mod screen;
 pub(crate) mod serial;
 pub(crate) mod throttle;
-pub(crate) mod uefi;
+mod uefi;
+pub mod virtualization;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -42,6 +43,7 @@ use log_format::ids::PointId;
 use serde_json::{Value, json};
 
 use self::qmp::Qmp;
+use crate::context::CallContext;
 use crate::engine::{
     FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
 };
@@ -51,9 +53,8 @@ use crate::network::sip::SipProbe;
 use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
-use crate::stores::program::{self, first_missing_program};
-use crate::stores::{CallContext, DISK, DiskOrder, VolumeStore};
-use crate::virtualization;
+use crate::program::{self, first_missing_program};
+use crate::stores::{DISK, DiskOrder, VolumeStore};
 use crate::volume::{INITRD, KERNEL};
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";

@@ -27,9 +27,11 @@ use self::failure::{Cause, Failure, PATIENCE};
 use self::location::{Location, Place};
 pub(crate) use self::snapshots::Backup;
 use self::snapshots::Listing;
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::wait_for;
-use crate::stores::{CallContext, folder_flaw, program};
+use crate::program;
+use crate::stores::folder_flaw;
 
 /// The subfolder of the service's folder that has the two below.
 const HOME_FOLDER: &str = "restic";

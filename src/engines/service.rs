@@ -29,6 +29,7 @@ mod limits;
 mod locks;
 mod migration;
 mod output;
+pub(crate) mod prefetch;
 mod questions;
 mod renewals;
 mod repository;

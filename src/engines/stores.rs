@@ -10,13 +10,10 @@
 
 mod btrfs;
 mod contents;
-mod context;
-mod files;
 mod inbox;
 mod locks;
 pub(crate) mod manifests;
 mod pools;
-pub(crate) mod program;
 mod qcow2;
 mod room;
 pub mod shares;
@@ -32,13 +29,11 @@ use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 
 use self::shares::Quota;
+pub use crate::context::CallContext;
 use crate::problem::invalid;
 
 pub(crate) use btrfs::{has_subvolumes, is_on_btrfs};
 pub use contents::Content;
-pub(crate) use context::CANCELLED;
-pub use context::CallContext;
-pub(crate) use files::{failed, modified_at};
 pub use inbox::Inbox;
 pub use pools::Pools;
 pub(crate) use pools::folder_flaw;

@@ -11,9 +11,9 @@ use log_format::event::Problem;
 use rustix::fs::{CWD, Gid, Mode, OFlags, ResolveFlags, Uid, openat2};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
+use crate::context::CallContext;
 use crate::problem::{invalid, quoted};
-use crate::records;
-use crate::stores::{CallContext, program};
+use crate::{program, records};
 
 /// The group id (`nogroup`) for a numeric user that has no account.
 const NO_GROUP: u32 = 65_534;

@@ -1,5 +1,11 @@
 //! The files in a server's volume, which engines, images and backups all read and write.
 
+pub(crate) mod accounts;
+pub(crate) mod files;
+pub(crate) mod launch;
+pub(crate) mod password;
+pub(crate) mod root;
+
 /// The folder in a volume that holds the container's root file system.
 pub(crate) const ROOTFS: &str = "rootfs";
 pub(crate) const KERNEL: &str = "vmlinuz";

@@ -15,8 +15,8 @@ use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid};
 use rustix::io::Errno;
 
 use crate::engine::FIRST_ID;
-use crate::lxc::files::GuestFiles;
 use crate::records;
+use crate::volume::files::GuestFiles;
 
 /// The name of a new file until it is complete. The next write removes one that a crash left.
 const DRAFT_NAME: &str = ".palisade-new";

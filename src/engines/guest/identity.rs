@@ -4,8 +4,8 @@ use std::io;
 
 use data_encoding::HEXLOWER;
 
-use super::accounts::Accounts;
 use super::config_files::{ConfigFiles, Entry};
+use crate::volume::accounts::Accounts;
 
 const MACHINE_ID: &str = "etc/machine-id";
 /// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.

@@ -10,9 +10,8 @@ use log_format::event::Problem;
 pub(crate) use self::read::Incoming;
 pub(crate) use self::write::write;
 use crate::guest;
-use crate::lxc::launch;
 use crate::stores::{DISK, ISO, RAW_DISK};
-use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES};
+use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES, launch};
 
 /// The files of a container's volume beside its root folder.
 const CONTAINER_FILES: [&str; 2] = [launch::FILE, guest::RECORD_FILE];

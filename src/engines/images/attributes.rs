@@ -13,8 +13,8 @@ use rustix::io::Errno;
 use super::layer::Role;
 use super::tar::bad_data;
 use crate::engine::{FIRST_ID, IDS};
-use crate::guest::accounts::Accounts;
 use crate::problem::quoted;
+use crate::volume::accounts::Accounts;
 
 pub(super) const ACCESS_ACL: &str = "system.posix_acl_access";
 pub(super) const DEFAULT_ACL: &str = "system.posix_acl_default";

@@ -13,15 +13,15 @@ use std::path::{Path, PathBuf};
 use engine_protocol::GuestSetup;
 use log_format::event::{EngineKind, MissingPrerequisite, Problem, Template};
 
-pub(super) use self::archive::Archive;
+pub(crate) use self::archive::Archive;
 use self::debian::System;
 pub(super) use self::units::{keep_addresses, mask_units};
 use super::programs;
-use super::root::{Access, Root};
-use crate::lxc::launch::{Launch, SIGTERM};
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing, quoted};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
+use crate::program::{self, first_missing_program};
+use crate::volume::launch::{Launch, SIGTERM};
+use crate::volume::root::{Access, Root};
 
 struct Recipe {
     name: &'static str,
@@ -110,7 +110,7 @@ pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem>
 
 /// Opens the template's archive, and first builds it if it is missing or old. `None`: the template
 /// is small and has no archive, so [`build`] makes it for each server.
-pub(super) fn archive(name: &str, cache: &Path, context: &CallContext) -> Result<Option<Archive>, Problem> {
+pub(crate) fn archive(name: &str, cache: &Path, context: &CallContext) -> Result<Option<Archive>, Problem> {
     match Recipe::named(name)?.usable_source()? {
         Source::Host(_) => Ok(None),
         Source::Packages(system) => Archive::provide(system, cache, context).map(Some),

@@ -6,9 +6,9 @@ use std::thread;
 use log_format::event::Problem;
 
 use super::image_problem;
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
+use crate::program::{self, first_missing_program};
 use crate::user::User;
 
 const BUFFER_BYTES: usize = 128 << 10;

@@ -12,13 +12,13 @@ use engine_protocol::session::MAX_BODY;
 use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
-use super::root::Root;
 use super::tar::Writer;
 use super::{close_volume, finish_volume, folder, image_problem, layer, measure};
-use crate::lxc::launch::Launch;
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
-use crate::stores::CallContext;
 use crate::volume::ROOTFS;
+use crate::volume::launch::Launch;
+use crate::volume::root::Root;
 
 const SIGNATURE: &[u8] = b"palisade image 1\n";
 /// Maximum bytes of the preamble's line.

@@ -17,13 +17,13 @@ use rustix::fs::{Mode, OFlags, SeekFrom, seek};
 use rustix::io::Errno;
 
 use super::layer::MAX_DEPTH;
-use super::root::Access;
 use super::tar::{Entry, Extent, Kind, MAX_EXTENTS, Writer, bad_data};
 use super::{attributes, image_problem};
+use crate::context::CallContext;
 use crate::engine::{FIRST_ID, IDS};
 use crate::problem::{invalid, quoted};
 use crate::records;
-use crate::stores::CallContext;
+use crate::volume::root::Access;
 
 /// Maximum bytes of the paths of files with several names, which stay in memory.
 const MAX_HARD_LINK_PATH_BYTES: usize = 128 << 20;

@@ -16,15 +16,15 @@ use super::compression::with_decompressed;
 use super::layer::{Role, Unpacker, is_folder};
 use super::layout::Layout;
 use super::room::Room;
-use super::root::{Access, Root};
 use super::source::{Place, Source};
 use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
-use crate::lxc::launch::Launch;
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records;
-use crate::stores::CallContext;
 use crate::volume::ROOTFS;
+use crate::volume::launch::Launch;
+use crate::volume::root::{Access, Root};
 
 /// The name of the temporary folder in a draft for an archive's files or a download.
 const SCRATCH_FOLDER: &str = "scratch";

@@ -13,14 +13,14 @@ use log_format::event::Problem;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, mknodat, utimensat};
 
 use super::room::Room;
-use super::root::{Access, Root};
 use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
 use super::{attributes, image_problem};
+use crate::context::CallContext;
 use crate::engine::IDS;
-use crate::guest::accounts::Accounts;
 use crate::problem::quoted;
 use crate::records;
-use crate::stores::CallContext;
+use crate::volume::accounts::Accounts;
+use crate::volume::root::{Access, Root};
 
 /// Maximum bytes of the paths and ACLs of one archive that stay in memory until its end.
 const MAX_BYTES_IN_MEMORY: usize = 128 << 20;

@@ -18,12 +18,12 @@ use super::compression::with_decompressed;
 use super::image_problem;
 use super::layer::{Role, Unpacker};
 use super::room::Room;
-use super::root::Root;
 use super::source::Source;
-use crate::lxc::launch::Launch;
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
-use crate::stores::CallContext;
+use crate::volume::launch::Launch;
+use crate::volume::root::Root;
 
 const MAX_LAYERS: usize = 256;
 /// Some editors put these bytes at the start of a file.

@@ -7,9 +7,10 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::root::{Access, Root};
+use crate::context::CallContext;
 use crate::problem::IoContext;
-use crate::stores::{CallContext, program};
+use crate::program;
+use crate::volume::root::{Access, Root};
 
 /// The first bytes of a 64-bit little-endian ELF file.
 const ELF64: &[u8] = b"\x7fELF\x02\x01";

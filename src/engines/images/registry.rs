@@ -7,9 +7,9 @@ use log_format::event::{Problem, ProblemCode};
 
 use super::room::Room;
 use super::{folder, image_problem};
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
+use crate::program::{self, first_missing_program};
 use crate::user::User;
 
 pub(super) const PREFIX: &str = "docker://";

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::root::Root;
 use crate::problem::IoContext;
 use crate::records;
 use crate::stores::{Capacity, is_on_btrfs};
+use crate::volume::root::Root;
 
 /// The pool is measured again after this many bytes.
 const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;

@@ -9,9 +9,9 @@ use log_format::event::Problem;
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
 
 use super::{folder, forms, registry};
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
-use crate::stores::CallContext;
 use crate::user::User;
 
 /// Maximum bytes of the text that names a source.

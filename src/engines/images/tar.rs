@@ -16,7 +16,7 @@ use std::time::Duration;
 pub(super) use self::reader::{Ending, Reader};
 pub(super) use self::writer::Writer;
 use super::attributes::{ACCESS_ACL, DEFAULT_ACL};
-use super::root::Access;
+use crate::volume::root::Access;
 
 const BLOCK_BYTES: u64 = 512;
 /// The most extents of one sparse file.

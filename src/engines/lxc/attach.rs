@@ -23,14 +23,13 @@ use rustix::fs::{MemfdFlags, OFlags, memfd_create};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::Container;
-use super::files::GuestFiles;
 use super::hang_up::{self, OWNER_VARIABLE};
 use super::invocation::Invocation;
 use crate::engine::{FIRST_ID, InstanceDir};
 use crate::problem::{IoContext, failed, quoted};
 use crate::process::Process;
-use crate::records;
-use crate::stores::program;
+use crate::volume::files::GuestFiles;
+use crate::{program, records};
 
 /// The most bytes that are read of the log of `lxc-attach`.
 const MAX_LOG_BYTES: u64 = 16 << 10;

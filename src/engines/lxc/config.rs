@@ -12,9 +12,9 @@ use log_format::event::{Cpus, VpsOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup::{self, find_controller};
-use super::launch::Launch;
 use crate::engine::{FIRST_ID, IDS};
-use crate::stores::program;
+use crate::program;
+use crate::volume::launch::Launch;
 
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -9,9 +9,10 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::launch::Launch;
+use crate::context::CallContext;
 use crate::problem::missing;
-use crate::stores::{CallContext, program};
+use crate::program;
+use crate::volume::launch::Launch;
 
 const PERL: &str = "/usr/bin/perl";
 /// The folder of the container in which Perl and its libraries are mounted.

@@ -5,11 +5,11 @@ use std::path::Path;
 use engine_protocol::session::Exec;
 use log_format::event::Problem;
 
-use super::files::GuestFiles;
-use super::launch::{Launch, MAX_GROUPS};
 use crate::engine::IDS;
-use crate::guest::accounts::{Account, Accounts, uid_of};
 use crate::problem::{invalid, missing, quoted};
+use crate::volume::accounts::{Account, Accounts, uid_of};
+use crate::volume::files::GuestFiles;
+use crate::volume::launch::{Launch, MAX_GROUPS};
 
 /// The most bytes of a command's words and variables together.
 const MAX_BYTES: usize = 100 << 10;

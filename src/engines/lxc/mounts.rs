@@ -7,7 +7,7 @@
 use std::fs::{self, DirEntry};
 use std::path::PathBuf;
 
-use crate::stores::program;
+use crate::program;
 
 /// The name of the mount table's file in a server's folder.
 pub(super) const FILE: &str = "mounts";

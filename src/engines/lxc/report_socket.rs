@@ -10,10 +10,10 @@ use engine_protocol::session::SIP_REPORT_ADDRESS;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::Container;
-use super::launch::Launch;
 use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::Process;
+use crate::volume::launch::Launch;
 
 /// The size of the socket's buffer, which holds about a thousand reports. The kernel may allow
 /// less.

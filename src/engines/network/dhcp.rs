@@ -14,11 +14,11 @@ use engine_protocol::{NicConfig, RunConfig};
 use log_format::event::Problem;
 
 use super::{bridges, name_servers};
+use crate::context::CallContext;
 use crate::problem::{IoContext, missing};
 use crate::process::{Process, wait_for};
+use crate::program::{self, first_missing_program};
 use crate::records::{self, held};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
 
 /// The folder in the service's folder that has a folder for each bridge.
 const FOLDER: &str = "dhcp";

@@ -28,10 +28,10 @@ use self::rules::PortRules;
 use self::settings::Settings;
 use super::netlink::Link;
 use super::{ip, ports};
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed, missing};
+use crate::program::{self, first_missing_program};
 use crate::records;
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
 
 const SCRIPT: &str = "port-up";
 const SCRIPT_TEXT: &[u8] = include_bytes!("filter/port-up.sh");

@@ -14,10 +14,10 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::{bridges, netlink, ports};
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing};
+use crate::program::{self, first_missing_program};
 use crate::records::{self, held};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
 
 /// The files in the service's folder with the networks, and with the commands for `nft`.
 const RECORD_FILE: &str = "nat.json";

@@ -9,8 +9,10 @@ use serde_json::{Value, json};
 use super::copy::DISK_NODE;
 use super::jobs;
 use super::qmp::{Qmp, items};
+use crate::context::CallContext;
 use crate::problem::IoContext;
-use crate::stores::{CallContext, Guid, bitmap_name, program};
+use crate::program;
+use crate::stores::{Guid, bitmap_name};
 
 /// The most bitmaps that stay beside a new one. Older ones serve when newer snapshots are removed.
 const MAX_KEPT: usize = 3;

@@ -6,9 +6,10 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
-use crate::records;
-use crate::stores::{CallContext, DISK, program};
+use crate::stores::DISK;
+use crate::{program, records};
 
 /// How many bytes are read from the start of a disk to get its partition table.
 const START_BYTES: usize = 64 << 10;

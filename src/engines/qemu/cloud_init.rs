@@ -15,13 +15,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::raw_file_arguments;
+use crate::context::CallContext;
 use crate::engine::{InstanceDir, VolumeSource};
-use crate::images::password;
 use crate::network::name_servers;
 use crate::problem::IoContext;
-use crate::records;
-use crate::stores::{CallContext, program};
-use crate::volume::CLOUD_INIT_RECORD;
+use crate::volume::{CLOUD_INIT_RECORD, password};
+use crate::{program, records};
 
 const FOLDER: &str = "cloud-init";
 const SEED: &str = "seed.raw";

@@ -14,9 +14,10 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::image;
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
-use crate::records;
-use crate::stores::{CallContext, Capacity, DISK, copy_with_holes, program};
+use crate::stores::{Capacity, DISK, copy_with_holes};
+use crate::{program, records};
 
 /// The user and group of `qemu-img`: the id after that of the running machines.
 const USER: u32 = super::USER + 1;

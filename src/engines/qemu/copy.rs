@@ -17,11 +17,12 @@ use serde_json::{Value, json};
 use super::jobs::{self, Job};
 use super::qmp::Qmp;
 use super::{Machine, agent, bitmaps, image, qcow2_options, reader};
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
-use crate::records;
-use crate::stores::{CallContext, Copied, DiskOrder, Extent, Guid, bitmap_name, extents, program};
+use crate::stores::{Copied, DiskOrder, Extent, Guid, bitmap_name, extents};
+use crate::{program, records};
 
 pub(super) const DISK_NODE: &str = "disk";
 const JOB: &str = "copy";

@@ -9,11 +9,12 @@ use serde_json::{Value, json};
 
 use super::qmp::items;
 use super::{Machine, PROGRAM, cpu_arguments, image};
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, failed, invalid, quoted};
-use crate::records;
-use crate::stores::{CallContext, DISK, ISO, data_bytes, program};
+use crate::stores::{DISK, ISO, data_bytes};
 use crate::volume::{CLOUD_INIT_RECORD, INITRD, KERNEL, UEFI_VARIABLES};
+use crate::{program, records};
 
 /// The file in a machine's folder with the settings of its last start.
 const FILE: &str = "machine.json";

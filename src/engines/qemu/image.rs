@@ -9,11 +9,12 @@ use engine_protocol::{Contents, bytes_in_words};
 use log_format::event::{Problem, VpsOption};
 
 use super::{bitmaps, boot, cloud_init, convert, iso};
+use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid, quoted};
-use crate::records;
-use crate::stores::{CallContext, Capacity, DISK, ISO, layers, program};
+use crate::stores::{Capacity, DISK, ISO, layers};
 use crate::volume::{INITRD, KERNEL};
+use crate::{program, records};
 
 /// The size of the empty disk that is created for an image with only a kernel and an initrd.
 const EMPTY_DISK_BYTES: u64 = 8 << 30;

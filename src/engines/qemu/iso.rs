@@ -12,9 +12,10 @@ use serde_json::json;
 
 use super::qmp::items;
 use super::{Machine, image, jobs, raw_file_arguments};
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
 use crate::records;
-use crate::stores::{CallContext, Capacity, ISO};
+use crate::stores::{Capacity, ISO};
 
 /// The id of the drive, and the name of the block node with its ISO.
 const DRIVE: &str = "cdrom";

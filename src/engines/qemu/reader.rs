@@ -7,9 +7,10 @@ use std::path::Path;
 use log_format::event::Problem;
 
 use super::{Machine, PROGRAM, basic_arguments, disk_arguments, image};
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT};
 use crate::problem::{IoContext, failed};
-use crate::stores::{CallContext, program};
+use crate::program;
 
 const FOLDER: &str = "reader";
 const LOCK_FILE: &str = "disk.lock";

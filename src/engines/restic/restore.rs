@@ -13,11 +13,11 @@ use super::failure::{Cause, Failure};
 use super::snapshots::Backup;
 use super::{Repository, sandbox};
 use crate::engine::FIRST_ID;
-use crate::images::root::Root;
 use crate::problem::{IoContext, invalid, quoted};
-use crate::records;
-use crate::stores::{Capacity, RAW_DISK, program};
+use crate::stores::{Capacity, RAW_DISK};
 use crate::volume::ROOTFS;
+use crate::volume::root::Root;
+use crate::{program, records};
 
 /// The owner that a container sees on a file of the host's root.
 const UNKNOWN_ID: u32 = 65_534;

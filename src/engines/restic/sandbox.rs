@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 
 use crate::engine::{FIRST_ID, IDS};
-use crate::stores::program;
+use crate::program;
 
 /// The path of a repository in a folder, as restic sees it.
 pub(super) const REPOSITORY: &str = "/repository";

@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::engine::InstanceDir;
-use crate::images::password;
 use crate::problem::{IoContext, failed, invalid};
 use crate::qemu::agent::{Agent, refusal};
+use crate::volume::password;
 
 /// The most input of a command. The agent keeps as much of its output.
 const MAX_INPUT_BYTES: usize = 16 << 20;

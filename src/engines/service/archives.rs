@@ -14,8 +14,9 @@ use log_format::event::Problem;
 pub(super) use self::import::Imports;
 use super::Service;
 use super::session::Session;
+use crate::context::CallContext;
 use crate::images::archive;
-use crate::stores::{CallContext, manifests};
+use crate::stores::manifests;
 
 impl Service {
     pub(super) fn execute_archive_request(

@@ -8,9 +8,9 @@ use log_format::event::{Capacity, PoolChange, PoolRoom, Problem};
 
 use super::Service;
 use super::fitness::figure;
+use crate::context::CallContext;
 use crate::network::macs;
 use crate::problem::{IoContext, failed};
-use crate::stores::CallContext;
 
 impl Service {
     pub(super) fn capacity(&self, gateways: &[IpAddr]) -> Result<Capacity, Problem> {

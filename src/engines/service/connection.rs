@@ -13,9 +13,9 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
 use crate::client::UNKNOWN_REQUEST;
+use crate::context::CallContext;
 use crate::problem::{failed, invalid};
 use crate::records::held;
-use crate::stores::CallContext;
 use crate::streams;
 use crate::user::User;
 use crate::wire::{MAX_LINE, Reply, Request};

@@ -26,8 +26,8 @@ use crate::engine::InstanceDir;
 use crate::lxc::attach::{self, Attached, Ending, RunningContainer, Streams};
 use crate::lxc::hang_up::HANG_UP_GRACE;
 use crate::lxc::invocation::Invocation;
-use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, invalid};
+use crate::volume::launch::Launch;
 
 impl Service {
     pub(super) fn is_machine(&self, vps: VpsId) -> Result<bool, Problem> {

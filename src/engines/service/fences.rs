@@ -12,8 +12,8 @@ use log_format::ids::{Epoch, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::locks::{LockKind, ServerLocks};
+use crate::context::CallContext;
 use crate::records;
-use crate::stores::CallContext;
 
 pub(super) struct Fences {
     folder: PathBuf,

@@ -27,11 +27,11 @@ use super::Service;
 use super::locks::LockKind;
 use super::session::Session;
 use super::test_boot::is_test_boot;
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::lxc::attach::RunningContainer;
-use crate::lxc::files::GuestFiles;
 use crate::problem::{failed, invalid, missing, quoted};
-use crate::stores::CallContext;
+use crate::volume::files::GuestFiles;
 
 /// The most bytes of a path, as in Linux.
 const MAX_PATH_BYTES: usize = 4_095;

@@ -9,9 +9,10 @@ use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
 use super::{Service, engine, guest};
+use crate::context::CallContext;
 use crate::network::bridges;
 use crate::problem::{IoContext, invalid, missing, quoted};
-use crate::stores::{CallContext, SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
+use crate::stores::{SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
     pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<PointId>, Problem> {

@@ -20,7 +20,7 @@ pub(super) const SERVERS: &str = "servers";
 /// The subfolder that holds one file for each server, with the highest epoch seen for it.
 pub(super) const FENCES: &str = "fences";
 /// The subfolder that caches templates that take long to build.
-pub(crate) const CACHE: &str = "cache";
+pub(super) const CACHE: &str = "cache";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a new service waits for the old one to end, which may be waiting for a busy disk.

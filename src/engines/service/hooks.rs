@@ -9,13 +9,13 @@ use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::lxc::attach::{self, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
-use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, failed};
 use crate::records;
-use crate::stores::CallContext;
+use crate::volume::launch::Launch;
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
 /// The marker in a server's folder that exists from the start of the hook's `before` run to the end

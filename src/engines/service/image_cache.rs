@@ -14,9 +14,9 @@ use log_format::ids::{ImageId, VpsId};
 
 use super::locks::LockKind;
 use super::{Service, folder};
+use crate::context::CallContext;
 use crate::images::Base;
 use crate::problem::IoContext;
-use crate::stores::CallContext;
 
 /// The subfolder of the service's cache that has a folder of records for each pool.
 const RECORDS_FOLDER: &str = "unpacked";

@@ -14,13 +14,14 @@ use super::Service;
 use super::locks::LockKind;
 use super::session::Session;
 use super::snapshot_folder::SnapshotFolder;
+use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::images::export::{Import, export};
 use crate::images::{self, Base};
 use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::qemu::iso;
 use crate::records;
-use crate::stores::{CallContext, ISO, VolumeStore};
+use crate::stores::{ISO, VolumeStore};
 
 /// The draft of a new server.
 pub(super) struct Draft {

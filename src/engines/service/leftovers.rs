@@ -10,9 +10,9 @@ use super::files::has_staged_files;
 use super::hooks::is_hook_due;
 use super::locks::LockKind;
 use super::{Service, spawn_background};
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::lxc::hang_up::AbandonedCommand;
-use crate::stores::CallContext;
 
 impl Service {
     /// Starts a thread for each server with leftovers, since a guest can make their removal slow.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
 
+use crate::context::CallContext;
 use crate::records::held;
-use crate::stores::CallContext;
 
 /// How often a waiting request checks whether it was cancelled.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);

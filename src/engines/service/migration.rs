@@ -20,9 +20,9 @@ use log_format::ids::VpsId;
 pub(super) use self::source::take_back;
 use super::Service;
 use super::session::Session;
+use crate::context::CallContext;
 use crate::problem::{IoContext, missing};
 use crate::qemu::hardware;
-use crate::stores::CallContext;
 
 impl Service {
     pub(super) fn execute_migration_request(

@@ -24,10 +24,10 @@ use super::{Service, spawn_background};
 use crate::engine::InstanceDir;
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
-use crate::lxc::launch::Launch;
 use crate::network::sip::round::{self, Target};
 use crate::problem::{IoContext, missing};
 use crate::records::held;
+use crate::volume::launch::Launch;
 
 /// The time after which the request is answered. A reply that is missing then is unknown.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);

@@ -11,10 +11,10 @@ use log_format::ids::PointId;
 use super::images::Draft;
 use super::session::Session;
 use super::{Service, folder};
+use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{invalid, quoted};
 use crate::restic::{Backup, Repository};
-use crate::stores::CallContext;
 
 impl Service {
     pub(super) fn execute_in(

@@ -13,14 +13,16 @@ use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
 use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, limits, migration, runs};
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::bridges;
 use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::since_boot;
-use crate::stores::{CallContext, Pools, manifests};
-use crate::{lxc, records, virtualization};
+use crate::qemu::virtualization;
+use crate::stores::{Pools, manifests};
+use crate::{lxc, records};
 
 impl Service {
     pub(super) fn execute_request(

@@ -9,9 +9,10 @@ use log_format::ids::PointId;
 
 use super::locks::LockKind;
 use super::{Service, engine, folder, guest};
+use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{invalid, quoted};
-use crate::stores::{CallContext, VolumeStore};
+use crate::stores::VolumeStore;
 
 impl Service {
     pub(super) fn replace_volume(

@@ -14,9 +14,9 @@ use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::{Service, connection};
+use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::records::held;
-use crate::stores::CallContext;
 use crate::wire::Reply;
 
 /// How often a session that waits for something else checks whether its connection is cut.

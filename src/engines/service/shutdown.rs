@@ -11,10 +11,10 @@ use log_format::event::{Problem, ProblemCode};
 use super::leases::boot_id;
 use super::locks::LockKind;
 use super::{DEFAULT_GRACE_PERIOD, Service, guest};
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::problem::IoContext;
-use crate::records;
-use crate::stores::{CallContext, program};
+use crate::{program, records};
 
 /// The file in the service's folder with the id of the boot whose shutdown has begun.
 const FILE: &str = "shutdown";

@@ -12,9 +12,10 @@ use log_format::event::Problem;
 use log_format::ids::{PointId, VpsId};
 
 use super::Service;
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
 use crate::records;
-use crate::stores::{CallContext, VolumeStore};
+use crate::stores::VolumeStore;
 
 /// The subfolder of the service's folder with one file `ID.json` for each temporary draft. The file
 /// holds the name of the draft's pool.

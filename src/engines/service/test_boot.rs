@@ -10,12 +10,11 @@ use log_format::ids::VpsId;
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
-use crate::console;
+use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
 use crate::network::sip::Reply;
 use crate::problem::{IoContext, failed, invalid};
-use crate::records;
-use crate::stores::CallContext;
+use crate::{console, records};
 
 /// The file in a server's folder that marks the current run as a test boot.
 const TEST_BOOT_MARKER: &str = "trial";

@@ -10,11 +10,12 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::VpsId;
 
 use super::{Service, guest, spawn_background};
+use crate::context::CallContext;
 use crate::engine::Load;
 use crate::problem::missing;
 use crate::process::{millis, wait_for};
 use crate::records::held;
-use crate::stores::{CallContext, VolumeSize};
+use crate::stores::VolumeSize;
 
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The most servers whose figures are kept. Beyond it, those not being measured are forgotten.

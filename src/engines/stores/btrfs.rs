@@ -21,13 +21,14 @@ use log_format::time::Timestamp;
 use self::identity::KnownSnapshots;
 use self::quota::Quotas;
 use self::survey::SubvolumeScan;
-use super::files::{self, failed};
-use super::program::{self, command, run};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot,
-    StreamHeader, VolumeSize, VolumeStore,
+    Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot, StreamHeader,
+    VolumeSize, VolumeStore,
 };
+use crate::context::CallContext;
+use crate::files::{self, failed};
+use crate::program::{self, command, run};
 
 /// The file system type that `statfs` returns for btrfs.
 const MAGIC: u32 = 0x9123_683e;

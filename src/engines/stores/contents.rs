@@ -5,7 +5,7 @@ use std::path::Path;
 use log_format::event::Problem;
 use log_format::ids::{PointId, VpsId};
 
-use super::files;
+use crate::files;
 use crate::problem::{invalid, quoted};
 
 /// Something in a pool that must not be deleted with it.

@@ -10,8 +10,10 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
+use super::Content;
 use super::locks::{Guard, Locks};
-use super::{CallContext, Content, files};
+use crate::context::CallContext;
+use crate::files;
 use crate::records::held;
 
 /// How many dropped snapshots a pool remembers, in order to refuse a late transfer of one. That is

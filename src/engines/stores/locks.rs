@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::Problem;
 
-use super::CallContext;
+use crate::context::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -11,9 +11,9 @@ use engine_protocol::Manifest;
 use log_format::event::Problem;
 use log_format::ids::{PointId, VpsId};
 
-use super::{VolumeStore, files};
+use super::VolumeStore;
 use crate::problem::{IoContext, invalid};
-use crate::records;
+use crate::{files, records};
 
 /// The folder in a pool's home.
 pub(super) const FOLDER: &str = "manifests";

@@ -17,9 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use self::site::Site;
 pub(crate) use self::site::folder_flaw;
-use super::files::{self, failed};
-use super::program::is_installed;
-use super::{CallContext, VolumeStore, manifests, zfs};
+use super::{VolumeStore, manifests, zfs};
+use crate::context::CallContext;
+use crate::files::{self, failed};
+use crate::program::is_installed;
 use crate::records::held;
 
 const MAX_POOLS: usize = 16;

@@ -19,14 +19,15 @@ use log_format::ids::{PointId, VpsId};
 use log_format::time::Timestamp;
 
 use self::layers::Disk;
-use super::files::{self, failed};
 use super::inbox::Key;
-use super::program::{self, command};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    CallContext, Capacity, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK,
-    ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
+    Capacity, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK, ReadFolder,
+    Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
+use crate::context::CallContext;
+use crate::files::{self, failed};
+use crate::program::{self, command};
 
 /// The name of the folder in a snapshot that has the volume's files.
 const FILES_DIR: &str = "files";

@@ -7,8 +7,8 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode};
 
 use super::Capacity;
-use super::files::failed;
 use super::pools::LOOP_FILE;
+use crate::files::failed;
 
 /// The reserve is the pool's size divided by this number, within the two bounds.
 const RESERVE_DIVISOR: u64 = 20;

@@ -7,7 +7,8 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{PointId, VpsId};
 
 use super::inbox::{Inbox, Key, key_of, name_of};
-use super::{Capacity, Content, files, manifests};
+use super::{Capacity, Content, manifests};
+use crate::files;
 
 /// The start of the error text with which a store refuses a stream.
 pub(crate) const REFUSED: &str = "the stream is refused";

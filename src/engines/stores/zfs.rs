@@ -34,12 +34,14 @@ pub(super) use self::contents::names_below;
 use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
 pub(super) use self::pool::{add_file, destroy, fault, lack, make, remedy, tune_zpool};
 use super::locks::Locks;
-use super::program::{self, command};
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{
-    CallContext, Capacity, Content, CopyDisk, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot,
-    StreamHeader, VolumeSize, VolumeStore, files,
+    Capacity, Content, CopyDisk, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot, StreamHeader,
+    VolumeSize, VolumeStore,
 };
+use crate::context::CallContext;
+use crate::files;
+use crate::program::{self, command};
 use crate::records::held;
 
 /// The most cleanup steps in one call; the rest waits for the next call.

@@ -2,7 +2,8 @@
 
 use log_format::event::{Problem, ProblemCode};
 
-use crate::stores::{CANCELLED, REFUSED};
+use crate::context::CANCELLED;
+use crate::stores::REFUSED;
 
 /// The start of a target's error text when its transfer was cancelled.
 pub(super) const CANCELLED_BY_TARGET: &str = "the target gave the transfer up";

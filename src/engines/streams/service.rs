@@ -13,7 +13,9 @@ use rustix::event::{PollFd, PollFlags, Timespec};
 
 use super::frame::{self, HEAD_BYTES, Hash, Head, Kind, Message};
 use super::{source, target};
-use crate::stores::{CallContext, Pools, VolumeStore, failed};
+use crate::context::CallContext;
+use crate::files::failed;
+use crate::stores::{Pools, VolumeStore};
 use crate::wire::{Reply, SOCKET_BYTES, Side};
 
 /// How often a side that works without sending data sends `Busy`.

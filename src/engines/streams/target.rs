@@ -12,7 +12,8 @@ use log_format::event::{Problem, ProblemCode, StoreKind};
 use super::frame::{self, Message, Plan};
 use super::retreat::{self, CANCELLED_BY_TARGET};
 use super::service::TransferContext;
-use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream, failed};
+use crate::files::failed;
+use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream};
 
 /// The bytes, and the time, after which the next acknowledgement is sent.
 const ACK_BYTES: u64 = 1 << 20;

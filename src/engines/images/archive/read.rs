@@ -10,15 +10,16 @@ use log_format::event::{EngineKind, Problem};
 use serde::Deserialize;
 
 use super::{BUFFER_BYTES, CONTAINER_FILES, MACHINE_FILES, reworded};
+use crate::context::CallContext;
 use crate::images::compression::Decoder;
 use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
-use crate::images::root::Root;
 use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
 use crate::images::{Room, close_volume, finish_volume, image_problem};
-use crate::lxc::launch::{self, Launch};
 use crate::problem::{IoContext, invalid};
-use crate::stores::{CallContext, Capacity, DISK, RAW_DISK, convert_disk};
+use crate::stores::{Capacity, DISK, RAW_DISK, convert_disk};
 use crate::volume::ROOTFS;
+use crate::volume::launch::{self, Launch};
+use crate::volume::root::Root;
 
 const SUBJECT: &str = "the archive";
 /// Maximum bytes of a file beside the root folder of a container.

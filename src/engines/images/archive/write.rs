@@ -11,13 +11,14 @@ use engine_protocol::session::MAX_BODY;
 use log_format::event::{EngineKind, Problem};
 
 use super::{BUFFER_BYTES, CONTAINER_FILES, MACHINE_FILES, reworded};
+use crate::context::CallContext;
 use crate::images::folder;
 use crate::images::tar::{Entry, Kind, Writer};
-use crate::lxc::launch::Launch;
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
-use crate::stores::{CallContext, DISK, RAW_DISK, manifests};
+use crate::stores::{DISK, RAW_DISK, manifests};
 use crate::volume::ROOTFS;
+use crate::volume::launch::Launch;
 
 /// The default level of zstd.
 const COMPRESSION_LEVEL: i32 = 3;

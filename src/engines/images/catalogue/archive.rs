@@ -11,13 +11,13 @@ use log_format::event::Problem;
 
 use super::debian::{BASE_FILES, System};
 use super::units::MASKED_UNITS;
+use crate::context::CallContext;
 use crate::images::layer;
-use crate::images::root::Root;
-use crate::lxc::launch::Launch;
 use crate::problem::IoContext;
 use crate::process::wait_for;
-use crate::records;
-use crate::stores::{CallContext, program};
+use crate::volume::launch::Launch;
+use crate::volume::root::Root;
+use crate::{program, records};
 
 /// A cached archive that is older than this is rebuilt, to get security updates.
 const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
@@ -26,7 +26,7 @@ const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
 const ARCHIVE_VERSION: u32 = 2;
 
 /// The open archive of a template. It stays readable when a newer one replaces it in the cache.
-pub(in crate::images) struct Archive {
+pub(crate) struct Archive {
     system: &'static System,
     file: File,
 }

@@ -8,9 +8,9 @@ use log_format::event::Problem;
 
 use super::mask_units;
 use super::units::UNIT_FOLDER;
-use crate::images::root::{Access, Root};
-use crate::lxc::launch::{Launch, SYSTEMD_HALT};
 use crate::problem::IoContext;
+use crate::volume::launch::{Launch, SYSTEMD_HALT};
+use crate::volume::root::{Access, Root};
 
 /// The packages of every system, beside those that apt itself needs.
 const BASE_PACKAGES: &str = "systemd-sysv,dbus,iproute2,procps,ca-certificates,netbase,tzdata,nano,less,cron,logrotate,openssh-server";

@@ -9,8 +9,8 @@ use engine_protocol::{ECHO_NUMBER, SipAccount};
 use log_format::event::Problem;
 
 use super::debian::{ConfigFile, System};
-use crate::images::root::{Access, Root};
 use crate::problem::{invalid, quoted};
+use crate::volume::root::{Access, Root};
 
 /// The most accounts that a server can be created with.
 const MAX_ACCOUNTS: usize = 1_000;

@@ -5,8 +5,8 @@ use std::path::Path;
 use log_format::event::Problem;
 use rustix::fs::OFlags;
 
-use crate::images::root::{Access, Root};
 use crate::problem::IoContext;
+use crate::volume::root::{Access, Root};
 
 /// The folder in which an administrator's units override those of packages.
 pub(super) const UNIT_FOLDER: &str = "etc/systemd/system";

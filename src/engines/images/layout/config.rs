@@ -3,10 +3,10 @@
 use log_format::event::Problem;
 use serde::Deserialize;
 
-use crate::guest::accounts::Accounts;
-use crate::images::root::Root;
-use crate::lxc::launch::{Launch, parse_signal};
 use crate::problem::{invalid, quoted};
+use crate::volume::accounts::Accounts;
+use crate::volume::launch::{Launch, parse_signal};
+use crate::volume::root::Root;
 
 #[derive(Deserialize)]
 pub(super) struct Image {

@@ -7,7 +7,7 @@ use ::tar::{EntryType, GnuExtSparseHeader, GnuSparseHeader, Header};
 
 use super::extensions::{Extensions, parse_number};
 use super::{BLOCK_BYTES, Entry, Extent, Kind, MAX_EXTENTS, bad_data, padding_after};
-use crate::images::root::Access;
+use crate::volume::root::Access;
 
 /// Maximum bytes of the headers of one entry, which the reader keeps in memory.
 const MAX_HEADER_BYTES: u64 = 1 << 20;

@@ -4,9 +4,10 @@
 use log_format::event::Problem;
 
 use super::rules::PortRules;
+use crate::context::CallContext;
 use crate::network::netlink::Link;
 use crate::network::ports;
-use crate::stores::{CallContext, program};
+use crate::program;
 
 /// The bytes that 1 Mbit/s carries in 10 ms, which is the longest burst.
 const BURST_BYTES_PER_MBPS: u32 = 1_250;

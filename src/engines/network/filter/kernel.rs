@@ -10,11 +10,12 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::bandwidth;
 use super::rules::{self, CardId, ISOLATION_CHAIN, PortRules, Table};
+use crate::context::CallContext;
 use crate::network::netlink::{self, Link};
 use crate::network::nftables::{self, Chain};
 use crate::network::ports;
 use crate::problem::IoContext;
-use crate::stores::{CallContext, program};
+use crate::program;
 
 /// The first version of Linux with the hook `egress`.
 const EGRESS_SINCE: [u32; 2] = [5, 16];

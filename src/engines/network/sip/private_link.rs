@@ -17,8 +17,9 @@ use engine_protocol::NicConfig;
 use log_format::event::{Mac, Problem};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
-use crate::stores::{CallContext, program};
+use crate::program;
 
 /// Makes a link to the port of the card with this MAC address. It lasts while the returned network
 /// namespace is open.

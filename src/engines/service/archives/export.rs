@@ -5,11 +5,12 @@ use log_format::event::{Problem, StoreKind};
 use log_format::ids::{PointId, VpsId};
 
 use super::leftovers::Leftover;
+use crate::context::CallContext;
 use crate::problem::{failed, invalid, quoted};
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, engine};
-use crate::stores::{CallContext, flatten, layers};
+use crate::stores::{flatten, layers};
 
 /// How the id of an export's temporary snapshot begins, so that no cluster adopts one.
 const TEMPORARY_PREFIX: [u8; 8] = *b"exported";

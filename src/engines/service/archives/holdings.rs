@@ -7,12 +7,14 @@ use log_format::event::{EngineKind, Problem};
 use log_format::ids::{Epoch, VpsId};
 
 use super::export::is_temporary;
+use crate::context::CallContext;
+use crate::files::modified_at;
 use crate::guest::HOST_NAME_FILE;
-use crate::images::root::Root;
 use crate::problem::invalid;
 use crate::service::Service;
-use crate::stores::{CallContext, VolumeStore, manifests, modified_at};
+use crate::stores::{VolumeStore, manifests};
 use crate::volume::ROOTFS;
+use crate::volume::root::Root;
 
 /// The most volumes and snapshots in one answer.
 const MAX_COPIES: usize = 65_536;

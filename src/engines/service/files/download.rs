@@ -15,10 +15,10 @@ use rustix::io::Errno;
 use tar::{Builder, EntryType, Header};
 
 use super::{MAX_DEPTH, lookup_problem, quoted_path, special_file_problem};
-use crate::lxc::files::{Found, GuestFiles, Storage};
 use crate::problem::{IoContext, invalid};
 use crate::records;
 use crate::service::session::Session;
+use crate::volume::files::{Found, GuestFiles, Storage};
 
 /// The most memory for the paths of the folders that are found and not yet sent.
 const MAX_WAITING_BYTES: usize = 16 << 20;

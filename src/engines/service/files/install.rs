@@ -25,11 +25,11 @@ use serde::{Deserialize, Serialize};
 use super::plan::{Plan, Step, open_folder};
 use super::spool::{Entry, Spool};
 use super::{MAX_DEPTH, quoted_path};
+use crate::context::CallContext;
 use crate::engine::{FIRST_ID, InstanceDir};
-use crate::lxc::files::{Found, GuestFiles, Storage};
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
-use crate::stores::CallContext;
+use crate::volume::files::{Found, GuestFiles, Storage};
 
 /// The file in a server's folder that exists while an upload has staged files in the container.
 const RECORD: &str = "upload.json";

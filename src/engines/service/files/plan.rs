@@ -12,9 +12,9 @@ use rustix::fs::{Mode, OFlags, openat};
 
 use super::spool::{Entry, Spool};
 use super::{lookup_problem, quoted_path, special_file_problem};
-use crate::lxc::files::{Found, GuestFiles, Storage};
 use crate::problem::{invalid, missing};
 use crate::records;
+use crate::volume::files::{Found, GuestFiles, Storage};
 
 /// The most links that are followed at the end of a path, as in Linux.
 const MAX_LINKS: usize = 40;

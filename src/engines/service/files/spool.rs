@@ -15,9 +15,9 @@ use tar::EntryType;
 
 use super::{MAX_DEPTH, MAX_PATH_BYTES, quoted_path};
 use crate::images::Room;
-use crate::images::root::Root;
 use crate::problem::{IoContext, failed, invalid};
 use crate::stores::is_on_btrfs;
+use crate::volume::root::Root;
 
 /// The most entries of an archive, and the most bytes of their names and link targets together.
 const MAX_ENTRIES: usize = 100_000;
@@ -235,7 +235,7 @@ fn room_around(folder: &Path) -> Result<Room, Problem> {
 
 /// Fails if this many more bytes would fill the pool, which other servers need too.
 fn take_room(room: &mut Room, bytes: u64) -> Result<(), Problem> {
-    room.take(bytes).map_err(crate::stores::failed("measure the pool's free space")).map_err(|problem| {
+    room.take(bytes).map_err(crate::files::failed("measure the pool's free space")).map_err(|problem| {
         if problem.code == ProblemCode::NoSpace {
             return Problem::new(ProblemCode::NoSpace, "the copy does not fit into the server's pool");
         }

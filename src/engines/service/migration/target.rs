@@ -10,6 +10,7 @@ use log_format::event::{EngineKind, Problem};
 use log_format::ids::Epoch;
 
 use super::link::{Link, Message, Pumps, out_of_turn, with_link};
+use crate::context::CallContext;
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, invalid};
 use crate::qemu::migration::{self, Mark, Side};
@@ -18,7 +19,7 @@ use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, checks, guest, limits};
-use crate::stores::{CallContext, DISK};
+use crate::stores::DISK;
 
 /// What a mark at the target holds: the move's epoch, and the milliseconds of the machine's pause.
 type Arrival = (Epoch, u32);

@@ -15,11 +15,12 @@ use rustix::fs::Access;
 use rustix::io::Errno;
 
 use super::subvolume;
+use crate::context::CallContext;
+use crate::program::{self, run};
 use crate::records::held;
 use crate::stores::inbox::{Key, key_of};
-use crate::stores::program::{self, run};
 use crate::stores::tree::Tree;
-use crate::stores::{CallContext, Guid, Snapshot};
+use crate::stores::{Guid, Snapshot};
 
 /// How many bytes of the output of `btrfs subvolume show` are kept; the fields come first.
 const MAX_SHOW_OUTPUT_BYTES: u64 = 16 << 10;

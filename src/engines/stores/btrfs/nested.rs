@@ -15,10 +15,10 @@ use log_format::event::{Problem, ProblemCode};
 use rustix::fs::{AtFlags, IFlags, Mode, OFlags, ResolveFlags};
 
 use super::subvolume;
+use crate::context::CallContext;
+use crate::files::{self, failed};
 use crate::problem::{self, quoted};
-use crate::stores::CallContext;
-use crate::stores::files::{self, failed};
-use crate::stores::program::{command, run};
+use crate::program::{command, run};
 
 /// Maximum subvolumes in one volume.
 pub(super) const MAX_NESTED: usize = 1_024;

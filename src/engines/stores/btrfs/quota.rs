@@ -17,12 +17,12 @@ use super::identity::identity_of;
 use super::nested::MAX_NESTED;
 use super::survey::{self, Line};
 use super::sysfs::{Qgroup, Sysfs};
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
+use crate::program::{command, run};
 use crate::records::held;
-use crate::stores::CallContext;
 use crate::stores::pools::QUOTA_MARKER;
-use crate::stores::program::{command, run};
 use crate::stores::shares::Quota;
 
 /// How long the first start in a pool waits until btrfs has counted the pool's data.

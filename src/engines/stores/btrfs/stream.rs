@@ -6,7 +6,8 @@
 use std::io::{self, BufRead, BufWriter, Read, Write};
 
 use super::refuse;
-use crate::stores::{CallContext, Guid, StreamHeader};
+use crate::context::CallContext;
+use crate::stores::{Guid, StreamHeader};
 
 /// The name of the subvolume that a stream makes, whatever its sender called it.
 pub(super) const NAME: &str = "snapshot";

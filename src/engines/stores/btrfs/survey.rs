@@ -13,9 +13,10 @@ use std::path::{Path, PathBuf};
 use log_format::event::Problem;
 
 use super::{find_subvolumes, subvolume};
+use crate::context::CallContext;
+use crate::files;
 use crate::problem::{invalid, quoted};
-use crate::stores::program::{command, run, run_raw};
-use crate::stores::{CallContext, files};
+use crate::program::{command, run, run_raw};
 
 /// The subvolumes in a volume at one time.
 #[derive(Default)]

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
 
+use crate::context::CallContext;
+use crate::files;
 use crate::problem::failed;
-use crate::stores::program::{command, run};
-use crate::stores::{CallContext, files};
+use crate::program::{command, run};
 
 /// The folder of one file system in /sys/fs/btrfs.
 pub(super) struct Sysfs(PathBuf);

@@ -8,10 +8,12 @@ use log_format::event::{PoolSite, Problem, StoreKind};
 
 use super::site::{HOME, Site, check_dataset_name, flaw_of};
 use super::{LOOP_FILE, Pools, Record};
+use crate::context::CallContext;
+use crate::files;
 use crate::problem::{IoContext, invalid, quoted};
+use crate::program::{command, run};
 use crate::records::held;
-use crate::stores::program::{command, run};
-use crate::stores::{CallContext, DISK, btrfs, files, zfs};
+use crate::stores::{DISK, btrfs, zfs};
 
 /// Where the file systems of loop files have their magic numbers.
 const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] =

@@ -8,10 +8,11 @@ use log_format::event::{PoolSite, Problem, StoreKind};
 
 use super::site::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Site};
 use super::{LOOP_FILE, Pools};
+use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing};
+use crate::program::{command, run};
 use crate::records::held;
-use crate::stores::program::{command, run};
-use crate::stores::{CallContext, zfs};
+use crate::stores::zfs;
 
 /// The most files of a pool of ZFS, which gets another one each time that it grows.
 const MAX_FILES: usize = 64;

@@ -10,12 +10,14 @@ use log_format::event::{PoolSite, Problem, StoreKind};
 
 use super::site::{HOME, Site};
 use super::{Pools, QUOTA_MARKER};
+use crate::context::CallContext;
+use crate::files;
 use crate::problem::failed;
 use crate::process::wait_for;
+use crate::program::{command, run};
 use crate::records::held;
 use crate::stores::contents::Content;
-use crate::stores::program::{command, run};
-use crate::stores::{CallContext, VolumeStore, files, manifests, zfs};
+use crate::stores::{VolumeStore, manifests, zfs};
 
 /// How long a removal waits for the calls that use the pool.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);

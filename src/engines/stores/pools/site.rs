@@ -9,12 +9,13 @@ use std::sync::Arc;
 use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind};
 
 use super::{LOOP_FILE, Record};
+use crate::context::CallContext;
+use crate::files::{self, failed};
+use crate::program::{command, run};
+use crate::stores::VolumeStore;
 use crate::stores::btrfs::{self, Btrfs};
-use crate::stores::files::{self, failed};
-use crate::stores::program::{command, run};
 use crate::stores::qcow2::Qcow2;
 use crate::stores::zfs::{self, Zfs};
-use crate::stores::{CallContext, VolumeStore};
 
 /// The smallest loop file in which every store works.
 pub(super) const MIN_LOOP_BYTES: u64 = 128 << 20;

@@ -17,8 +17,9 @@ use rustix::fs::SeekFrom;
 
 use super::extents::{self, Extent};
 use super::stream;
+use crate::context::CallContext;
 use crate::records;
-use crate::stores::{CallContext, Capacity, RAW_DISK};
+use crate::stores::{Capacity, RAW_DISK};
 
 pub(super) const FOLDER: &str = "disk.layers";
 const MAP: &str = "map";

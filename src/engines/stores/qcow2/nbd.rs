@@ -10,9 +10,10 @@ use log_format::event::Problem;
 
 use super::extents;
 use super::layers::Disk;
+use crate::context::CallContext;
 use crate::process::wait_for;
-use crate::stores::program::{self, command};
-use crate::stores::{CallContext, DISK};
+use crate::program::{self, command};
+use crate::stores::DISK;
 use crate::wire::ShortPath;
 
 const SOCKET: &str = "nbd.sock";

@@ -14,8 +14,10 @@ use rustix::fs::{FallocateFlags, SeekFrom};
 
 use super::extents::{self, Extent};
 use super::layers::{self, Disk};
+use crate::context::CallContext;
+use crate::files;
+use crate::stores::RAW_DISK;
 use crate::stores::tree::bad_stream;
-use crate::stores::{CallContext, RAW_DISK, files};
 
 /// The unit of comparison: a cluster of qcow2.
 const BLOCK_BYTES: u64 = 64 << 10;

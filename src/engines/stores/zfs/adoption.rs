@@ -7,8 +7,8 @@ use log_format::ids::VpsId;
 
 use super::call::{call, call_on, zfs};
 use super::family::ROLE;
+use crate::context::CallContext;
 use crate::problem::invalid;
-use crate::stores::CallContext;
 
 /// Imports the one zpool whose files are in `folder`, and names it `zpool`.
 pub(in crate::stores) fn import(folder: &Path, zpool: &str, context: &CallContext) -> Result<(), Problem> {

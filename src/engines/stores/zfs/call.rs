@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 
 use log_format::event::{Problem, ProblemCode};
 
+use crate::context::CallContext;
+use crate::files::failed;
+use crate::program::{command, run};
 use crate::records::held;
-use crate::stores::CallContext;
-use crate::stores::files::failed;
-use crate::stores::program::{command, run};
 
 /// How long a call may take. It waits for a few commits of its zpool, each of which can take a
 /// minute on a saturated disk.

@@ -13,8 +13,8 @@ use log_format::ids::VpsId;
 use super::call::{call_on, zfs};
 use super::family::{CleanupStep, ROLE, Role, ServerDatasets};
 use super::{MAX_CLEANUP_STEPS, Zfs, mount};
+use crate::files;
 use crate::records::held;
-use crate::stores::files;
 
 /// The most distinct warnings that a pool logs between two sweeps.
 const MAX_WARNINGS: usize = 1_000;

@@ -8,8 +8,8 @@ use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
 use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists, if_exists};
-use crate::stores::CallContext;
-use crate::stores::program::is_installed;
+use crate::context::CallContext;
+use crate::program::is_installed;
 
 /// With these properties snapshot tools skip the pool, and `setfacl` works in a guest as on btrfs.
 const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];

@@ -13,8 +13,8 @@ use rustix::event::PollFlags;
 use rustix::fs::{MemfdFlags, OFlags};
 use rustix::process::{Pid, PidfdFlags};
 
-use super::CallContext;
-use super::files::{failed, poll_briefly, retry_while_blocked};
+use crate::context::CallContext;
+use crate::files::{failed, poll_briefly, retry_while_blocked};
 
 /// Maximum bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
@@ -83,7 +83,7 @@ pub(crate) fn run_watched(
 }
 
 /// The same as [`run`], for output that need not be text.
-pub(super) fn run_raw(command: &mut Command, context: &CallContext) -> Result<Vec<u8>, Problem> {
+pub(crate) fn run_raw(command: &mut Command, context: &CallContext) -> Result<Vec<u8>, Problem> {
     output(command, context, || {}).map(|output| bytes_of(&output))
 }
 
@@ -93,7 +93,7 @@ fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> 
 }
 
 /// Runs a program and copies its standard output to `out`.
-pub(super) fn copy_output(
+pub(crate) fn copy_output(
     command: &mut Command,
     out: &mut dyn Write,
     context: &CallContext,
@@ -131,7 +131,7 @@ pub(crate) fn read_from<T>(
 }
 
 /// Runs a program while `write` feeds its input. Error messages call the program `name`.
-pub(super) fn write_to(
+pub(crate) fn write_to(
     name: &str,
     command: &mut Command,
     context: &CallContext,

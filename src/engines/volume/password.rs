@@ -12,9 +12,9 @@ use log_format::event::Problem;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::root::{Access, Root};
+use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, missing};
-use crate::stores::CallContext;
-use crate::stores::program::{self, first_missing_program};
+use crate::program::{self, first_missing_program};
 
 const MAX_BYTES: usize = 256;
 /// The script that hashes a password. An image's hash can demand any amount of work, so Perl is
@@ -31,7 +31,7 @@ pub(crate) fn check(Password(password): &Password) -> Result<(), Problem> {
 }
 
 /// Sets the root password of a server from an image, and refuses the image's own one.
-pub(super) fn replace_public(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn replace_public(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
     if is_current(root, password, context)? {
         return Err(invalid("this root password is the image's own, which is public; choose another one"));
     }
@@ -39,7 +39,7 @@ pub(super) fn replace_public(root: &Root, password: &Password, context: &CallCon
 }
 
 /// Leaves root without any password that works.
-pub(super) fn disable(root: &Root) -> Result<(), Problem> {
+pub(crate) fn disable(root: &Root) -> Result<(), Problem> {
     write_hash(root, NO_PASSWORD)
 }
 
@@ -57,7 +57,7 @@ fn is_current(root: &Root, password: &Password, context: &CallContext) -> Result
     Ok(false)
 }
 
-pub(super) fn set(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn set(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
     write_hash(root, &hash(password, context)?)
 }
 

@@ -11,11 +11,11 @@ use std::path::Path;
 use log_format::event::Problem;
 use rustix::fs::{OFlags, fstatfs};
 
+use super::ROOTFS;
+use super::root::Root;
 use crate::engine::{FIRST_ID, IDS};
-use crate::images::root::Root;
 use crate::problem::IoContext;
 use crate::records;
-use crate::volume::ROOTFS;
 
 /// The numbers that `statfs` reports for tmpfs and ramfs.
 const MEMORY_FILE_SYSTEMS: [u32; 2] = [0x0102_1994, 0x8584_58f6];
@@ -54,7 +54,7 @@ impl GuestFiles {
     }
 
     /// `on_volume` is any path on the file system of the container's volume.
-    pub(super) fn open(root: &Path, on_volume: &Path) -> Result<Self, Problem> {
+    pub(crate) fn open(root: &Path, on_volume: &Path) -> Result<Self, Problem> {
         let volume_device = fs::metadata(on_volume).doing("find the server's volume")?.dev();
         Ok(Self { root: Root::open(root)?, volume_device })
     }
@@ -92,7 +92,7 @@ impl GuestFiles {
             .is_ok_and(|found| found.metadata.is_file() && found.metadata.mode() & 0o111 != 0)
     }
 
-    pub(super) fn is_same_file(&self, one: &Path, other: &Path) -> bool {
+    pub(crate) fn is_same_file(&self, one: &Path, other: &Path) -> bool {
         let identity = |path| self.find(path).ok().map(|found| found.identity());
         identity(one).is_some_and(|one| Some(one) == identity(other))
     }

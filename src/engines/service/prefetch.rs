@@ -6,10 +6,10 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::catalogue;
+use super::folder;
+use crate::context::CallContext;
+use crate::images::catalogue;
 use crate::problem::IoContext;
-use crate::service::folder;
-use crate::stores::CallContext;
 use crate::user::User;
 
 /// Builds a template's archive in `cache`, unless a fresh one is there, and copies it to the

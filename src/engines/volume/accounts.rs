@@ -1,6 +1,6 @@
 //! The users and groups of an image or a container.
 
-use crate::images::root::Root;
+use super::root::Root;
 
 /// The most bytes of a line in `/etc/passwd`. Longer lines are ignored.
 const MAX_ACCOUNT_BYTES: usize = 4 << 10;

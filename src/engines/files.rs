@@ -11,7 +11,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::time::Timestamp;
 use rustix::event::{PollFd, PollFlags, Timespec};
 
-use super::CallContext;
+use crate::context::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
 const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
@@ -28,13 +28,13 @@ pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
 }
 
 /// Polls a descriptor for up to 50 ms, and returns whether it is ready.
-pub(super) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
+pub(crate) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
     rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&CANCEL_CHECK_INTERVAL))
         .is_ok_and(|ready| 0 < ready)
 }
 
 /// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.
-pub(super) fn retry_while_blocked<T>(
+pub(crate) fn retry_while_blocked<T>(
     descriptor: impl AsFd,
     wanted: PollFlags,
     context: &CallContext,
@@ -50,13 +50,13 @@ pub(super) fn retry_while_blocked<T>(
 }
 
 /// Makes a folder that only root can enter, since volumes hold untrusted set-user-id programs.
-pub(super) fn make_folder(path: &Path) -> Result<(), Problem> {
+pub(crate) fn make_folder(path: &Path) -> Result<(), Problem> {
     let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
     made.map_err(failed(format_args!("make {}", path.display())))
 }
 
 /// Removes a file, or a folder with its contents, if it exists.
-pub(super) fn remove(path: &Path) -> Result<(), Problem> {
+pub(crate) fn remove(path: &Path) -> Result<(), Problem> {
     let is_folder = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
     if is_folder {
         refuse_mounts(path)?;
@@ -68,7 +68,7 @@ pub(super) fn remove(path: &Path) -> Result<(), Problem> {
 }
 
 /// Removes a folder if it exists and is empty.
-pub(super) fn remove_empty(folder: &Path) -> Result<(), Problem> {
+pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
     match fs::remove_dir(folder) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
         result => result.map_err(failed(format_args!("remove {}", folder.display()))),
@@ -76,7 +76,7 @@ pub(super) fn remove_empty(folder: &Path) -> Result<(), Problem> {
 }
 
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
-pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
+pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |place| {
         let detail =
             format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
@@ -85,7 +85,7 @@ pub(super) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
 }
 
 /// A mount point at or below a folder, spelled as in `/proc/self/mounts`.
-pub(super) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
+pub(crate) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
     let table = read_or_empty(Path::new("/proc/self/mounts"))?;
     let (table, mut own) = (String::from_utf8_lossy(&table), folder.display().to_string());
     for (plain, escaped) in [("\\", r"\134"), (" ", r"\040"), ("\t", r"\011"), ("\n", r"\012")] {
@@ -96,13 +96,13 @@ pub(super) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
 }
 
 /// Renames a file or folder, and syncs the new parent folder to disk.
-pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
     let renamed = fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
     renamed.map_err(failed(format_args!("rename {}", from.display())))
 }
 
 /// Replaces a file, so that a crash leaves the old or the new contents.
-pub(super) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
+pub(crate) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
     let new = path.with_extension("new");
     let written =
         File::create(&new).and_then(|mut file| file.write_all(contents).and_then(|()| file.sync_all()));
@@ -111,7 +111,7 @@ pub(super) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
 }
 
 /// The contents of a file; empty if it does not exist.
-pub(super) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
+pub(crate) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
     match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         result => result.map_err(failed(format_args!("read {}", path.display()))),
@@ -119,7 +119,7 @@ pub(super) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
 }
 
 /// The names in a folder, sorted.
-pub(super) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
+pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
     let listed: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
         entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     });
@@ -129,13 +129,13 @@ pub(super) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
 }
 
 /// Whether a file system is mounted on this folder.
-pub(super) fn is_mounted(folder: &Path) -> bool {
+pub(crate) fn is_mounted(folder: &Path) -> bool {
     let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
     device(folder).is_some_and(|own| Some(own) != folder.parent().and_then(device))
 }
 
 /// The bytes that a file takes on its disk.
-pub(super) fn allocated(path: &Path) -> u64 {
+pub(crate) fn allocated(path: &Path) -> u64 {
     fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512)
 }
 
@@ -145,12 +145,12 @@ pub(crate) fn modified_at(path: &Path) -> Result<Timestamp, Problem> {
     Ok(from_unix_seconds(found.mtime().try_into().unwrap_or_default()))
 }
 
-pub(super) const fn from_unix_seconds(seconds: u64) -> Timestamp {
+pub(crate) const fn from_unix_seconds(seconds: u64) -> Timestamp {
     Timestamp::from_nanos(seconds.saturating_mul(1_000_000_000))
 }
 
 /// Sixteen random bytes.
-pub(super) fn random() -> Result<[u8; 16], Problem> {
+pub(crate) fn random() -> Result<[u8; 16], Problem> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| Problem::new(ProblemCode::EngineFailed, error))?;
     Ok(bytes)

@@ -14,10 +14,10 @@ use log_format::event::Virtualization;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::io::Errno;
 
+use super::PROGRAM;
 use crate::process::wait_for;
-use crate::qemu::PROGRAM;
+use crate::program;
 use crate::records::{self, held};
-use crate::stores::program;
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
 /// How long the result of the check is cached.
