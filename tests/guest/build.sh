@@ -2,12 +2,14 @@
 # Builds the reference guest, Debian with systemd, Asterisk and MariaDB, unless it is up to date. Needs root.
 #   target/tools/reference-guest           an OCI layout of two layers: the packages, and root/
 #   target/tools/reference-guest-packages  the first layer, which is slow to build, and its suite
+# GUEST_SUITE=sid or GUEST_SUITE=bullseye builds from that suite alone. The result stays until another suite is named.
 # Its SIP passwords are public and its database has none: it belongs in the namespaces of a test.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 umask 022
 layout=target/tools/reference-guest packages=target/tools/reference-guest-packages
-# Asterisk 22 and Asterisk 16; Debian 12 and 13 have none.
+# Asterisk 22 and Asterisk 16; Debian 12 and 13 have none. The Release file of sid expires after a week,
+# so apt refuses it on a mirror that lags. That of bullseye does not expire.
 suites=(sid bullseye)
 # What fails in a container, or only costs time.
 masked=({sys-kernel-{config,debug,tracing},tmp,dev-mqueue}.mount systemd-{journald-audit,logind-varlink}.socket
@@ -58,11 +60,15 @@ write_layout() {
     mv $layout.new $layout
 }
 
+if [ -n "${GUEST_SUITE:-}" ]; then
+    [[ " ${suites[*]} " = *" $GUEST_SUITE "* ]] || { say "GUEST_SUITE: '$GUEST_SUITE' is not one of: ${suites[*]}"; exit 2; }
+    suites=("$GUEST_SUITE")
+fi
 mkdir -p target/tools
 exec 9>$layout.lock
 flock 9
 recipe=$(digest <tests/guest/packages.sh)
-if [ "$(cat $packages/recipe 2>/dev/null)" != "$recipe" ]; then
+if [ "$(cat $packages/recipe 2>/dev/null)" != "$recipe" ] || [[ " ${suites[*]} " != *" $(cat $packages/suite) "* ]]; then
     install_packages
     echo "$recipe" >$packages/recipe
 fi
