@@ -3,7 +3,7 @@
 //!
 //! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be
 //! killed at any moment: virtual servers run on, and the next service finds them. [`serve`] runs
-//! it, [`Client`] talks to it, and docs/internals/engines.md gives the reasons.
+//! it, [`Client`] talks to it, and docs/internals/engines.md gives an overview.
 
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 
