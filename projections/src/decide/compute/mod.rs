@@ -1,51 +1,21 @@
 //! Virtual servers, the jobs that make, copy and move them, and the schedules that start such jobs.
 //! See docs/internals/jobs.md.
+//!
+//! Each folder adds its methods to the one [`Compute`] of `state` and the one `Rules` of `rules`.
+//! `dispatch` stands above the folders, and their imports form no circle.
 
-mod addresses;
-mod bridges;
-mod capacity;
-mod checks;
 mod command;
+mod copies;
 mod customers;
-mod drain;
-mod endings;
+mod dispatch;
 mod failover;
-mod following;
-mod guests;
-mod idle;
-mod images;
-mod isolation;
-mod job;
-mod leases;
-mod live;
-mod moves;
+mod jobs;
+mod leftovers;
 mod networks;
-mod newcomers;
-mod nics;
-mod offers;
-mod options;
-mod partition_lists;
-mod placement;
-mod points;
-mod pools;
-mod protection;
-mod quotas;
-mod rate;
-mod reports;
-mod repositories;
-mod retention;
 mod rules;
-mod runs;
-mod schedules;
 mod servers;
-mod service;
 mod sites;
-mod slots;
-mod snapshots;
 mod state;
-mod steps;
-mod switch;
-mod usage;
 mod values;
 
 pub use command::{
@@ -54,27 +24,30 @@ pub use command::{
     VpsChange,
 };
 pub use command::{NetworkOffer, PartitionCommand, UsageReport};
-pub use customers::Contents;
-pub use drain::{Drain, DrainState};
-pub use failover::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
-pub use idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
-pub use images::AddedImage;
-pub use job::{Job, Run, RunState, StepResult, Tally};
-pub use leases::HostLeases;
-pub use partition_lists::{MAX_PARTITION_ENTRIES, PartitionEntry, PartitionLists, Unblock};
-pub use points::{Check, PointFacts};
-pub use protection::ProtectionGap;
-pub(in crate::decide) use quotas::check_account_quotas;
-pub use quotas::{amount_in_words, default_quota};
-pub use rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
-pub use repositories::{RepositoryState, check_repository_location};
-pub(in crate::decide) use rules::decide;
-pub use service::MAX_RESTARTS_WHEN_SILENT;
-pub use sites::{
-    INVITATION_LASTS, MAX_OFFERS, SITE_FEED_SCHEME, ServerAtSite, SiteState, SourceServer, quota_in_words,
-    site_feed_name,
-};
-pub use slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
+pub use copies::protection::ProtectionGap;
+pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
+pub use copies::repositories::check_repository_location;
+pub use copies::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
+pub use customers::lifecycle::Contents;
+pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
+pub(in crate::decide) use customers::quotas::check_account_quotas;
+pub use customers::quotas::{amount_in_words, default_quota};
+pub(in crate::decide) use dispatch::decide;
+pub use failover::automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
+pub use failover::drain::DrainState;
+pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
+pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
+pub use sites::pairing::INVITATION_LASTS;
+pub use sites::points::{MAX_OFFERS, quota_in_words};
+pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
+pub use state::copies::RepositoryState;
+pub use state::copies::{Check, PointFacts};
+pub use state::failover::Drain;
+pub use state::failover::HostLeases;
+pub use state::job::{Job, Run, RunState, StepResult, Tally};
+pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
+pub use state::servers::AddedImage;
+pub use state::sites::{ServerAtSite, SiteState, SourceServer};
+pub use state::usage::{Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
-pub use usage::{Month, UsageBook};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};

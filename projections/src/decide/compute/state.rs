@@ -1,6 +1,15 @@
 //! The state of virtual servers and their jobs, used both to decide commands and to answer queries.
 
+pub(super) mod capacity;
+pub(super) mod copies;
+pub(super) mod failover;
 mod fold;
+pub(super) mod job;
+pub(super) mod networks;
+pub(super) mod partition_lists;
+pub(super) mod servers;
+pub(super) mod sites;
+pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -16,17 +25,15 @@ use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, Vps
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::bridges::Bridges;
-use super::capacity::Capacities;
-use super::drain::Drain;
-use super::images::AddedImage;
-use super::job::{Job, Run};
-use super::leases::HostLeases;
-use super::points::PointFacts;
-use super::protection::{Deleted, History};
-use super::repositories::RepositoryState;
-use super::service::ServiceFacts;
-use super::sites::Sites;
+use self::capacity::Capacities;
+use self::copies::{Deleted, History, PointFacts, RepositoryState};
+use self::failover::{Drain, HostLeases};
+use self::job::{Job, Run};
+use self::networks::Bridges;
+use self::partition_lists::AllLists;
+use self::servers::{AddedImage, ServiceFacts};
+use self::sites::Sites;
+use self::usage::UsageBook;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -256,12 +263,12 @@ pub struct Compute {
     pub(super) retired: VecDeque<IpAddr>,
     /// The partition that has each server's address, and since when.
     pub(super) holders: BTreeMap<IpAddr, (String, Timestamp)>,
-    pub(super) lists: super::partition_lists::AllLists,
+    pub(super) lists: AllLists,
     /// The partitions to which networks are offered, under the keys of `networks`; `None`: all.
     pub(super) offers: BTreeMap<String, BTreeSet<Option<String>>>,
     /// The partitions that are being removed.
     pub(super) removals: BTreeSet<String>,
-    pub(super) usage: super::usage::UsageBook,
+    pub(super) usage: UsageBook,
     /// The cluster's log format level, which says which events all hosts can read.
     level: Level,
     /// The number of events applied to this state.

@@ -1,9 +1,9 @@
 //! Validates the names, paths and numbers in commands about virtual servers.
 
+use engine_protocol::bytes_in_words;
 use log_format::event::OwnRules;
 
 use crate::decide::Refused;
-use engine_protocol::bytes_in_words;
 
 /// The default number of seconds that a server gets to shut down before it is killed.
 pub const DEFAULT_GRACE: u32 = 60;

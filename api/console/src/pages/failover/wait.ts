@@ -5,7 +5,7 @@ import { duration, instant } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
 import type { HostServers, Vps } from '../compute/dto';
 
-/** What a takeover waits beyond a lease, as in `projections/src/decide/compute/leases.rs`. */
+/** What a takeover waits beyond a lease, as in `projections/src/decide/compute/failover/leases.rs`. */
 const UNPLUG_MARGIN_SECONDS = 2;
 const STOP_MARGIN_SECONDS = 10;
 

@@ -13,9 +13,9 @@ use log_format::event::{
 use log_format::ids::{PointId, VpsId};
 
 use crate::decide::Refused;
-use crate::decide::compute::endings::{leftover_in, snapshot};
-use crate::decide::compute::job::Job;
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
 const STEPS: [Step; 5] = [Step::Fetch, Step::LastFetch, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume];

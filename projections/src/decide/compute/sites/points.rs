@@ -15,15 +15,15 @@ use log_format::event::{
 use log_format::ids::{JobId, PointId, VpsId};
 use log_format::time::Timestamp;
 
-use super::SourceServer;
+use super::newcomers::MAX_FOUND_POINTS;
 use crate::decide::Refused;
 use crate::decide::compute::command::FoundCopy;
-use crate::decide::compute::endings::{leftover_in, snapshot};
-use crate::decide::compute::newcomers::MAX_FOUND_POINTS;
+use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::schedules::MAX_KEPT_POINTS;
-use crate::decide::compute::servers::MAX_SERVERS;
+use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::sites::SourceServer;
 
 /// The most recovery points of one source that are on their way, or lie unfinished in a pool.
 pub const MAX_OFFERS: usize = 8;

@@ -10,11 +10,11 @@ use log_format::event::{
 };
 use log_format::ids::{JobId, PointId, RunId, VpsId};
 
+use super::newcomers::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
-use crate::decide::compute::newcomers::MAX_FOUND_POINTS;
-use crate::decide::compute::nics::OldAddresses;
-use crate::decide::compute::placement::Needs;
+use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::state::{Compute, Vps, VpsState};
 use crate::decide::compute::values::LONGEST_NAME;
 use crate::decide::{MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, Refused};

@@ -12,9 +12,9 @@ use log_format::event::{
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
+use super::copies::History;
+use super::job::{Job, Run, StepResult, Tally};
 use super::{Compute, EngineHost, ScheduleState, Vps};
-use crate::decide::compute::job::{Job, Run, StepResult, Tally};
-use crate::decide::compute::protection::History;
 
 /// The most ended jobs that the state keeps. The log has all of them.
 const MAX_ENDED_JOBS: usize = 5_000;

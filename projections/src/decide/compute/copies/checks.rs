@@ -1,0 +1,126 @@
+//! Evaluates checks (test boots of recovery points and backups), and queues the mails about failed
+//! checks and lost snapshots.
+
+use log_format::event::{
+    ComputeEvent, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem,
+    ProblemCode, SnapshotPurpose, Step, Topic,
+};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+
+impl Compute {
+    /// Whether a test boot of this snapshot must answer SIP: true if its server did when this or an
+    /// older kept snapshot was taken. Older ones count so that a telephone system that had died
+    /// before the copy is noticed.
+    pub fn expects_sip(&self, point: &Point) -> bool {
+        let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
+        own_and_older.any(|peer| self.answered_sip(peer))
+    }
+
+    fn answered_sip(&self, point: &Point) -> bool {
+        self.facts(point).is_some_and(|facts| facts.answered_sip)
+    }
+
+    /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
+    pub fn point_booted_by(&self, job: &Job) -> Option<&Point> {
+        let JobKind::Drill { point } = job.work else { return None };
+        let is_booted = |own: &&Point| own.id == point && (own.place == job.at || job.repository.is_some());
+        self.points_of(job.vps()?).iter().find(is_booted)
+    }
+}
+
+impl Rules<'_> {
+    /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
+    pub(in crate::decide::compute) fn missing_sip_answer(&self, job: &Job) -> Option<Problem> {
+        let is_silent = job.output_of(Step::Try) == Some(&Output::Tried(false));
+        let point =
+            self.compute.point_booted_by(job).filter(|point| is_silent && self.compute.expects_sip(point))?;
+        let when = if self.compute.answered_sip(point) {
+            "when it was copied"
+        } else {
+            "at an earlier copy that is still kept"
+        };
+        let name = self.compute.subject_of(point).name;
+        let detail = format!("the copy started, but answered no SIP on port 5060, which {name} did {when}");
+        Some(Problem::new(ProblemCode::EngineFailed, detail))
+    }
+
+    /// Records the result of an ending drill on its snapshot. If that is the newest backup, the
+    /// retention rule now removes older backups.
+    pub(in crate::decide::compute) fn record_check_result(
+        &self,
+        job: &Job,
+        ending: &JobOutcome,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let Some(point) = self.compute.point_booted_by(job) else { return };
+        let verdict = match ending {
+            JobOutcome::Completed => Some(None),
+            // A snapshot that has passed a check stays good if a later check cannot even boot it.
+            JobOutcome::Failed(problem)
+                if self.compute.has_passed(point) == Some(true) && !is_fault_of_snapshot(job, problem) =>
+            {
+                None
+            }
+            JobOutcome::Failed(problem) => Some(Some(problem.clone())),
+            JobOutcome::Cancelled(_) => None,
+        };
+        let all: Vec<&Point> = self.compute.peers_of(point).collect();
+        if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
+            let has_passed = |peer: &Point| match &verdict {
+                Some(problem) if peer.id == point.id => Some(problem.is_none()),
+                Some(_) | None => self.compute.has_passed(peer),
+            };
+            leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
+        }
+        events.extend(verdict.and_then(|problem| self.point_checked_event(point, problem)));
+    }
+
+    pub(in crate::decide::compute) fn point_checked_event(
+        &self,
+        point: &Point,
+        problem: Option<Problem>,
+    ) -> Option<Event> {
+        let (subject, host, keeper) =
+            (self.compute.subject_of(point), point.place.host, point.keeper.clone());
+        self.compute
+            .has_level_5()
+            .then(|| PointChecked { subject, point: point.id, host, keeper, problem }.into())
+    }
+
+    /// Queues one mail if these events show that snapshots were lost, that a rollback has failed to
+    /// replace a volume, or, in a cluster without alerts, that a server's checks have begun to fail
+    /// or pass again.
+    pub(in crate::decide::compute) fn mail_about_checks_and_losses(&self, events: &[Event]) -> Option<Event> {
+        let is_news = |event: &Event| {
+            let Event::Compute(event) = event else { return false };
+            if let ComputeEvent::PointChecked(checked) = &**event {
+                let has_changed = checked.problem.is_some() != self.previous_check_failed(checked);
+                return has_changed && !self.compute.has_level_10();
+            }
+            if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
+                return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
+            }
+            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
+        };
+        let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
+        self.queue_mails(vec![Topic::Incident { ordinal }])
+    }
+
+    /// Whether the previous check failed, among this server's snapshots with the same host and
+    /// purpose.
+    fn previous_check_failed(&self, checked: &PointChecked) -> bool {
+        let is_peer = |point: &&Point| point.keeper == checked.keeper && point.place.host == checked.host;
+        let peers = self.compute.points_of(checked.subject.id).iter().filter(is_peer);
+        let last = peers.filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
+        last.is_some_and(|check| check.problem.is_some())
+    }
+}
+
+fn is_fault_of_snapshot(job: &Job, problem: &Problem) -> bool {
+    job.output_of(Step::MakeVolume).is_some()
+        && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid)
+}

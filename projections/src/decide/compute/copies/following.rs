@@ -1,0 +1,109 @@
+//! Where a replication job copies a server that has moved. The job's target may now be the server's
+//! own host, or the host that has just failed; the server must not be left without a copy then.
+
+use log_format::event::{Destination, JobKind, Leftover, Point, PoolRef, SnapshotPurpose};
+use log_format::ids::HostId;
+
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+impl Compute {
+    /// Whether a schedule's next run copies this server.
+    pub fn copies(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        if let Destination::Site(site, _) = &plan.schedule.destination {
+            // A server that this cluster runs for another one goes back to that one alone.
+            return plan.selects(vps)
+                && !self.is_at_site(vps.id, site)
+                && self.source_server(vps.id).is_none();
+        }
+        plan.copies_to_destination(vps) || (plan.selects(vps) && self.copy_host(plan, vps).is_some())
+    }
+
+    /// The host to which a replication job copies a server: its target, or the server's former host
+    /// while the server runs on that target. If the server has come from that host, and it cannot
+    /// take a copy, another one stands in.
+    pub fn copy_host(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+        let (Destination::Host(target, _), own) = (&plan.schedule.destination, vps.place.host) else {
+            return None;
+        };
+        let former = vps.former_place.as_ref().map(|place| place.host).filter(|_| self.has_level_11());
+        #[cfg(bug = "protection_stays_behind")]
+        let former = former.filter(|_| !log_format::planted::is_on("protection_stays_behind"));
+        let Some(former) = former.filter(|former| *target == own || target == former) else {
+            return (*target != own).then_some(*target);
+        };
+        let takes = |host: &HostId| *host != own && self.takes_copy(*host, vps) && !self.is_draining(*host);
+        // A host that has the server's copies keeps them through a restart or a drain.
+        let last = plan.copied_to.get(&vps.id).copied().filter(|last| *last != own);
+        let other = || self.hosts.keys().copied().find(takes);
+        Some(former).filter(takes).or(last).or_else(other).or((*target != own).then_some(*target))
+    }
+
+    fn takes_copy(&self, host: HostId, vps: &Vps) -> bool {
+        !self.is_away(host) && self.pool(&vps.place).is_some_and(|pool| self.pool_of(host, pool.kind).is_ok())
+    }
+
+    /// The servers of a replication job that have moved, and that it has not yet tried to copy to
+    /// their present target. They do not wait for the job's next time.
+    pub(super) fn awaiting_first_copy<'a>(
+        &'a self,
+        plan: &'a ScheduleState,
+    ) -> impl Iterator<Item = &'a Vps> {
+        let is_ready = self.has_level_11() && plan.schedule.is_enabled && plan.is_replication();
+        self.servers().take_while(move |_| is_ready).filter(|vps| {
+            let is_new = |host| plan.copied_to.get(&vps.id) != Some(&host) && self.takes_copy(host, vps);
+            vps.former_place.is_some()
+                && vps.history.had_replica
+                && plan.selects(vps)
+                && !self.is_away(vps.place.host)
+                && !self.awaits_move(vps)
+                && self.copy_host(plan, vps).is_some_and(is_new)
+        })
+    }
+
+    pub(in crate::decide::compute) fn note_copy_target(&mut self, job: &Job) {
+        if let (JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. }, Some(vps)) =
+            (&job.work, job.vps())
+            && let Some(plan) = self.plans.get_mut(name)
+        {
+            plan.copied_to.insert(vps, to.host);
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// What a new recovery point in the pool `to` makes needless: the job's points on hosts that
+    /// only stood in, their bases, and the bases from the time when the server ran in `to`.
+    pub(in crate::decide::compute) fn left_by_former_targets(
+        &self,
+        vps: &Vps,
+        to: &PoolRef,
+        keeper: &SnapshotPurpose,
+    ) -> Vec<Leftover> {
+        let plan = if let SnapshotPurpose::Replica(name) = keeper { self.compute.plan(name) } else { None };
+        let Some(Destination::Host(target, _)) =
+            plan.filter(|_| self.compute.has_level_11()).map(|plan| &plan.schedule.destination)
+        else {
+            return Vec::new();
+        };
+        let points = self.compute.points_of(vps.id);
+        let is_stand_in =
+            |point: &Point| point.keeper == *keeper && ![to.host, *target].contains(&point.place.host);
+        let is_needless = |point: &&Point| match &point.keeper {
+            SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
+            SnapshotPurpose::Base(of) => {
+                let mut there = points.iter().filter(|other| other.place == *of).peekable();
+                point.place == vps.place && there.peek().is_some() && there.all(is_stand_in)
+            }
+            SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
+            SnapshotPurpose::Backup(_)
+            | SnapshotPurpose::Diverged
+            | SnapshotPurpose::Labelled(_)
+            | SnapshotPurpose::SentToSite(_)
+            | SnapshotPurpose::FromSite(_) => false,
+        };
+        points.iter().filter(is_needless).map(snapshot).collect()
+    }
+}

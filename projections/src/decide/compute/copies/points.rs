@@ -1,0 +1,199 @@
+//! The list of recovery points and backups: what is known of each, and the rules that keep the list
+//! in line with the pools' contents.
+
+use log_format::event::{
+    Dataset, Event, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured, PoolRef,
+    Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
+};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::Calendar;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::copies::{Check, PointFacts};
+use crate::decide::compute::state::job::Job;
+
+/// The most lost snapshots that one log entry records; the host reports the rest next time.
+const MAX_LOST_POINTS_PER_ENTRY: usize = 256;
+/// The shortest schedule interval, in minutes, whose recovery points get their size measured. With
+/// shorter intervals, measuring would cost more than copying.
+const SHORTEST_MEASURED_CYCLE: u16 = 60;
+
+impl Compute {
+    /// The order, size and last check of a snapshot.
+    pub fn facts(&self, point: &Point) -> Option<&PointFacts> {
+        self.facts.get(&point.id)
+    }
+
+    /// The result of a snapshot's last test boot. A base for incremental copies never has one.
+    pub fn check_of(&self, point: &Point) -> Option<&Check> {
+        self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
+    }
+
+    /// Whether a snapshot passed its last test boot; `None`: it had none.
+    pub(in crate::decide::compute) fn has_passed(&self, point: &Point) -> Option<bool> {
+        self.check_of(point).map(|check| check.problem.is_none())
+    }
+
+    /// Whether a test boot of this snapshot is in progress.
+    pub fn is_being_checked(&self, point: PointId) -> bool {
+        self.open_jobs().any(|job| job.work == JobKind::Drill { point })
+    }
+
+    /// The points of the same server that are kept for the same reason in the same pool, the newest
+    /// first.
+    pub(in crate::decide::compute) fn peers_of<'a>(
+        &'a self,
+        point: &'a Point,
+    ) -> impl Iterator<Item = &'a Point> {
+        self.points_of(point.vps)
+            .iter()
+            .rev()
+            .filter(|peer| peer.keeper == point.keeper && peer.place == point.place)
+    }
+
+    pub(in crate::decide::compute) fn dataset_of(&self, point: &Point) -> Option<&Dataset> {
+        if let SnapshotPurpose::Backup(name) = &point.keeper { self.dataset(name) } else { None }
+    }
+
+    /// The server from which a snapshot was taken, under the last name that the server had.
+    pub fn subject_of(&self, point: &Point) -> Subject {
+        let deleted = || {
+            let name = self.deleted.get(&point.vps).map_or(&point.profile.name, |gone| &gone.name).clone();
+            Subject { id: point.vps, name, partition: point.profile.partition.clone() }
+        };
+        self.vps(point.vps).map_or_else(deleted, |vps| vps.subject())
+    }
+
+    /// The snapshots whose size this host has yet to measure.
+    pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
+        let is_wanted = |point: &&Point| match &point.keeper {
+            SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
+            // The quota needs the size of the oldest one alone.
+            SnapshotPurpose::FromSite(_) => self.points_from_site(point.vps).next() == Some(point),
+            SnapshotPurpose::Replica(job) => {
+                self.plan(job).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
+            }
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged | SnapshotPurpose::Labelled(_) => true,
+        };
+        let own = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
+        own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
+    }
+
+    /// The job that created a snapshot. Both have the same id.
+    fn job_that_created(&self, point: PointId) -> Option<&Job> {
+        self.job(JobId::new(point.get()))
+    }
+
+    pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point) {
+        let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
+        let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
+        self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
+        self.points.entry(point.vps).or_default().push(point.clone());
+        if self.vps(point.vps).is_none() && matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+            self.remember_found(point);
+        }
+        if let Some(vps) = self.servers.get_mut(&point.vps) {
+            vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
+            vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_point_received(&mut self, received: &SitePointReceived) {
+        self.change_source_server(received.vps, |own| own.expected = None);
+        self.facts.entry(received.point).and_modify(|facts| {
+            (facts.arrival, facts.answered_sip) = (Some((received.at, received.bytes)), received.answers_sip);
+        });
+    }
+
+    pub(in crate::decide::compute) fn record_check(&mut self, checked: &PointChecked, at: Timestamp) {
+        let Some(facts) = self.facts.get_mut(&checked.point) else { return };
+        let is_first = facts.check.replace(Check { at, problem: checked.problem.clone() }).is_none();
+        let run = self
+            .job_that_created(checked.point)
+            .and_then(Job::run)
+            .filter(|_| is_first && checked.problem.is_some());
+        if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
+            run.tally.failed_checks += 1;
+        }
+    }
+
+    /// Removes a server's matching snapshots from the list, and the records that only they needed.
+    pub(in crate::decide::compute) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&Point) -> bool) {
+        let Some(points) = self.points.get_mut(&vps) else { return };
+        let gone: Vec<Point> = points.extract_if(.., |point| is_gone(point)).collect();
+        for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
+            self.facts.remove(&last.id);
+        }
+        if points.is_empty() {
+            self.points.remove(&vps);
+            self.deleted.remove(&vps);
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
+    pub(in crate::decide::compute) fn record_lost_points(
+        &self,
+        vps: VpsId,
+        pool: &str,
+        ids: &[PointId],
+    ) -> Vec<Event> {
+        let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
+        let is_there = |point: &&Point| point.place == place && self.compute.repository_of(point).is_none();
+        let there = self.compute.points_of(vps).iter().filter(is_there);
+        let lost: Vec<&Point> =
+            there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
+        let mut events = Vec::new();
+        for point in lost.iter().copied() {
+            let (subject, keeper, taken_at) =
+                (self.compute.subject_of(point), point.keeper.clone(), point.taken_at);
+            events
+                .push(PointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
+        }
+        // End at most one job: each ending is computed from the state before this log entry, so
+        // several could conflict.
+        let wanted = |job: &Job| {
+            let is_there = if let JobKind::Rollback { from, .. } = &job.work {
+                *from == place && !job.is_replacing_volume()
+            } else {
+                job.work.target().unwrap_or(&job.at) == &place && job.output_of(Step::MakeVolume).is_none()
+            };
+            lost.iter().copied().find(|point| is_there && job.source_point() == Some(point.id))
+        };
+        if let Some((job, point)) = self.compute.open_jobs().find_map(|job| Some((job, wanted(job)?))) {
+            events.extend(self.end(job, JobOutcome::Failed(self.lost_point_problem(point, ids))));
+        }
+        events
+    }
+
+    /// The error that says that a snapshot is lost, and names the newest remaining one.
+    fn lost_point_problem(&self, point: &Point, lost: &[PointId]) -> Problem {
+        let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
+            || "it has no other one there".to_owned(),
+            |next| {
+                let (id, at) = (next.id.to_string(), Calendar::UTC.in_words(next.taken_at));
+                format!("the newest one left is {id:.8} of {at}: repeat the command, and choose it with --point or by its id")
+            },
+        );
+        let (host, name) = (self.host_name(point.place.host), self.compute.subject_of(point).name);
+        let id = point.id.to_string();
+        Problem::new(
+            ProblemCode::Missing,
+            format!("host {host} has lost the point {id:.8} of {name}; {next}"),
+        )
+    }
+
+    pub(in crate::decide::compute) fn record_point_size(
+        &self,
+        vps: VpsId,
+        id: PointId,
+        bytes: u64,
+    ) -> Option<Vec<Event>> {
+        let is_held = |point: &&Point| point.id == id && point.place.host == self.command.origin.host;
+        let facts = self.compute.facts(self.compute.points_of(vps).iter().find(is_held)?)?;
+        facts.bytes.is_none().then(|| vec![PointMeasured { point: id, bytes }.into()])
+    }
+}

@@ -1,0 +1,208 @@
+//! Tracks which schedules replicate or back up a server, also across a restore, and finds servers
+//! that have lost that protection.
+
+use log_format::event::{BackupExclusion, Event, Point, Problem, Selection, SnapshotPurpose};
+use log_format::ids::{HostId, VpsId};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::copies::{Deleted, History};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+/// A gap in the replication or the backups of a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProtectionGap<'a> {
+    /// No schedule copies the server any more.
+    NoJob,
+    /// The server runs on the target host of the named job, and no other job replicates it.
+    OnTarget(&'a str),
+    /// The server has no recovery point any more, until the named job runs.
+    NoRecoveryPoint(&'a str),
+    /// The server has no backup any more, until the named job runs.
+    NoBackup(&'a str),
+    /// The host with the server's recovery points lacks this bridge, and no other host could take
+    /// the server over.
+    NoBridge(HostId, &'a str),
+    /// The newest test-booted snapshot of the server in some pool has failed its check.
+    CheckFailed(&'a Point, &'a Problem),
+}
+
+impl ProtectionGap<'_> {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoJob => "no_job",
+            Self::OnTarget(_) => "on_target",
+            Self::NoRecoveryPoint(_) => "no_recovery_point",
+            Self::NoBackup(_) => "no_backup",
+            Self::NoBridge(..) => "no_bridge",
+            Self::CheckFailed(..) => "check_failed",
+        }
+    }
+}
+
+impl Compute {
+    /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
+    pub fn protection_gap<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
+        if self.taken_over_by(vps.id).is_some() {
+            return None;
+        }
+        let job = |suits: &dyn Fn(&ScheduleState) -> bool| {
+            self.plans().find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
+        };
+        let replicating = job(&|plan| plan.is_replication() && self.copies(plan, vps));
+        let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
+        let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
+        let has_backup =
+            self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
+        let replication = match replicating {
+            Some(job) => {
+                let is_sent = |point: &Point| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
+                let has_point =
+                    self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
+                (!has_point).then_some(ProtectionGap::NoRecoveryPoint(job))
+            }
+            None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(ProtectionGap::OnTarget),
+        };
+        let backups = match backing_up {
+            Some(job) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(job)),
+            None => (had.had_job && replicating.is_none()).then_some(ProtectionGap::NoJob),
+        };
+        let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
+        lost.or_else(|| self.failed_check(vps)).or_else(|| self.missing_bridge(vps))
+    }
+
+    fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
+        let newest = self.replicas(vps).next_back()?.place.host;
+        let lacked_by = |host| {
+            self.networks_of(&vps.profile).find(|network| self.bridge_trouble(network, host).is_some())
+        };
+        let network = lacked_by(newest)?;
+        let is_lacking = self.replicas(vps).all(|point| lacked_by(point.place.host).is_some());
+        is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
+    }
+
+    /// The newest check of a server's copies, if it has failed.
+    pub fn failed_check(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
+        self.points_of(vps.id).iter().rev().find_map(|point| {
+            let problem = self.check_of(point)?.problem.as_ref()?;
+            let newest = self.peers_of(point).find(|peer| self.check_of(peer).is_some())?;
+            (newest.id == point.id).then_some(ProtectionGap::CheckFailed(point, problem))
+        })
+    }
+
+    /// Whether a schedule has no server to copy.
+    pub fn is_without_servers(&self, plan: &ScheduleState) -> bool {
+        let is_left_out_once = |vps: &Vps| {
+            !plan.is_replication() && plan.selects(vps) && vps.profile.exclusion == BackupExclusion::Next
+        };
+        !self.servers().any(|vps| self.copies(plan, vps) || is_left_out_once(vps))
+    }
+
+    /// The id that a server, also a deleted one, had before any restore.
+    pub fn original_of(&self, id: VpsId) -> VpsId {
+        self.history_of(id).map_or(id, |history| history.original)
+    }
+
+    /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
+    /// of the same name from which it was restored.
+    pub fn belongs_to(&self, point: &Point, vps: &Vps) -> bool {
+        let is_former_self =
+            |gone: &Deleted| gone.name == vps.profile.name && gone.history.original == vps.history.original;
+        point.vps == vps.id || self.deleted.get(&point.vps).is_some_and(is_former_self)
+    }
+
+    /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
+    pub fn is_of_deleted_server_named(&self, point: &Point, name: &str) -> bool {
+        self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
+    }
+
+    fn history_of(&self, id: VpsId) -> Option<History> {
+        self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
+    }
+
+    fn schedules_listing(&self, id: VpsId) -> impl Iterator<Item = &ScheduleState> {
+        self.plans().filter(
+            move |plan| matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id)),
+        )
+    }
+
+    /// Whether a restored server can serve the phones of the one that it was made from. One that
+    /// was restored without its network is only for looking at the data.
+    fn can_replace(&self, restored: &Vps, of: VpsId) -> bool {
+        !restored.profile.nics.is_empty()
+            || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
+    }
+
+    /// The newest server that was restored from a backup of this one and can replace it.
+    fn successor_of(&self, id: VpsId) -> Option<&Vps> {
+        self.servers().filter(|vps| vps.history.restored_from == Some(id)).max_by_key(|vps| vps.created_at)
+    }
+
+    /// Applies a completed restore: server `id` inherits the history of the original, `of`.
+    pub(in crate::decide::compute) fn inherit_history(&mut self, id: VpsId, of: VpsId) {
+        let (Some(vps), Some(theirs)) = (self.vps(id), self.history_of(of)) else { return };
+        let mut history = History { original: theirs.original, ..vps.history };
+        if self.can_replace(vps, of) {
+            history.restored_from = Some(of);
+            if let Some(gone) = self.deleted.get_mut(&of) {
+                history.inherit_protection_from(theirs);
+                gone.jobs.clear();
+            }
+        }
+        self.servers.entry(id).and_modify(|vps| vps.history = history);
+    }
+
+    /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
+    pub(super) fn remember_found(&mut self, point: &Point) {
+        let new = || Deleted { name: String::new(), jobs: Vec::new(), history: History::new(point.vps) };
+        self.deleted.entry(point.vps).or_insert_with(new).name.clone_from(&point.profile.name);
+    }
+
+    /// Records a deleted server's name, history and schedules for a later restore. Call it before
+    /// the server is removed from its schedules.
+    pub(in crate::decide::compute) fn remember_deleted(&mut self, id: VpsId) {
+        let Some((name, history)) = self.vps(id).map(|vps| (vps.profile.name.clone(), vps.history)) else {
+            return;
+        };
+        let mut jobs: Vec<String> =
+            self.schedules_listing(id).map(|plan| plan.schedule.name.clone()).collect();
+        if let Some(successor) = self.successor_of(id).map(|vps| vps.id) {
+            self.servers.entry(successor).and_modify(|vps| vps.history.inherit_protection_from(history));
+            jobs.clear();
+        }
+        if self.points.contains_key(&id) && self.source_server(id).is_none() {
+            self.deleted.insert(id, Deleted { name, jobs, history });
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// Puts a restored server into the schedules that listed its deleted original.
+    pub(in crate::decide::compute) fn add_restored_to_schedules(
+        &self,
+        restored: &Vps,
+        of: VpsId,
+    ) -> Vec<Event> {
+        let gone = self.compute.deleted.get(&of).filter(|_| self.compute.can_replace(restored, of));
+        let plans = gone.into_iter().flat_map(|gone| &gone.jobs).filter_map(|name| self.compute.plan(name));
+        plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
+    }
+
+    /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
+    pub(in crate::decide::compute) fn pass_schedules_to_successor(&self, deleted: &Vps) -> Vec<Event> {
+        let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
+        self.compute
+            .schedules_listing(deleted.id)
+            .flat_map(|plan| self.replace_in_schedule(plan, deleted.id, successor.id))
+            .collect()
+    }
+
+    fn replace_in_schedule(&self, plan: &ScheduleState, old: VpsId, new: VpsId) -> Vec<Event> {
+        let mut schedule = plan.schedule.clone();
+        let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
+        servers.retain(|listed| ![old, new].contains(listed));
+        servers.push(new);
+        servers.sort();
+        self.schedule_defined_events(schedule, None)
+    }
+}

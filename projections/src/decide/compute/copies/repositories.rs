@@ -1,0 +1,326 @@
+//! The rules for datasets whose backups are in a restic repository.
+//!
+//! Such a backup is listed like any other, at the dataset's place, but no pool holds it. The host
+//! of a server uploads it, and any host can fetch it. restic removes data only while no other
+//! process uses the repository, so expired backups wait for a job of their own, which runs alone.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{
+    Dataset, DatasetDefined, DatasetRemoved, Event, JobKind, JobOutcome, Point, PointKept, PointLost,
+    PointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
+};
+use log_format::ids::PointId;
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::compute::command::FoundCopy;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::copies::RepositoryState;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, ScheduleState};
+use crate::decide::compute::values::check_path;
+
+/// The most backups that one log entry records as lost; the next job finds the rest.
+const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
+/// How often the cluster's state is backed up to a repository that gets no other backups.
+const STATE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
+/// The kinds of repositories besides a folder. Others make restic start further programs.
+const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
+
+impl Compute {
+    /// The repository of a dataset, if its backups are in one.
+    pub fn repository(&self, dataset: &str) -> Option<&RepositoryState> {
+        self.repositories.get(dataset)
+    }
+
+    /// Every repository, with the name of its dataset.
+    pub fn repositories(&self) -> impl Iterator<Item = (&String, &RepositoryState)> {
+        self.repositories.iter()
+    }
+
+    /// The name of the dataset whose repository holds a backup; `None`: a pool holds it.
+    pub fn repository_of<'a>(&self, point: &'a Point) -> Option<&'a String> {
+        self.repository_for(&point.keeper)
+    }
+
+    pub(in crate::decide::compute) fn repository_for<'a>(
+        &self,
+        keeper: &'a SnapshotPurpose,
+    ) -> Option<&'a String> {
+        let SnapshotPurpose::Backup(name) = keeper else { return None };
+        self.repositories.contains_key(name).then_some(name)
+    }
+
+    /// The snapshots of all servers that lie in pools, which are all but the backups in
+    /// repositories.
+    pub fn points_in_pools(&self) -> impl Iterator<Item = &Point> {
+        self.points().filter(|point| self.repository_of(point).is_none())
+    }
+
+    /// The dataset whose repository a new job uses.
+    pub(in crate::decide::compute) fn repository_used_by(&self, job: &Job) -> Option<String> {
+        if let JobKind::Tidy(dataset) = &job.work {
+            return Some(dataset.clone());
+        }
+        if let JobKind::Copy { keeper, .. } = &job.work {
+            return self.repository_for(keeper).cloned();
+        }
+        let id = job.source_point()?;
+        let mut copies = self.points_of(job.reads()?).iter().filter(|point| point.id == id);
+        copies.find_map(|point| self.repository_of(point)).cloned()
+    }
+
+    /// Whether a job has to wait, since its repository is being tidied.
+    pub fn awaits_repository(&self, job: &Job) -> bool {
+        let tidies = |other: &Job| {
+            other.id != job.id && matches!(other.work, JobKind::Tidy(_)) && other.repository == job.repository
+        };
+        job.repository.is_some() && self.open_jobs().any(tidies)
+    }
+
+    /// Whether a job or a run uses the repository of a dataset now.
+    pub fn is_repository_busy(&self, dataset: &str) -> bool {
+        let runs = |plan: &ScheduleState| {
+            plan.open_run().is_some_and(|run| {
+                matches!(&run.settings.0, log_format::event::Destination::Dataset(name) if name == dataset)
+            })
+        };
+        self.open_jobs().any(|job| job.repository.as_deref() == Some(dataset)) || self.plans().any(runs)
+    }
+
+    /// The first dataset whose repository can be tidied now, and needs it.
+    pub(super) fn untidy_dataset(&self) -> Option<&Dataset> {
+        let untidy =
+            self.repositories().filter(|(name, state)| state.needs_tidying && !self.is_repository_busy(name));
+        let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));
+        datasets
+            .find(|dataset| !self.is_away(dataset.place.host) && self.survey_of(dataset.place.host).is_ok())
+    }
+
+    pub(in crate::decide::compute) fn apply_repository_defined(
+        &mut self,
+        RepositoryDefined { dataset, repository }: &RepositoryDefined,
+    ) {
+        let state = self.repositories.entry(dataset.clone()).or_insert_with(|| RepositoryState {
+            repository: repository.clone(),
+            is_open: false,
+            expired: BTreeMap::new(),
+            needs_tidying: false,
+            problem: None,
+            state_at: None,
+            tidied_at: None,
+            state_due_at: None,
+        });
+        state.repository = repository.clone();
+        let keeper = SnapshotPurpose::Backup(dataset.clone());
+        if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
+            let own = self.points.values_mut().flatten().filter(|point| point.keeper == keeper);
+            own.for_each(|point| point.place = place.clone());
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_state_backed_up(&mut self, dataset: &str, at: Timestamp) {
+        if let Some(state) = self.repositories.get_mut(dataset) {
+            (state.state_at, state.state_due_at) = (Some(at), Some(at.after(STATE_INTERVAL)));
+        }
+    }
+
+    /// The repositories of a restored state exist, and have backups that the log lacks.
+    pub(in crate::decide::compute) fn apply_state_restored(&mut self) {
+        for state in self.repositories.values_mut() {
+            (state.is_open, state.needs_tidying) = (true, true);
+        }
+    }
+
+    /// Forgets a dataset's repository and the backups in it. They stay in the repository.
+    pub(in crate::decide::compute) fn forget_repository(&mut self, dataset: &str) {
+        if self.repositories.remove(dataset).is_some() {
+            let keeper = SnapshotPurpose::Backup(dataset.to_owned());
+            for vps in Vec::from_iter(self.points.keys().copied()) {
+                self.forget_points(vps, |point| point.keeper == keeper);
+            }
+        }
+    }
+
+    /// Notes that a backup is to be removed from its repository. Returns whether it is in one.
+    pub(in crate::decide::compute) fn expire(&mut self, backup: Option<&Point>, at: Timestamp) -> bool {
+        let Some((point, name)) = backup.and_then(|point| Some((point.id, self.repository_of(point)?)))
+        else {
+            return false;
+        };
+        self.repositories.entry(name.clone()).and_modify(|state| {
+            state.expired.insert(point, at);
+            state.needs_tidying = true;
+        });
+        true
+    }
+
+    /// Applies the start of a job, or its end, to the repository that it uses.
+    pub(in crate::decide::compute) fn note_job_in_repository(&mut self, job: &Job) {
+        let Some(state) = job.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
+            return;
+        };
+        match (matches!(job.work, JobKind::Tidy(_)), job.end.as_ref().map(|(_, outcome)| outcome)) {
+            (true, None) => state.needs_tidying = false,
+            (true, Some(JobOutcome::Completed)) => {
+                (state.is_open, state.problem, state.tidied_at) = (true, None, Some(job.started_at));
+                state.state_due_at = state.state_due_at.into_iter().chain([job.started_at]).min();
+                state.expired.retain(|_, expired_at| job.started_at < *expired_at);
+            }
+            (true, Some(JobOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
+            (false, Some(JobOutcome::Completed)) if job.run().is_some() => state.needs_tidying = true,
+            (_, Some(_) | None) => {}
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn add_repository(
+        &self,
+        dataset: Dataset,
+        repository: Repository,
+    ) -> Decided {
+        let defined = self.add_dataset(dataset.clone())?;
+        self.open_repository(defined, &dataset, repository)
+    }
+
+    pub(in crate::decide::compute) fn change_repository(
+        &self,
+        dataset: Dataset,
+        repository: Repository,
+    ) -> Decided {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        let name = &dataset.name;
+        let before =
+            self.compute.repository(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        if before.repository.location != repository.location {
+            let detail = "a dataset keeps its repository; add another dataset".to_owned();
+            return Err(Refused::Conflict("target_fixed", detail));
+        }
+        if self.compute.is_repository_busy(name) {
+            return Err(Refused::InUse(name.clone(), "tasks at work"));
+        }
+        self.check_dataset(&dataset)?;
+        self.open_repository(vec![DatasetDefined { dataset: dataset.clone() }.into()], &dataset, repository)
+    }
+
+    /// Adds the events that define a repository and start the job that opens it.
+    fn open_repository(&self, mut events: Vec<Event>, dataset: &Dataset, repository: Repository) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.need_all_partitions()?;
+        if repository.keeps_state {
+            // The state has the keys to every user's password and second factor.
+            self.rights.need(Privilege::HostMembers)?;
+        }
+        check_repository_location(&repository.location)?;
+        let is_same = |(name, other): &(&String, &RepositoryState)| {
+            **name != dataset.name && other.repository.location == repository.location
+        };
+        if let Some((other, _)) = self.compute.repositories().find(is_same) {
+            let detail = format!("the dataset {other} has this repository already");
+            return Err(Refused::Conflict("already_exists", detail));
+        }
+        events.push(RepositoryDefined { dataset: dataset.name.clone(), repository }.into());
+        events.extend(self.start(None, dataset.place.clone(), JobKind::Tidy(dataset.name.clone()))?);
+        Ok(events)
+    }
+
+    /// Removes a dataset with a repository. Its backups stay there, and a new dataset finds them.
+    pub(super) fn remove_repository(&self, name: &str, with_backups: bool) -> Decided {
+        self.need_all_partitions()?;
+        if self.compute.is_repository_busy(name) {
+            return Err(Refused::InUse(name.to_owned(), "tasks at work"));
+        }
+        if with_backups {
+            let detail = format!(
+                "the backups of {name} stay in their repository; leave --with-backups out, and delete the \
+                 repository yourself"
+            );
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
+        Ok(vec![DatasetRemoved { name: name.to_owned() }.into()])
+    }
+
+    pub(in crate::decide::compute) fn tidy_repository(&self) -> Option<Vec<Event>> {
+        let dataset = self.compute.untidy_dataset()?;
+        self.start(None, dataset.place.clone(), JobKind::Tidy(dataset.name.clone())).ok()
+    }
+
+    /// Removes a new dataset whose repository could not be opened.
+    pub(in crate::decide::compute) fn remove_unopened_repository(
+        &self,
+        job: &Job,
+        ending: &JobOutcome,
+    ) -> Option<Event> {
+        let JobKind::Tidy(name) = &job.work else { return None };
+        let is_new = self.compute.repository(name).is_some_and(|state| !state.is_open);
+        (is_new && *ending != JobOutcome::Completed).then(|| DatasetRemoved { name: name.clone() }.into())
+    }
+
+    /// Lists the backups in a repository that the log lacks. One with unusable settings is left out.
+    pub(in crate::decide::compute) fn record_found_backups(
+        &self,
+        name: &str,
+        found: Vec<FoundCopy>,
+    ) -> Decided {
+        let (dataset, state) = self.dataset_with_repository(name)?;
+        let is_new = |copy: &FoundCopy| {
+            !state.expired.contains_key(&copy.point)
+                && self.compute.points_of(copy.vps).iter().all(|point| point.id != copy.point)
+        };
+        let usable = found.into_iter().filter(is_new).filter_map(|copy| self.checked_copy(copy).ok());
+        let kept = self.checked_copies(usable.collect())?.into_iter().flat_map(|copy| {
+            let measured = copy.bytes.map(|bytes| PointMeasured { point: copy.point, bytes }.into());
+            let point = copy.into_point(dataset.place.clone(), SnapshotPurpose::Backup(name.to_owned()));
+            [Event::from(PointKept { point })].into_iter().chain(measured)
+        });
+        Ok(kept.collect())
+    }
+
+    pub(in crate::decide::compute) fn record_missing_backups(
+        &self,
+        name: &str,
+        missing: &[PointId],
+    ) -> Decided {
+        self.dataset_with_repository(name)?;
+        let is_lost = |point: &&Point| {
+            self.compute.repository_of(point).is_some_and(|own| own == name) && missing.contains(&point.id)
+        };
+        let lost = self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).map(|point| {
+            let Point { id, place, keeper, taken_at, .. } = point.clone();
+            PointLost { subject: self.compute.subject_of(point), point: id, place, keeper, taken_at }.into()
+        });
+        Ok(lost.collect())
+    }
+
+    pub(in crate::decide::compute) fn record_state_backup(&self, dataset: String) -> Decided {
+        self.dataset_with_repository(&dataset)?;
+        Ok(vec![StateBackedUp { dataset }.into()])
+    }
+
+    fn dataset_with_repository(&self, name: &str) -> Result<(&Dataset, &RepositoryState), Refused> {
+        let found = self.compute.dataset(name).zip(self.compute.repository(name));
+        found.ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))
+    }
+}
+
+/// Checks the form of a repository's address. The log keeps it for ever, so one with a password is
+/// refused, and is not quoted.
+pub fn check_repository_location(location: &str) -> Result<(), Refused> {
+    let rest = SCHEMES.iter().find_map(|scheme| location.strip_prefix(scheme));
+    let user = rest.and_then(|rest| Some(rest.rsplit_once('@')?.0)).map(|user| user.rsplit("//").next());
+    if user.flatten().is_some_and(|user| user.contains(':')) {
+        let advice = "takes no password; put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or the keys of S3, \
+                      into a file for --env-file";
+        return Err(Refused::invalid("restic", "…:…@…", advice));
+    }
+    check_path("restic", location)?;
+    if rest.map_or(location.starts_with('/'), |rest| !rest.is_empty() && !rest.starts_with('-')) {
+        return Ok(());
+    }
+    let advice = "is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \
+                  rest:https://HOST/PATH";
+    Err(Refused::invalid("restic", location, advice))
+}

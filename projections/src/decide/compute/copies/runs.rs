@@ -1,0 +1,304 @@
+//! The rules for runs of schedules: each scheduled time (slot) starts at most one run, which copies
+//! a few of its servers at a time.
+
+use std::time::Duration;
+
+use log_format::event::{
+    BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
+    ProblemCode, RunClaimed, Skip, SnapshotPurpose, Text, Topic, VpsChanged, VpsSpec,
+};
+use log_format::ids::{HostId, RunId};
+use log_format::time::Timestamp;
+
+use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
+use super::slots::Slots;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::{Job, Run};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::{CLOCK_TOLERANCE, Refused};
+
+/// How far back missed run times are counted.
+const MISSED_SLOTS_WINDOW: Duration = Duration::from_secs(31 * 86_400);
+/// The shortest time between two warnings about one slow link.
+const SLOW_LINK_WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
+/// The longest possible wait for a schedule's first run: a day, with a margin for the end of
+/// daylight saving time.
+const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
+/// The most one-time backup exclusions that one log entry resets; an entry holds 1,024 events.
+const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
+/// The most copies that one host sends at once, and the most that it receives.
+const MAX_COPIES_PER_HOST: usize = 4;
+/// The most copies that go to one site at once, which is less than a site accepts.
+const MAX_COPIES_PER_SITE: usize = 4;
+
+impl Compute {
+    /// Whether a run or a job may need a decision now, so that the leader should submit
+    /// `Report::Due`.
+    pub fn may_be_due(&self, now: Timestamp) -> bool {
+        let is_due = |plan: &ScheduleState| {
+            plan.open_run().is_some()
+                || plan.next_slot().is_some_and(|slot| slot <= now)
+                || (self.has_level_5() && plan.is_ahead_of_clock(now))
+                || self.awaiting_first_copy(plan).next().is_some()
+        };
+        !self.open.is_empty()
+            || self.plans().any(is_due)
+            || self.has_queued_moves()
+            || !self.removals.is_empty()
+            || self.untidy_dataset().is_some()
+    }
+
+    /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
+    /// server out, since an open run makes its schedule skip the next times for all servers.
+    pub(super) fn awaits_move(&self, vps: &Vps) -> bool {
+        self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host() && job.deadline.is_some())
+    }
+}
+
+impl ScheduleState {
+    /// The schedule's next unused run time; `None` while the schedule is paused.
+    pub fn next_slot(&self) -> Option<Timestamp> {
+        self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
+    }
+
+    /// The schedule's run times after `time`, leaving out those before its first run.
+    pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
+        let left_out = self.first_slot.map(|first| first.before(Duration::from_secs(1)));
+        Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
+    }
+
+    /// Whether the schedule was advanced by a clock that ran ahead, so that it would skip slots
+    /// that are still to come.
+    pub(super) fn is_ahead_of_clock(&self, clock: Timestamp) -> bool {
+        CLOCK_TOLERANCE < self.claimed_until.since(clock)
+            || self.first_slot.is_some_and(|first| MAX_WAIT_FOR_FIRST_RUN < first.since(clock))
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
+        let plan = self.plan(name)?;
+        if plan.open_run().is_some() {
+            return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
+        }
+        Ok(self.run_claimed_events(plan, None, 0, None))
+    }
+
+    /// The events for the first thing that is due: a reset of slots, a new run, or a run's next
+    /// copy.
+    pub(in crate::decide::compute) fn advance_runs(&self) -> Option<Vec<Event>> {
+        let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of_clock(self.now.clock);
+        let reset =
+            self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
+        reset.map(|reset| vec![reset]).or_else(|| {
+            self.compute.plans().find_map(|plan| {
+                self.claim_slot(plan).or_else(|| match plan.open_run() {
+                    Some(run) => self.next_copy(plan, run),
+                    None => self.claim_run_for_moved_servers(plan),
+                })
+            })
+        })
+    }
+
+    fn claim_run_for_moved_servers(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
+        let servers = Vec::from_iter(self.compute.awaiting_first_copy(plan).map(|vps| vps.id));
+        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
+        (!servers.is_empty())
+            .then(|| vec![RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()])
+    }
+
+    /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
+    /// missed. The run is skipped if the previous one is still going, or the next one is due soon.
+    fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
+        let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
+        plan.next_slot().filter(|slot| *slot <= now)?;
+        let passed = plan
+            .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
+            .take_while(|slot| *slot <= now);
+        let (missed, slot) = (0..).zip(passed).last()?;
+        let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
+        let skip = plan.open_run().map(|_| Skip::StillRunning).or(is_late.then_some(Skip::TooLate));
+        Some(self.run_claimed_events(plan, Some(slot), missed, skip))
+    }
+
+    fn run_claimed_events(
+        &self,
+        plan: &ScheduleState,
+        slot: Option<Timestamp>,
+        missed: u32,
+        skip: Option<Skip>,
+    ) -> Vec<Event> {
+        let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
+        let keeper = purpose_of(plan, &plan.schedule.destination);
+        let newest = |vps: &&Vps| {
+            self.compute
+                .points_of(vps.id)
+                .iter()
+                .rfind(|point| point.keeper == keeper)
+                .map(|point| point.taken_at)
+        };
+        // The server with the oldest copy comes first, so that a slow server starves no other.
+        let mut servers: Vec<&Vps> = selected()
+            .filter(|vps| self.compute.copies(plan, vps) && !self.compute.awaits_move(vps))
+            .collect();
+        servers.sort_by_cached_key(newest);
+        let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
+        let servers = servers.into_iter().map(|vps| vps.id).collect();
+        let once =
+            selected().filter(|vps| !plan.is_replication() && vps.profile.exclusion == BackupExclusion::Next);
+        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|vps| {
+            let after = VpsSpec { exclusion: BackupExclusion::Never, ..vps.profile.clone() };
+            VpsChanged { vps: vps.id, after, before: vps.profile.clone(), is_live: false }.into()
+        });
+        [RunClaimed { run, schedule, slot, missed, skip, servers }.into()]
+            .into_iter()
+            .chain(included)
+            .collect()
+    }
+
+    /// Starts the copy of the first waiting server that no other job changes or copies. The copy of
+    /// a server that awaits its move is cancelled at once.
+    fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
+        let is_in_the_way =
+            |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
+        let is_free = |vps: &&Vps| {
+            self.compute.awaits_move(vps)
+                || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job))
+        };
+        let (destination, limit_mbps) = &run.settings;
+        // Copies side by side would each use the whole of a limited rate.
+        let waiting = (run.is_idle() || limit_mbps.is_none()).then_some(&run.waiting)?;
+        if let Destination::Site(site, _) = destination {
+            let open = self.compute.open_jobs().filter(|job| job.site.as_ref() == Some(site));
+            (open.count() < MAX_COPIES_PER_SITE).then_some(())?;
+        }
+        let mut free = waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free);
+        let (vps, (to, problem)) = free.find_map(|vps| {
+            self.has_turn(|job| Some(job.at.host), vps.place.host).then_some(())?;
+            let target = self.target_of(plan, vps, destination)?;
+            self.has_turn(|job| Some(job.work.target()?.host), target.0.host).then_some((vps, target))
+        })?;
+        let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
+        let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
+        let work =
+            JobKind::Copy { run: run.id, to, keeper: purpose_of(plan, destination), limit_mbps: *limit_mbps };
+        let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
+        let planned = self.job_planned_event(&started);
+        let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
+        let cancelled = self.compute.awaits_move(vps).then(|| JobOutcome::Cancelled(self.actor()));
+        let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
+        Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
+    }
+
+    /// Whether a host may send or receive a further copy. `side` says which of the two.
+    fn has_turn(&self, side: impl Fn(&Job) -> Option<HostId>, host: HostId) -> bool {
+        let copies = self.compute.open_jobs().filter(|job| job.run().is_some() && side(job) == Some(host));
+        #[cfg(bug = "copies_unbounded")]
+        let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
+        copies.count() < MAX_COPIES_PER_HOST
+    }
+
+    /// How many copies have shared a copy's link, itself included.
+    fn copies_beside(&self, job: &Job) -> u32 {
+        let overlaps = |other: &&Job| other.end.as_ref().is_none_or(|(at, _)| job.started_at < *at);
+        let shares = |other: &&Job| other.run().is_some() && other.work.target() == job.work.target();
+        let beside = self.compute.jobs().take_while(overlaps).filter(shares).take(MAX_COPIES_PER_HOST);
+        u32::try_from(beside.count().max(1)).unwrap_or(u32::MAX)
+    }
+
+    /// The target pool of a copy, and the problem if the copy cannot even begin.
+    fn target_of(
+        &self,
+        plan: &ScheduleState,
+        vps: &Vps,
+        destination: &Destination,
+    ) -> Option<(PoolRef, Option<Problem>)> {
+        let kind = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
+        Some(match (destination, kind) {
+            (Destination::Host(..), Some(kind)) if let Some(host) = self.compute.copy_host(plan, vps) => {
+                match self.compute.pool_of(host, kind) {
+                    Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
+                    Err(lack) => {
+                        (vps.place.clone(), missing(self.host_not_ready_error(host, &lack).to_string()))
+                    }
+                }
+            }
+            (Destination::Host(..), Some(_)) => {
+                (vps.place.clone(), missing("no other host can take the copy".to_owned()))
+            }
+            (Destination::Host(..), None) => {
+                (vps.place.clone(), missing("the server has left its pool".to_owned()))
+            }
+            (Destination::Site(site, _), _) => {
+                let is_away = self.compute.is_at_site(vps.id, site);
+                (vps.place.clone(), missing(format!("the site {site} has taken it over")).filter(|_| is_away))
+            }
+            (Destination::Dataset(name), _) if self.compute.repository(name).is_some() => {
+                (vps.place.clone(), None)
+            }
+            (Destination::Dataset(name), kind) => {
+                let place = self.compute.dataset(name)?.place.clone();
+                let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
+                let detail =
+                    format!("the dataset {name} is of another store than the pool {}", vps.place.pool);
+                (place, other.then(|| missing(detail)).flatten())
+            }
+        })
+    }
+
+    /// Adds the mails about a copy: its first failure, its recovery, and a change in its link's
+    /// speed.
+    pub(in crate::decide::compute) fn add_mails_about_copy(
+        &self,
+        job: &Job,
+        outcome: &JobOutcome,
+        events: &mut Vec<Event>,
+    ) {
+        let (Some((plan, run)), Some(subject)) =
+            (job.run().and_then(|run| self.compute.run(run)), &job.subject)
+        else {
+            return;
+        };
+        let target = match &run.settings.0 {
+            Destination::Host(host, _) => {
+                self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
+            }
+            Destination::Dataset(name) => format!("the dataset {name}"),
+            Destination::Site(name, _) => format!("the site {name}"),
+        };
+        let text = |text: &str| Text::new(text.as_bytes());
+        let (server, to) = (text(&subject.name), text(&target));
+        let mut topics: Vec<Topic> = match (outcome, plan.failing.contains(&subject.id)) {
+            (JobOutcome::Failed(problem), false) => {
+                vec![Topic::ReplicationFailed { server, target: to, reason: text(&problem.detail) }]
+            }
+            (JobOutcome::Completed, true) => vec![Topic::ReplicationRecovered { server, target: to }],
+            _ => Vec::new(),
+        };
+        if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
+            let is_slow = rate.limiter == Limiter::Link
+                && link_mbps(&rate) * f64::from(self.copies_beside(job)) < SLOW_LINK_MBPS;
+            let is_news = match plan.is_slow {
+                true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
+                false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),
+            };
+            if is_news {
+                // `LinkJudged` is at this index in the entry, since the event of the copy's last
+                // step comes before `events`.
+                topics.push(Topic::Incident { ordinal: u16::try_from(events.len() + 1).unwrap_or(u16::MAX) });
+                events
+                    .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
+            }
+        }
+        events.extend(self.queue_mails_without_alerts(topics));
+    }
+}
+
+fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
+    match destination {
+        Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
+        Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),
+        Destination::Site(name, _) => SnapshotPurpose::SentToSite(name.clone()),
+    }
+}

@@ -1,0 +1,259 @@
+//! The rules for replication jobs, backup jobs and datasets.
+
+use log_format::event::{
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, JobOutcome, Point, Privilege, Retention,
+    Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
+};
+use log_format::time::Timestamp;
+
+use super::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
+use crate::decide::access::reach::allow;
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::ScheduleState;
+use crate::decide::compute::values::{check_name, check_range};
+use crate::decide::{Calendar, Refused};
+
+/// The most schedules of a cluster, and also the most datasets.
+pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
+/// The most recovery points that a schedule keeps of a server. It also limits each retention count
+/// of a dataset.
+pub(in crate::decide::compute) const MAX_KEPT_POINTS: u32 = 64;
+
+/// Whether a command adds its schedule or changes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::decide::compute) enum ScheduleChange {
+    New,
+    Changed,
+}
+
+impl<'a> Rules<'a> {
+    fn need_replication_privilege(&self) -> Result<(), Refused> {
+        self.rights.need(Privilege::ReplicationEdit)
+    }
+
+    pub(in crate::decide::compute) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
+        self.need_replication_privilege()?;
+        let plan = self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
+        self.need_all_selected(&plan.schedule.selection).map(|()| plan)
+    }
+
+    /// Refuses a caller who does not reach every server that a schedule copies.
+    fn need_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
+        let reaches_all = match selection {
+            Selection::All => self.rights.reaches_all(),
+            Selection::Partition(partition) => self.rights.reaches(partition),
+            Selection::Listed(servers) => {
+                let mut servers = servers.iter().filter_map(|id| self.compute.vps(*id));
+                servers.all(|vps| self.rights.reaches(&vps.profile.partition))
+            }
+        };
+        allow(reaches_all, "the job copies servers outside your partitions; ask an administrator of all")
+    }
+
+    pub(in crate::decide::compute) fn define_schedule(
+        &self,
+        schedule: Schedule,
+        definition: ScheduleChange,
+    ) -> Decided {
+        let schedule = self.checked_schedule(schedule, definition)?;
+        let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
+        Ok(if is_same { Vec::new() } else { self.schedule_defined_events(schedule, None) })
+    }
+
+    /// Adds or changes a schedule, and skips all runs until its configured start time.
+    pub(in crate::decide::compute) fn start_schedule_at(
+        &self,
+        schedule: Schedule,
+        definition: ScheduleChange,
+    ) -> Decided {
+        let schedule = self.checked_schedule(schedule, definition)?;
+        let first = Slots::of(&schedule).first_after(self.now.clock);
+        Ok(self.schedule_defined_events(schedule, first))
+    }
+
+    /// The events that give a schedule these settings.
+    pub(in crate::decide::compute) fn schedule_defined_events(
+        &self,
+        schedule: Schedule,
+        first: Option<Timestamp>,
+    ) -> Vec<Event> {
+        // A schedule with a short interval has no start time, so it runs at its next regular time.
+        let first = first.or((schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME).then_some(self.now.clock));
+        let reset = self.reset_slots(&schedule.name, first);
+        [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()
+    }
+
+    /// The event that makes a schedule continue from now, by the leader's clock. Without `first`, a
+    /// pending first run is kept. A slot that a leader with a slightly faster clock has claimed
+    /// stays claimed, so that it does not run twice.
+    pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Option<Event> {
+        let clock = self.now.clock;
+        let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of_clock(clock));
+        let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
+        let first = first.or(sound.and_then(|plan| plan.first_slot)).filter(|first| after < *first);
+        self.compute.has_level_5().then(|| SlotsReset { schedule: name.to_owned(), after, first }.into())
+    }
+
+    fn checked_schedule(
+        &self,
+        mut schedule: Schedule,
+        definition: ScheduleChange,
+    ) -> Result<Schedule, Refused> {
+        let is_new = definition == ScheduleChange::New;
+        self.need_replication_privilege()?;
+        check_name("name", &schedule.name)?;
+        let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
+        if is_new {
+            self.need_license()?;
+            if self.compute.plan(&schedule.name).is_some() {
+                return Err(Refused::Exists("job", schedule.name));
+            }
+            if MAX_SCHEDULES <= self.compute.plans.len() {
+                return Err(Refused::Full("jobs", MAX_SCHEDULES));
+            }
+        }
+        if !CYCLES.contains(&schedule.cycle_minutes) {
+            let minutes = schedule.cycle_minutes;
+            let shown =
+                if minutes.is_multiple_of(60) { format!("{}h", minutes / 60) } else { format!("{minutes}m") };
+            let advice = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
+            return Err(Refused::invalid("every", &shown, advice));
+        }
+        check_range("at", schedule.start_minute.into(), 0, 1_439)?;
+        schedule.limit_mbps.map(|limit| check_range("limit_mbps", limit, 1, 1_000_000)).transpose()?;
+        let advice = "is not a time zone; use a name such as Europe/Sarajevo";
+        let calendar = Calendar::named(&schedule.time_zone);
+        calendar
+            .ok_or_else(|| Refused::invalid("time_zone", &schedule.time_zone, advice))?
+            .name()
+            .clone_into(&mut schedule.time_zone);
+        self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
+        match &mut schedule.selection {
+            Selection::All => self.need_all_selected(&Selection::All)?,
+            Selection::Partition(partition) => self.check_partition(partition)?,
+            Selection::Listed(servers) => {
+                servers.sort();
+                servers.dedup();
+                servers.iter().try_for_each(|id| self.vps(*id, Privilege::VpsRead).map(drop))?;
+            }
+        }
+        Ok(schedule)
+    }
+
+    fn check_destination(
+        &self,
+        destination: &Destination,
+        before: Option<&Destination>,
+    ) -> Result<(), Refused> {
+        match (destination, before) {
+            (Destination::Host(host, keep), None) => {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
+                self.model
+                    .host_is_active(*host)
+                    .ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
+                self.compute
+                    .survey_of(*host)
+                    .map(drop)
+                    .map_err(|lack| self.host_not_ready_error(*host, &lack))
+            }
+            (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
+            }
+            (Destination::Site(site, keep), _)
+                if before.is_none_or(
+                    |before| matches!(before, Destination::Site(former, _) if former == site),
+                ) =>
+            {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
+                self.target_site(site).map(drop)
+            }
+            (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
+                let advice = "is no dataset; `palisade backup dataset list` shows them";
+                let is_opening = self.compute.repository(name).is_some_and(|state| !state.is_open);
+                self.compute
+                    .dataset(name)
+                    .filter(|_| !is_opening)
+                    .map(drop)
+                    .ok_or_else(|| Refused::invalid("dataset", name, advice))
+            }
+            _ => Err(Refused::Conflict("target_fixed", "a job keeps its target; add another job".to_owned())),
+        }
+    }
+
+    pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
+        let plan = self.plan(name)?;
+        let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
+        let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
+        events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
+        let run = plan.open_run().map(|run| run.id);
+        let at_work = self.compute.open_jobs().filter(|job| run.is_some() && job.run() == run);
+        events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))));
+        Ok(events)
+    }
+
+    /// Removes points, and the base snapshots that their source hosts keep for incremental copies.
+    fn remove_points_and_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
+        if points.iter().any(|point| self.is_used_by_open_job(point)) {
+            return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
+        }
+        let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.partition));
+        allow(are_own, "that would remove copies outside your partitions; ask an administrator of all")?;
+        let with_bases = points.into_iter().flat_map(|point| {
+            let is_base =
+                |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
+            self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
+        });
+        Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
+    }
+
+    pub(in crate::decide::compute) fn add_dataset(&self, dataset: Dataset) -> Decided {
+        self.need_replication_privilege()?;
+        self.check_dataset(&dataset)?;
+        if self.compute.dataset(&dataset.name).is_some() {
+            return Err(Refused::Exists("dataset", dataset.name));
+        }
+        if MAX_SCHEDULES <= self.compute.datasets.len() {
+            return Err(Refused::Full("datasets", MAX_SCHEDULES));
+        }
+        Ok(vec![DatasetDefined { dataset }.into()])
+    }
+
+    pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
+        check_name("name", &dataset.name)?;
+        let Retention { last, daily, weekly, monthly } = dataset.retention;
+        for (field, count) in
+            [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
+        {
+            check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
+        }
+        self.need_pool(&dataset.place)
+    }
+
+    pub(in crate::decide::compute) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
+        self.need_replication_privilege()?;
+        self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
+        let destination = Destination::Dataset(name.to_owned());
+        let uses = |plan: &ScheduleState| {
+            plan.schedule.destination == destination
+                || plan.open_run().is_some_and(|run| run.settings.0 == destination)
+        };
+        if self.compute.plans().any(uses) {
+            return Err(Refused::InUse(name.to_owned(), "backup jobs"));
+        }
+        if self.compute.repository(name).is_some() {
+            return self.remove_repository(name, with_backups);
+        }
+        let keeper = SnapshotPurpose::Backup(name.to_owned());
+        let backups: Vec<_> = self.compute.points().filter(|point| point.keeper == keeper).collect();
+        if !backups.is_empty() && !with_backups {
+            let detail = format!("the dataset {name} has backups; --with-backups removes them too");
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
+        Ok([
+            vec![DatasetRemoved { name: name.to_owned() }.into()],
+            self.remove_points_and_bases(name, backups)?,
+        ]
+        .concat())
+    }
+}

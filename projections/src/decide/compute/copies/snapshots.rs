@@ -1,0 +1,175 @@
+//! The rules for snapshots that users take, and for rolling a server back in place.
+//!
+//! ```text
+//! (send the point) ─ stop ─ snapshot ─ replace the volume ─ the host starts the server
+//!                              │              │ fails
+//! kept as before-rollback-… ───┴──────────────┴─> make the volume from that
+//! ```
+
+use log_format::event::{
+    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege, Problem,
+    ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
+};
+use log_format::ids::{PointId, VpsId};
+
+use crate::decide::Refused;
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::values::check_name;
+
+/// The most snapshots that a user can take of one server.
+const MAX_SNAPSHOTS: usize = 50;
+/// The most snapshots of one server, including those that rollbacks take of the replaced data.
+const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
+
+impl Compute {
+    /// Finds a server's snapshot by its label.
+    pub fn labelled(&self, vps: VpsId, label: &str) -> Option<&Point> {
+        self.labelled_points(vps).find_map(|(own, point)| (own == label).then_some(point))
+    }
+
+    fn labelled_points(&self, vps: VpsId) -> impl Iterator<Item = (&str, &Point)> {
+        self.points_of(vps).iter().filter_map(|point| {
+            if let SnapshotPurpose::Labelled(label) = &point.keeper {
+                Some((label.as_str(), point))
+            } else {
+                None
+            }
+        })
+    }
+
+    /// The labels of a server's snapshots, also of those that open jobs are about to take.
+    fn labels_of(&self, vps: VpsId) -> Vec<&str> {
+        let coming = self.open_jobs().filter(|job| job.vps() == Some(vps)).filter_map(Job::label);
+        self.labelled_points(vps).map(|(label, _)| label).chain(coming).collect()
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn take_snapshot(&self, id: VpsId, label: String) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        check_name("label", &label)?;
+        if self.compute.labels_of(id).contains(&label.as_str()) {
+            return Err(Refused::Exists("snapshot", label));
+        }
+        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        self.need_active_host(vps.place.host)?;
+        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Snapshot { label })
+    }
+
+    pub(in crate::decide::compute) fn remove_snapshot(&self, id: VpsId, label: &str) -> Decided {
+        let subject = self.vps(id, Privilege::VpsEdit)?.subject();
+        let point = self.compute.labelled(id, label);
+        let point = point.ok_or_else(|| Refused::NotFound("snapshot", label.to_owned()))?;
+        if self.is_used_by_open_job(point) {
+            return Err(Refused::InUse(label.to_owned(), "tasks at work"));
+        }
+        let removed = SnapshotRemoved { subject, point: point.id, label: label.to_owned() };
+        let audited = self.compute.has_level_9().then(|| removed.into());
+        Ok(audited.into_iter().chain(self.mark_for_removal(None, vec![snapshot(point)])).collect())
+    }
+
+    pub(in crate::decide::compute) fn roll_back(&self, id: PointId) -> Decided {
+        let point = self.point(id)?;
+        let vps = self.vps(point.vps, Privilege::VpsEdit).map_err(|refused| {
+            let name = self.compute.subject_of(point).name;
+            let detail =
+                format!("{name} was deleted, so there is nothing to replace; restore it as a new server");
+            if self.compute.vps(point.vps).is_none() {
+                Refused::Conflict("vps_deleted", detail)
+            } else {
+                refused
+            }
+        })?;
+        if self.compute.repository_of(point).is_some() {
+            let detail = "a backup in a repository replaces no data; restore it as a new server".to_owned();
+            return Err(Refused::Conflict("in_repository", detail));
+        }
+        // The server's own pool may still hold the same snapshot as the base of its next copy.
+        let from = &self.compute.point(vps.id, id, &vps.place).unwrap_or(point).place;
+        self.need_active_host(vps.place.host)?;
+        self.need_active_host(from.host)?;
+        let label = self.label_for_replaced_data(vps, "before-rollback-")?;
+        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        let work = JobKind::Rollback { point: id, from: from.clone(), label };
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        Ok(events)
+    }
+
+    /// The label for the snapshot that keeps the data which a job replaces: `prefix` and a number.
+    pub(in crate::decide::compute) fn label_for_replaced_data(
+        &self,
+        vps: &Vps,
+        prefix: &str,
+    ) -> Result<String, Refused> {
+        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
+        let labels = self.compute.labels_of(vps.id);
+        let number = labels.iter().filter_map(|label| label.strip_prefix(prefix)?.parse::<u32>().ok());
+        let label = format!("{prefix}{}", u64::from(number.max().unwrap_or(0)) + 1);
+        if labels.contains(&label.as_str()) { Err(Refused::Exists("snapshot", label)) } else { Ok(label) }
+    }
+
+    fn need_room_for_snapshot(&self, vps: &Vps, most: usize) -> Result<(), Refused> {
+        let (count, name) = (self.compute.labels_of(vps.id).len(), &vps.profile.name);
+        let detail = format!(
+            "{name} has {count} snapshots; remove one with `palisade vps snapshot {name} LABEL --remove`"
+        );
+        if count < most { Ok(()) } else { Err(Refused::Conflict("too_many_snapshots", detail)) }
+    }
+
+    /// Records the snapshot that this step has taken, if the job has a label for it. That way a
+    /// rollback has the old data in the log before it replaces the volume.
+    pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, job: &Job, done: Step) -> Option<Event> {
+        let (vps, label) = (self.compute.vps(job.vps()?)?, job.label()?);
+        let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
+        let (place, keeper) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
+        let (taken_at, profile) = (self.to_clock_time(self.now.log), vps.profile.clone());
+        Some(PointKept { point: Point { vps: vps.id, id, place, keeper, taken_at, profile } }.into())
+    }
+
+    /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.
+    pub(in crate::decide::compute) fn replan_rollback(&self, job: &Job, problem: &Problem) -> Option<Event> {
+        let done = job.done.iter().map(|done| done.step);
+        let step = job.step().filter(|_| matches!(job.work, JobKind::Rollback { .. }))?;
+        let (last, cause) = match (step, problem.code) {
+            // The server has no volume, for example after a failed rollback, so nothing is
+            // replaced.
+            (Step::LastSnapshot, ProblemCode::Missing) => (Step::ReplaceVolume, None),
+            (Step::ReplaceVolume, _) if job.result_of(Step::LastSnapshot).is_some() => {
+                (Step::RecoverVolume, Some(problem.clone()))
+            }
+            _ => return None,
+        };
+        Some(JobPlanned { job: job.id, steps: done.chain([last]).collect(), cause }.into())
+    }
+}
+
+/// The outcome of a rollback that has failed and tried to restore the old volume. `recovery` is the
+/// result of that attempt.
+pub(in crate::decide::compute) fn failed_rollback(
+    job: &Job,
+    recovery: Result<(), &Problem>,
+) -> Option<JobOutcome> {
+    let (name, label) = (&job.subject.as_ref()?.name, job.label()?);
+    let cause = job.cause.as_ref().filter(|_| job.steps().contains(&Step::RecoverVolume))?;
+    let detail = match recovery {
+        Ok(()) => format!("{name} goes on with the data that it had, since the rollback failed: {cause}"),
+        Err(problem) => format!(
+            "the rollback failed, and {name} may have no data now; if it does not start, mend the cause and \
+             run `palisade vps rollback {name} {label}`. The cause: {problem}"
+        ),
+    };
+    Some(JobOutcome::Failed(Problem::new(cause.code, detail)))
+}
+
+/// The snapshots to remove from the server's pool when a snapshot job or a rollback ends: one that
+/// the log has not recorded, and a temporary copy of the point that was rolled back to.
+pub(in crate::decide::compute) fn temporary_snapshots_of(job: &Job) -> Vec<Leftover> {
+    let is_kept = job.result_of(Step::Snapshot).or(job.result_of(Step::LastSnapshot)).is_some();
+    let sent = job.source_point().filter(|_| job.steps().contains(&Step::Send));
+    let points = (!is_kept).then(|| job.point()).into_iter().chain(sent);
+    points.filter_map(|point| Some(leftover_in(&job.at, job.vps()?, LeftoverKind::Snapshot(point)))).collect()
+}

@@ -1,0 +1,343 @@
+//! The life of a customer: the rules that suspend, resume and remove a partition, and that give it
+//! a server of another one.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Leftover, LeftoverKind, PartitionRemoved,
+    PartitionResumed, PartitionSuspended, Point, Privilege, Role, RoleRemoved, Selection, SessionEnd,
+    SessionsEnded, UserChanged, UserRemoved, VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
+};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use crate::decide::access::values::check_text;
+use crate::decide::compute::command::PartitionCommand;
+use crate::decide::compute::networks::addresses::name_all_endpoints;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, ScheduleState, Vps, VpsState};
+use crate::decide::{Accounts, ApiToken, Caller, Refused, SYSTEM, User};
+
+/// The most servers that a suspension stops; a log entry holds 1,024 events.
+const MAX_STOPPED: usize = 1_000;
+/// The most sessions that a suspension ends. Further ones open nothing while it lasts.
+const MAX_ENDED_SESSIONS: usize = 2_048;
+/// The most copies that one step of a removal gives up.
+const MAX_REMOVED_COPIES: usize = 256;
+
+/// What goes with a partition.
+#[derive(Debug, Clone)]
+pub struct Contents<'a> {
+    /// Its virtual servers.
+    pub servers: Vec<&'a Vps>,
+    /// The snapshots, recovery points and backups of its servers, also of deleted ones.
+    pub copies: Vec<&'a Point>,
+    /// The replication and backup jobs that select the partition.
+    pub jobs: Vec<&'a ScheduleState>,
+    /// Its own networks.
+    pub networks: Vec<&'a VpsNetwork>,
+    /// Its users. One who has further partitions stays, and loses this one.
+    pub users: Vec<&'a User>,
+    /// Its own roles.
+    pub roles: Vec<&'a Role>,
+    /// The API tokens that are narrowed to it.
+    pub tokens: Vec<&'a ApiToken>,
+}
+
+impl Compute {
+    /// What goes with a partition.
+    pub fn contents<'a>(
+        &'a self,
+        accounts: &'a Accounts,
+        partition: &'a str,
+        now: Timestamp,
+    ) -> Contents<'a> {
+        let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Partition(own) if own == partition);
+        let names_it = |user: &&User| user.profile.partitions.iter().any(|own| own == partition);
+        Contents {
+            servers: self.servers().filter(|vps| vps.profile.partition == partition).collect(),
+            copies: self.points().filter(|point| point.profile.partition == partition).collect(),
+            jobs: self.plans().filter(selects_it).collect(),
+            networks: self.networks().filter(|network| network.partition == partition).collect(),
+            users: accounts.users().filter(names_it).collect(),
+            roles: accounts.roles().filter(|role| role.partition == partition).collect(),
+            tokens: accounts.tokens_naming(partition, now).collect(),
+        }
+    }
+
+    /// The partition of the server that has an address, and since when the partition has it.
+    pub(crate) fn holder_of_address(&self, address: IpAddr) -> Option<(&str, Timestamp)> {
+        self.holders.get(&address).map(|(partition, since)| (partition.as_str(), *since))
+    }
+
+    /// The same for the addresses of all servers.
+    pub(crate) fn held_addresses(&self) -> impl Iterator<Item = (IpAddr, (&str, Timestamp))> {
+        self.holders.iter().map(|(address, (partition, since))| (*address, (partition.as_str(), *since)))
+    }
+
+    /// Follows the addresses and the partition of a server. Call it before the server changes;
+    /// `after` is `None` for one that is removed.
+    pub(in crate::decide::compute) fn note_holder(
+        &mut self,
+        id: VpsId,
+        after: Option<&VpsSpec>,
+        at: Timestamp,
+    ) {
+        if let Some(before) = self.servers.get(&id).map(|vps| &vps.profile) {
+            let same = after.filter(|after| after.partition == before.partition);
+            for own in
+                before.addresses().filter(|own| same.is_none_or(|after| !after.has_address(own.address)))
+            {
+                self.holders.remove(&own.address);
+            }
+        }
+        let Some(after) = after else { return };
+        for own in after.addresses() {
+            self.holders.entry(own.address).or_insert_with(|| (after.partition.clone(), at));
+        }
+    }
+
+    /// The copies of a server go with it to another partition.
+    pub(in crate::decide::compute) fn hand_over_copies(
+        &mut self,
+        VpsChanged { vps, before, after, .. }: &VpsChanged,
+    ) {
+        let copies = self.points.get_mut(vps).filter(|_| before.partition != after.partition);
+        copies.into_iter().flatten().for_each(|point| point.profile.partition.clone_from(&after.partition));
+    }
+
+    pub(in crate::decide::compute) fn evolve_partition(&mut self, event: &AccountEvent) {
+        if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
+            self.withdraw_offers(partition);
+            self.quotas.remove(partition);
+            self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
+            self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(partition.clone())));
+            self.lists.take(partition);
+            self.removals.remove(partition);
+        } else if let AccountEvent::PartitionSuspended(suspended) = event {
+            self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
+        } else if let AccountEvent::PartitionResumed(resumed) = event {
+            self.removals.remove(&resumed.partition);
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn decide_for_partition(
+        &self,
+        partition: String,
+        asked: PartitionCommand,
+    ) -> Decided {
+        match asked {
+            PartitionCommand::Unblock(sources) => self.unblock_for(&partition, sources),
+            PartitionCommand::List { list, networks, seconds, note } => {
+                self.list_for(&partition, list, networks, (seconds, note))
+            }
+            PartitionCommand::Delist(list, networks) => self.delist_for(&partition, list, networks),
+            PartitionCommand::SetCountries(geo) => self.set_countries_for(&partition, geo),
+            PartitionCommand::Suspend(reason) => self.suspend(partition, Some(reason)),
+            PartitionCommand::Resume => self.resume(partition),
+            PartitionCommand::Remove => self.begin_removal(partition),
+            PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
+            PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
+        }
+    }
+
+    /// Refuses a partition that is no customer's, or in which the caller lacks a privilege.
+    pub(super) fn need_customer(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
+        if !self.model.accounts.has_partition(partition) {
+            return Err(Refused::NotFound("partition", partition.to_owned()));
+        }
+        self.rights.need_in(partition, privilege)?;
+        if partition == SYSTEM {
+            return Err(Refused::invalid(
+                "partition",
+                SYSTEM,
+                "is the provider's; name a customer's partition",
+            ));
+        }
+        Ok(())
+    }
+
+    fn need_to_manage(&self, partition: &str) -> Result<(), Refused> {
+        self.rights.need(Privilege::PartitionEdit)?;
+        self.need_customer(partition, Privilege::PartitionEdit)
+    }
+
+    /// Without a reason this is the first step of a removal.
+    fn suspend(&self, partition: String, reason: Option<String>) -> Decided {
+        self.need_to_manage(&partition)?;
+        reason.iter().try_for_each(|reason| check_text("reason", reason))?;
+        let before = self.model.accounts.suspension(&partition);
+        let is_removed = reason.is_none() || before.is_some_and(|before| before.is_removed);
+        let reason =
+            reason.filter(|reason| !reason.is_empty()).or(before.map(|before| before.reason.clone()));
+        if before
+            .is_some_and(|before| Some(&before.reason) == reason.as_ref() && before.is_removed == is_removed)
+        {
+            return Ok(Vec::new());
+        }
+        let on = Vec::from_iter(
+            self.compute.servers().filter(|vps| vps.is_on && vps.profile.partition == partition),
+        );
+        if MAX_STOPPED < on.len() {
+            let detail = format!("{partition} runs more than {MAX_STOPPED} servers; stop some first");
+            return Err(Refused::Conflict("list_full", detail));
+        }
+        let running =
+            before.map_or_else(|| on.iter().map(|vps| vps.id).collect(), |before| before.running.clone());
+        let ended = self.end_sessions_of(&partition);
+        let suspended =
+            PartitionSuspended { partition, reason: reason.unwrap_or_default(), running, is_removed };
+        Ok([suspended.into()]
+            .into_iter()
+            .chain(on.into_iter().map(|vps| power(vps, false)))
+            .chain(ended)
+            .collect())
+    }
+
+    /// Ends the sessions of the users who have no other partition that they may use.
+    fn end_sessions_of(&self, partition: &str) -> Option<Event> {
+        let (accounts, sessions) = (&self.model.accounts, &self.model.sessions);
+        let is_shut = |name: &String| name == partition || accounts.suspension(name).is_some();
+        let is_shut_out =
+            |user: &User| !user.profile.partitions.is_empty() && user.profile.partitions.iter().all(is_shut);
+        let open = sessions.open().map(|began| began.session);
+        let own =
+            open.filter(|id| sessions.user_of(*id).and_then(|id| accounts.user(id)).is_some_and(is_shut_out));
+        let sessions = Vec::from_iter(own.take(MAX_ENDED_SESSIONS));
+        (!sessions.is_empty())
+            .then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by: self.actor() }.into())
+    }
+
+    fn resume(&self, partition: String) -> Decided {
+        self.need_to_manage(&partition)?;
+        let Some(suspension) = self.model.accounts.suspension(&partition) else { return Ok(Vec::new()) };
+        let may_start = |vps: &&Vps| {
+            vps.profile.partition == partition
+                && self.compute.state_of(vps) != VpsState::Deleting
+                && self.refuse_if_at_site(vps).is_ok()
+        };
+        let ran = suspension.running.iter().filter_map(|id| self.compute.vps(*id)).filter(may_start);
+        let started = Vec::from_iter(ran.map(|vps| power(vps, true)));
+        Ok([vec![PartitionResumed { partition }.into()], started].concat())
+    }
+
+    /// The suspended partition in which an event would start a server.
+    pub(in crate::decide::compute) fn suspension_against<'e>(&self, event: &'e Event) -> Option<&'e String> {
+        let Event::Compute(event) = event else { return None };
+        let partition = if let ComputeEvent::VpsPowerSet(set) = &**event {
+            set.is_on.then_some(&set.subject.partition)
+        } else if let ComputeEvent::VpsAdded(added) = &**event {
+            added.is_on.then_some(&added.profile.partition)
+        } else if let ComputeEvent::VpsChanged(changed) = &**event {
+            let is_on = self.compute.vps(changed.vps).is_some_and(|vps| vps.is_on);
+            (is_on && changed.before.partition != changed.after.partition).then_some(&changed.after.partition)
+        } else {
+            None
+        };
+        partition.filter(|partition| self.model.accounts.suspension(partition).is_some())
+    }
+
+    fn begin_removal(&self, partition: String) -> Decided {
+        self.need_to_manage(&partition)?;
+        use Privilege::{ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, VpsEdit};
+        let needed = [VpsEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
+        needed.into_iter().try_for_each(|privilege| self.rights.need(privilege))?;
+        if self
+            .compute
+            .sites()
+            .filter_map(|state| state.site.terms())
+            .any(|terms| terms.partition == partition)
+        {
+            return Err(Refused::InUse(partition, "sites"));
+        }
+        self.suspend(partition, None)
+    }
+
+    /// The next step in the removal of a partition.
+    pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
+        self.compute.removals.iter().find_map(|partition| {
+            let Contents { servers, copies, jobs, networks, users, roles, tokens } =
+                self.compute.contents(&self.model.accounts, partition, self.now.clock);
+            if !jobs.is_empty() {
+                return jobs.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
+            }
+            if !servers.is_empty() {
+                return servers.iter().find_map(|vps| self.delete(vps.id).ok());
+            }
+            if !copies.is_empty() {
+                return self.remove_copies(copies);
+            }
+            if let Some(network) = networks.first() {
+                return self.remove_network(&network.name).ok();
+            }
+            let wanted: AccountEvent = if let Some(user) = users.first() {
+                without_partition(user, partition)
+            } else if let Some(token) = tokens.first() {
+                let user = self.model.accounts.user(token.user)?.person();
+                ApiTokensRevoked { user, tokens: vec![token.id] }.into()
+            } else if let Some(role) = roles.first() {
+                RoleRemoved { role: Role::clone(role) }.into()
+            } else {
+                PartitionRemoved { partition: partition.clone() }.into()
+            };
+            self.model.accounts.decide(&self.model.sessions, &Caller::SYSTEM, wanted, self.now.clock).ok()
+        })
+    }
+
+    fn remove_copies(&self, copies: Vec<&Point>) -> Option<Vec<Event>> {
+        let unused = copies.into_iter().filter(|point| !self.is_used_by_open_job(point));
+        let leftovers = unused.take(MAX_REMOVED_COPIES).map(|point| Leftover {
+            place: point.place.clone(),
+            vps: point.vps,
+            remains: LeftoverKind::Snapshot(point.id),
+        });
+        Some(self.mark_for_removal(None, leftovers.collect())).filter(|events| !events.is_empty())
+    }
+
+    fn give_server(&self, partition: String, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        if self.rights.need(Privilege::PartitionEdit).is_err() {
+            return Err(Refused::Forbidden(
+                "only the provider moves a server to another partition".to_owned(),
+            ));
+        }
+        self.check_partition(&partition)?;
+        if vps.profile.partition == partition {
+            return Ok(Vec::new());
+        }
+        self.refuse_if_busy(vps, |_| true)?;
+        self.refuse_if_at_site(vps)?;
+        let is_foreign = |network: &&VpsNetwork| ![SYSTEM, &partition].contains(&network.partition.as_str());
+        if let Some(VpsNetwork { name, partition: owner, .. }) =
+            self.compute.networks_of(&vps.profile).find(is_foreign)
+        {
+            let detail = format!(
+                "{} has an address in {name}, a network of {owner}; first give it one in a network of the partition \
+                 system, with `palisade vps address change`",
+                vps.profile.name
+            );
+            return Err(Refused::Conflict("still_in_use", detail));
+        }
+        let mut after = VpsSpec { partition, ..vps.profile.clone() };
+        self.compute.add_limits_for_quotas(&mut after);
+        let named = name_all_endpoints(&after);
+        Ok([vec![VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false }.into()], named]
+            .concat())
+    }
+}
+
+fn power(vps: &Vps, is_on: bool) -> Event {
+    VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: vps.profile.grace_seconds }.into()
+}
+
+/// Removes a user who has no other partition, and else takes this one away.
+fn without_partition(user: &User, partition: &str) -> AccountEvent {
+    let mut after = Box::new(user.profile.clone());
+    after.partitions.retain(|own| own != partition);
+    if after.partitions.is_empty() {
+        return UserRemoved { user: user.person() }.into();
+    }
+    UserChanged { user: user.id, before: Box::new(user.profile.clone()), after }.into()
+}

@@ -1,0 +1,6 @@
+//! Partitions as customers: their quotas, usage, own lists, suspension and removal.
+
+pub(super) mod lifecycle;
+pub(super) mod partition_lists;
+pub(super) mod quotas;
+mod usage;

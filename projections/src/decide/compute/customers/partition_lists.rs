@@ -1,0 +1,199 @@
+//! What a partition decides for its own systems: lists, unblocks and countries.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::event::{
+    AddressList, Event, GeoPolicy, GeoProtection, PartitionCountriesSet, PartitionDelisted, PartitionListed,
+    PartitionUnblocked, Privilege, Text,
+};
+
+use crate::address::{canonical, canonical_network, shown, special_within};
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::partition_lists::{NO_LISTS, PartitionEntry, PartitionLists, Unblock};
+use crate::decide::precedence::verdict;
+use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
+
+/// The most entries on the two lists of a partition, and the most unblocks.
+pub const MAX_PARTITION_ENTRIES: usize = 256;
+/// The most countries that a partition names. Each is a rule for its signalling.
+const MAX_COUNTRIES: usize = 64;
+/// The widest networks on a partition's allowlist, for IPv4 and IPv6: the largest range of a
+/// carrier. The fast path drops no address that any partition allows.
+const SHORTEST_ALLOWED: (u8, u8) = (16, 32);
+/// The same for its denylist.
+const SHORTEST_DENIED: (u8, u8) = (8, 16);
+/// An unblock lasts this long at least, since a block grows while its source goes on elsewhere.
+const SHORTEST_UNBLOCK: Duration = Duration::from_secs(86_400);
+
+impl Compute {
+    /// What a partition has decided for its systems.
+    pub fn lists_of(&self, partition: &str) -> &PartitionLists {
+        self.lists.by_partition.get(partition).unwrap_or(&NO_LISTS)
+    }
+
+    /// The partitions that have decided anything for their systems.
+    pub fn partition_lists(&self) -> impl Iterator<Item = (&str, &PartitionLists)> {
+        self.lists.by_partition.iter().map(|(partition, lists)| (partition.as_str(), lists))
+    }
+
+    pub(crate) fn has_partition_lists(&self) -> bool {
+        !self.lists.by_partition.is_empty()
+    }
+
+    /// The partitions that have unblocked an address. Some of these unblocks may have ended.
+    pub(crate) fn unblocks_of(&self, address: IpAddr) -> impl Iterator<Item = (&str, Unblock)> {
+        let partitions = self.lists.by_address.get(&address).into_iter().flatten();
+        partitions.filter_map(move |name| Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?)))
+    }
+}
+
+impl Rules<'_> {
+    /// Addresses that are not blocked are left out, unless none is.
+    pub(super) fn unblock_for(&self, partition: &str, sources: Vec<IpAddr>) -> Decided {
+        self.need_customer(partition, Privilege::SipBlock)?;
+        let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
+        let decided = sources.iter().map(|source| self.unblock_one(partition, *source));
+        let events = decided.collect::<Result<Vec<_>, _>>()?.concat();
+        let (lists, now) = (self.compute.lists_of(partition), self.now.log);
+        let is_new = |source: &&IpAddr| lists.unblock(**source, now).is_none();
+        if MAX_PARTITION_ENTRIES < lists.unblocks(now).count() + sources.iter().filter(is_new).count() {
+            let detail = format!(
+                "{partition} can have {MAX_PARTITION_ENTRIES} unblocked addresses; allow their network"
+            );
+            return Err(Refused::Conflict("list_full", detail));
+        }
+        match sources.first().filter(|_| events.is_empty()) {
+            Some(source) => Err(Refused::Conflict(
+                "not_listed",
+                format!("{source} is not blocked at the systems of {partition}"),
+            )),
+            None => Ok(events),
+        }
+    }
+
+    fn unblock_one(&self, partition: &str, source: IpAddr) -> Decided {
+        let (now, network, partition) = (self.now.log, IpNet::from(source), partition.to_owned());
+        let held = self.model.held(source, None, now);
+        if let Verdict::Denied { .. } = verdict(&held) {
+            let detail =
+                format!("{source} is on the provider's denylist, which holds for all; ask your provider");
+            return Err(Refused::Conflict("denied_by_provider", detail));
+        }
+        let entries = self.compute.lists_of(&partition).entries(now);
+        let around = Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
+        let is_denial = |(_, entry): &&(IpNet, &PartitionEntry)| entry.list == AddressList::Deny;
+        let is_denied = around.last().filter(is_denial).is_some();
+        let wider = around.iter().rfind(|(listed, _)| *listed != network).filter(is_denial);
+        if let Some((wider, _)) = wider.filter(|_| is_denied) {
+            let detail =
+                format!("{source} is in {wider} on the denylist of {partition}; remove that, or allow it");
+            return Err(Refused::Conflict("denied_by_network", detail));
+        }
+        let list = AddressList::Deny;
+        let delisted =
+            is_denied.then(|| PartitionDelisted { partition: partition.clone(), list, network }.into());
+        let ports = self.model.addresses.blocks.port_blocks(source, now).map(|(_, block)| block.until);
+        let end = ports.chain(held.block.map(|block| block.until)).max().filter(|_| held.allowed.is_none());
+        let until = end.map(|end| end.max(now.after(SHORTEST_UNBLOCK)));
+        let unblocked = until.map(|until| Event::from(PartitionUnblocked { partition, source, until }));
+        Ok(delisted.into_iter().chain(unblocked).collect())
+    }
+
+    pub(super) fn list_for(
+        &self,
+        partition: &str,
+        list: AddressList,
+        networks: Vec<IpNet>,
+        (seconds, note): (Option<u64>, Text),
+    ) -> Decided {
+        self.need_customer(partition, Privilege::SipLists)?;
+        let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
+        networks.iter().try_for_each(|network| check_network(list, network))?;
+        if let Some(seconds) = seconds.filter(|seconds| !(1..=MAX_BLOCK_SECONDS).contains(seconds)) {
+            let advice =
+                format!("is not from 1 to {MAX_BLOCK_SECONDS}; leave it out for an entry without an end");
+            return Err(Refused::invalid("seconds", &seconds.to_string(), advice));
+        }
+        let staying = self.compute.lists_of(partition).entries(self.now.log);
+        if MAX_PARTITION_ENTRIES
+            < staying.filter(|(listed, _)| !networks.contains(listed)).count() + networks.len()
+        {
+            let detail =
+                format!("the lists of {partition} hold {MAX_PARTITION_ENTRIES} entries; remove some first");
+            return Err(Refused::Conflict("list_full", detail));
+        }
+        let until = seconds.map(|seconds| self.now.log.after(Duration::from_secs(seconds)));
+        let listed = |network| PartitionListed {
+            partition: partition.to_owned(),
+            list,
+            network,
+            until,
+            note: note.clone(),
+        };
+        Ok(networks.into_iter().map(|network| listed(network).into()).collect())
+    }
+
+    pub(super) fn delist_for(&self, partition: &str, list: AddressList, networks: Vec<IpNet>) -> Decided {
+        self.need_customer(partition, Privilege::SipLists)?;
+        let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
+        let delisted = |network: IpNet| {
+            let mut entries = self.compute.lists_of(partition).entries(self.now.log);
+            if !entries.any(|(listed, entry)| listed == network && entry.list == list) {
+                return Err(Refused::NotFound("list entry", shown(&network)));
+            }
+            Ok(PartitionDelisted { partition: partition.to_owned(), list, network }.into())
+        };
+        networks.into_iter().map(delisted).collect()
+    }
+
+    pub(super) fn set_countries_for(&self, partition: &str, mut geo: GeoProtection) -> Decided {
+        self.need_customer(partition, Privilege::SipLists)?;
+        geo.countries.sort();
+        geo.countries.dedup();
+        if let Some(extra) = geo.countries.get(MAX_COUNTRIES) {
+            let advice = format!("is one too many; name up to {MAX_COUNTRIES}, or use the other policy");
+            return Err(Refused::invalid("countries", &extra.to_string(), advice));
+        }
+        if geo.is_on && geo.policy == GeoPolicy::Allow && geo.countries.is_empty() {
+            return Err(Refused::invalid("countries", "", "would allow no country; name one, such as DE"));
+        }
+        let is_new = self.compute.lists_of(partition).geo != geo;
+        Ok(Vec::from_iter(
+            is_new.then(|| PartitionCountriesSet { partition: partition.to_owned(), geo }.into()),
+        ))
+    }
+}
+
+/// The items of a request in order, each once.
+fn checked_items<T: Ord + ToString>(field: &'static str, mut items: Vec<T>) -> Result<Vec<T>, Refused> {
+    items.sort();
+    items.dedup();
+    if let Some(extra) = items.get(MAX_UNBLOCKED) {
+        let advice = format!("is one too many; name up to {MAX_UNBLOCKED} at once");
+        return Err(Refused::invalid(field, &extra.to_string(), advice));
+    }
+    if items.is_empty() {
+        return Err(Refused::invalid(field, "", "names none; give one such as 203.0.113.7"));
+    }
+    Ok(items)
+}
+
+fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
+    let (v4, v6) = if list == AddressList::Allow { SHORTEST_ALLOWED } else { SHORTEST_DENIED };
+    let shortest = if network.addr().is_ipv4() { v4 } else { v6 };
+    if network.prefix_len() < shortest {
+        let advice = format!("is too wide for a partition; use /{shortest} or a smaller network");
+        return Err(Refused::invalid("network", &shown(network), advice));
+    }
+    match special_within(network).filter(|_| list == AddressList::Deny) {
+        Some(_) => Err(Refused::invalid(
+            "network",
+            &shown(network),
+            "has special addresses, which are never blocked",
+        )),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,190 @@
+//! The quotas of the customers' partitions, and what each partition uses.
+//!
+//! Quotas are checked against the events of a decision, so that no command can get round them.
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{
+    AccountEvent, Cpus, EngineKind, Event, Privilege, QuotasSet, Resource, VpsOption, VpsSpec,
+};
+
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::{Accounts, Model, Refused, SYSTEM};
+
+/// The processors with which a server without a limit is counted.
+const NOMINAL_CPUS: Cpus = Cpus(100);
+/// The bytes of disk with which a server without a limit is counted.
+const NOMINAL_DISK_BYTES: u64 = 10 << 30;
+
+/// The quota of a partition for which the provider has set none.
+pub const fn default_quota(resource: Resource) -> u64 {
+    match resource {
+        Resource::Servers => 100,
+        Resource::Memory => 256 << 30,
+        Resource::Cpus => 256 * 100,
+        Resource::Disk => 4 << 40,
+        Resource::Addresses => 128,
+        Resource::Users => 200,
+        Resource::Roles => 50,
+    }
+}
+
+/// An amount of a resource for people, such as `1.5` or `16 GiB`.
+pub fn amount_in_words(resource: Resource, amount: u64) -> String {
+    match resource {
+        Resource::Memory | Resource::Disk => bytes_in_words(amount),
+        Resource::Cpus => (amount as f64 / 100.0).to_string(),
+        Resource::Servers | Resource::Addresses | Resource::Users | Resource::Roles => amount.to_string(),
+    }
+}
+
+/// How much of a resource one server takes.
+fn taken_by(spec: &VpsSpec, resource: Resource) -> u64 {
+    match resource {
+        Resource::Servers => 1,
+        Resource::Memory => spec.memory_bytes,
+        Resource::Cpus => VpsOption::cpus(&spec.options).unwrap_or(&NOMINAL_CPUS).0.into(),
+        Resource::Disk => VpsOption::disk_bytes(&spec.options).copied().unwrap_or(NOMINAL_DISK_BYTES),
+        Resource::Addresses => spec.addresses().count() as u64,
+        Resource::Users | Resource::Roles => 0,
+    }
+}
+
+impl Compute {
+    /// The quota that the provider has set for a partition.
+    pub fn own_quota(&self, partition: &str, resource: Resource) -> Option<u64> {
+        self.quotas.get(partition)?.get(&resource).copied()
+    }
+
+    /// A partition's quota; `None` for the partition system, which has none.
+    pub fn quota(&self, partition: &str, resource: Resource) -> Option<u64> {
+        (partition != SYSTEM).then(|| self.own_quota(partition, resource).unwrap_or(default_quota(resource)))
+    }
+
+    /// How much of a resource a partition uses.
+    pub fn amount_used(&self, accounts: &Accounts, partition: &str, resource: Resource) -> u64 {
+        match resource {
+            Resource::Users => {
+                let names_it = |names: &[String]| names.iter().any(|name| name == partition);
+                accounts.users().filter(|user| names_it(&user.profile.partitions)).count() as u64
+            }
+            Resource::Roles => accounts.roles().filter(|role| role.partition == partition).count() as u64,
+            Resource::Servers | Resource::Memory | Resource::Cpus | Resource::Disk | Resource::Addresses => {
+                let own = self.servers().filter(|vps| vps.profile.partition == partition);
+                own.map(|vps| taken_by(&vps.profile, resource)).fold(0, u64::saturating_add)
+            }
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_quotas_set(
+        &mut self,
+        QuotasSet { partition, quotas }: &QuotasSet,
+    ) {
+        let own = self.quotas.entry(partition.clone()).or_default();
+        for (resource, amount) in quotas {
+            own.remove(resource);
+            own.extend(amount.map(|amount| (*resource, amount)));
+        }
+    }
+
+    /// The limits that a server lacks, although the provider has set a quota for their resource. A
+    /// machine needs none, since it has one processor and a disk of a fixed size.
+    fn missing_limits(&self, spec: &VpsSpec) -> Vec<VpsOption> {
+        let limits = [
+            (Resource::Cpus, VpsOption::Cpus(NOMINAL_CPUS)),
+            (Resource::Disk, VpsOption::Disk(NOMINAL_DISK_BYTES)),
+        ];
+        let is_missing = |(resource, limit): &(Resource, VpsOption)| {
+            spec.engine == EngineKind::Lxc
+                && self.own_quota(&spec.partition, *resource).is_some()
+                && spec.options.iter().all(|option| option.name() != limit.name())
+        };
+        limits.into_iter().filter(is_missing).map(|(_, limit)| limit).collect()
+    }
+
+    /// Gives a new server the limits with which its partition's quotas count it.
+    pub(in crate::decide::compute) fn add_limits_for_quotas(&self, spec: &mut VpsSpec) {
+        self.missing_limits(spec).into_iter().for_each(|limit| spec.set(limit));
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_quotas(
+        &self,
+        partition: String,
+        wanted: Vec<(Resource, Option<u64>)>,
+    ) -> Decided {
+        self.rights.need(Privilege::PartitionEdit)?;
+        if !self.is_provider() {
+            return Err(Refused::Forbidden("only the provider sets quotas".to_owned()));
+        }
+        self.check_partition(&partition)?;
+        if partition == SYSTEM {
+            return Err(Refused::invalid("partition", SYSTEM, "has no quotas; name a customer's partition"));
+        }
+        let last_of = |resource| wanted.iter().rfind(|(named, _)| *named == resource).copied();
+        let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
+        quotas.retain(|(resource, amount)| self.compute.own_quota(&partition, *resource) != *amount);
+        Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { partition, quotas }.into())))
+    }
+
+    /// Refuses a new or changed server that takes its partition past a quota. A partition that is
+    /// past one already can still shrink.
+    pub(in crate::decide::compute) fn check_quotas(
+        &self,
+        before: Option<&VpsSpec>,
+        after: &VpsSpec,
+    ) -> Result<(), Refused> {
+        let was_missing = before.map(|before| self.compute.missing_limits(before)).unwrap_or_default();
+        if let Some(limit) = self.compute.missing_limits(after).iter().find(|new| !was_missing.contains(new))
+        {
+            let advice = format!("would be no limit, but {} has a quota; give an amount", after.partition);
+            return Err(Refused::invalid(limit.name(), "0", advice));
+        }
+        Resource::ALL.into_iter().try_for_each(|resource| {
+            let had = before.map_or(0, |before| taken_by(before, resource));
+            check_growth(
+                self.model,
+                &after.partition,
+                resource,
+                taken_by(after, resource).saturating_sub(had),
+            )
+        })
+    }
+}
+
+/// Refuses the users and roles that these events would add beyond a partition's quota.
+pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -> Result<(), Refused> {
+    for event in events {
+        let Event::Account(event) = event else { continue };
+        let (resource, before, after): (_, &[String], &[String]) =
+            if let AccountEvent::UserCreated(created) = &**event {
+                (Resource::Users, &[], &created.profile.partitions)
+            } else if let AccountEvent::UserChanged(changed) = &**event {
+                (Resource::Users, &changed.before.partitions, &changed.after.partitions)
+            } else if let AccountEvent::RoleDefined(defined) = &**event {
+                let before = defined.before.as_ref().map(|role| std::slice::from_ref(&role.partition));
+                (Resource::Roles, before.unwrap_or_default(), std::slice::from_ref(&defined.role.partition))
+            } else {
+                continue;
+            };
+        let mut joined = after.iter().filter(|partition| !before.contains(partition));
+        joined.try_for_each(|partition| check_growth(model, partition, resource, 1))?;
+    }
+    Ok(())
+}
+
+fn check_growth(model: &Model, partition: &str, resource: Resource, more: u64) -> Result<(), Refused> {
+    let Some(quota) = model.compute.quota(partition, resource).filter(|_| 0 < more) else { return Ok(()) };
+    let used = model.compute.amount_used(&model.accounts, partition, resource);
+    if used.saturating_add(more) <= quota {
+        return Ok(());
+    }
+    let [quota, used, more] = [quota, used, more].map(|amount| amount_in_words(resource, amount));
+    let name = resource.name();
+    let detail = format!(
+        "the quota of {partition} for {name} is {quota}; it uses {used}, and this needs {more} more. \
+         The provider raises it with `palisade partition set {partition} --{name}`"
+    );
+    Err(Refused::Conflict("quota_exceeded", detail))
+}

@@ -1,0 +1,35 @@
+//! What each server has used in each month, and the rule that records a host's day.
+//!
+//! A month closes when every host has recorded its last day, and two hours after its end at the
+//! latest. A day that comes later counts for the first month that is open.
+
+use log_format::event::{Event, UsageRecorded};
+
+use crate::decide::compute::command::UsageReport;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::usage::{Month, UsageBook};
+use crate::decide::{Calendar, Day};
+
+impl Compute {
+    /// The usage that is in the log.
+    pub const fn usage(&self) -> &UsageBook {
+        &self.usage
+    }
+}
+
+impl Rules<'_> {
+    /// A day is recorded once, when it is over. Only a host that does not answer is spoken for.
+    pub(in crate::decide::compute) fn record_usage(&self, report: UsageReport) -> Option<Vec<Event>> {
+        let UsageReport { host, day, skipped, is_last, servers } = report;
+        let (book, activity) = (&self.compute.usage, self.model.host_is_active(host));
+        let may_speak =
+            host == self.command.origin.host || (activity != Some(true) && self.model.knows_host(host));
+        let today = Calendar::UTC.day_of(self.now.clock);
+        let is_over = Day(day) < today || (Day(day) == today && activity.is_none());
+        let is_next = book.next_day(host) <= Day(day) && book.servers_recorded(host, Day(day)) == skipped;
+        let Month(month) = book.month_for(Day(day), self.now.clock);
+        (may_speak && is_over && is_next && servers.len() <= UsageRecorded::MAX_SERVERS)
+            .then(|| vec![UsageRecorded { host, day, month, is_last, servers }.into()])
+    }
+}

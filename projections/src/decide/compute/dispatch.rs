@@ -1,0 +1,180 @@
+//! Hands each command about virtual servers to its rule.
+
+use log_format::event::{Event, PoolRef};
+
+use super::command::{
+    ComputeCommand, NetworkChange, NetworkOffer, NewClone, PartitionCommand, RemoteCommand, RemoteReport,
+};
+use super::copies::schedules::ScheduleChange;
+use super::rules::{Decided, Rules};
+use crate::decide::access::reach::allow;
+use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
+
+pub(in crate::decide) fn decide(
+    model: &Model,
+    command: &Command,
+    asked: ComputeCommand,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    let credential = command.by.credential.as_ref();
+    let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
+    let rights = rights.transpose()?.unwrap_or_else(Rights::all);
+    let rules = Rules { model, compute: &model.compute, rights, command, now };
+    let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
+    let is_resumption = matches!(asked, ComputeCommand::Partition(_, PartitionCommand::Resume));
+    let mut events = dispatch(&rules, asked)?;
+    if is_report {
+        // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
+        let is_start = |event: &Event| event.kind() == log_format::event::Kind::VpsPowerSet;
+        events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
+    } else if let Some(partition) = events.iter().find_map(|event| rules.suspension_against(event))
+        && !is_resumption
+    {
+        let detail = format!("{partition} is suspended; run `palisade partition resume {partition}` first");
+        return Err(Refused::Conflict("partition_suspended", detail).into());
+    }
+    // A report tells what has happened, so no quota can refuse it.
+    if !is_report {
+        events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
+    }
+    events.extend(rules.mail_about_checks_and_losses(&events));
+    Ok(events)
+}
+
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
+fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
+    match asked {
+        ComputeCommand::Report(report) => {
+            allow(rules.command.by.credential.is_none(), "only a host reports that")
+                .map(|()| rules.report(report))
+        }
+        ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
+        ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
+        ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
+        ComputeCommand::RemoteReport(report) => {
+            allow(rules.command.by.credential.is_none(), "only a host reports that")?;
+            dispatch_remote_report(rules, report)
+        }
+        ComputeCommand::MakePool { host, name, kind, site } => {
+            rules.make_pool(PoolRef { host, pool: name }, kind, site)
+        }
+        ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
+        ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
+        ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
+        ComputeCommand::AddNetwork(network) => {
+            rules.add_network(network, Default::default(), Default::default())
+        }
+        ComputeCommand::AddNetworkWith(network, services) => {
+            rules.add_network(network, services, Default::default())
+        }
+        ComputeCommand::AddNetworkWithPolicy(network, services, policy) => {
+            rules.add_network(network, services, policy)
+        }
+        ComputeCommand::ChangeNetwork(name, change) => {
+            rules.change_network(&name, change, Default::default())
+        }
+        ComputeCommand::ChangeNetworkWithPolicy(name, change, policy) => {
+            rules.change_network(&name, change, policy)
+        }
+        ComputeCommand::SetDecoys(name, has_decoys) => {
+            let change = NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() };
+            rules.change_network(&name, change, Default::default())
+        }
+        ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
+        ComputeCommand::Create(new) => rules.create(new, Vec::new(), None),
+        ComputeCommand::CreateWith(new, options) => rules.create(new, options, None),
+        ComputeCommand::CreateWithSetup(new, options, setup) => rules.create(new, options, Some(setup)),
+        ComputeCommand::CloneWith(new) => rules.clone_vps(new),
+        ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
+        ComputeCommand::Restart(vps) => rules.restart(vps),
+        ComputeCommand::Snapshot(vps, label) => rules.take_snapshot(vps, label),
+        ComputeCommand::RemoveSnapshot(vps, label) => rules.remove_snapshot(vps, &label),
+        ComputeCommand::Rollback(point) => rules.roll_back(point),
+        ComputeCommand::AddImage(new) => rules.add_image(new),
+        ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
+        ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
+        ComputeCommand::Clone { original, name, card, replicate, exclusion } => {
+            rules.clone_vps(NewClone { original, name, card, replicate, exclusion, is_on: true })
+        }
+        ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
+        ComputeCommand::Change(vps, change) => rules.change(vps, change, Vec::new()),
+        ComputeCommand::ChangeWith(vps, change, options) => rules.change(vps, change, options),
+        ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
+        ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
+        ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
+        ComputeCommand::Start(vps) => rules.set_power(vps, true, None),
+        ComputeCommand::Stop(vps, grace) => rules.set_power(vps, false, grace),
+        ComputeCommand::Delete(vps) => rules.delete(vps),
+        ComputeCommand::Move(vps, to) => rules.move_vps(vps, to),
+        ComputeCommand::MoveLive(vps, to) => rules.move_live(vps, to),
+        ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
+            rules.take_over(vps, (to, point), is_forced, reason)
+        }
+        ComputeCommand::Drill(vps, host) => rules.drill(vps, host),
+        ComputeCommand::Check(point) => rules.check(point),
+        ComputeCommand::RemovePoint(point) => rules.remove_point(point),
+        ComputeCommand::Cancel(job) => rules.cancel(job),
+        ComputeCommand::AddSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::New),
+        ComputeCommand::ChangeSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::Changed),
+        ComputeCommand::StartScheduleAt { schedule, is_new } => rules
+            .start_schedule_at(schedule, if is_new { ScheduleChange::New } else { ScheduleChange::Changed }),
+        ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
+            let change = if is_new { ScheduleChange::New } else { ScheduleChange::Changed };
+            Rules::check_failover_to_site(&schedule, failover)?;
+            let set = rules.set_failover(&schedule, failover);
+            let defined = match awaits_start_time {
+                true => rules.start_schedule_at(schedule, change)?,
+                false => rules.define_schedule(schedule, change)?,
+            };
+            Ok([defined, set?].concat())
+        }
+        ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),
+        ComputeCommand::Drain(host, seconds) => rules.drain(host, seconds),
+        ComputeCommand::Undrain(host, seconds) => rules.undrain(host, seconds),
+        ComputeCommand::RemoveSchedule(name) => rules.remove_schedule(&name),
+        ComputeCommand::Run(name) => rules.run_now(&name),
+        ComputeCommand::AddDataset(dataset) => rules.add_dataset(dataset),
+        ComputeCommand::RemoveDataset(name, with_backups) => rules.remove_dataset(&name, with_backups),
+    }
+}
+
+fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
+    match asked {
+        RemoteCommand::Import(new, host, pool) => rules.import(*new, host, pool.as_deref()),
+        RemoteCommand::AdoptPool(place, path) => rules.adopt_pool(place, path),
+        RemoteCommand::AdoptServer(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
+        RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),
+        RemoteCommand::AddRepository(dataset, repository) => rules.add_repository(dataset, repository),
+        RemoteCommand::ChangeRepository(dataset, repository) => rules.change_repository(dataset, repository),
+        RemoteCommand::Invite(new) => rules.invite(new),
+        RemoteCommand::AddSite(name, pairing) => rules.add_site(name, pairing),
+        RemoteCommand::ChangeSource(name, change) => rules.change_source(&name, change),
+        RemoteCommand::RemoveSite(name, with_points) => rules.remove_site(&name, with_points),
+        RemoteCommand::MapNetwork(site, theirs, own) => rules.map_network(&site, &theirs, own.as_deref()),
+        RemoteCommand::TakeOver(vps, point) => rules.take_over_from_source(vps, point),
+        RemoteCommand::FailBack(vps) => rules.fail_back_from_site(vps),
+    }
+}
+
+fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
+    match report {
+        RemoteReport::Found(dataset, found) => rules.record_found_backups(&dataset, found),
+        RemoteReport::Missing(dataset, missing) => rules.record_missing_backups(&dataset, &missing),
+        RemoteReport::StateBackedUp(dataset) => rules.record_state_backup(dataset),
+        RemoteReport::Paired { site, secret_hash, pin } => rules.record_pairing(&site, secret_hash, pin),
+        RemoteReport::Offered { site, copy, store, keep } => rules.expect_point(&site, &copy, (store, keep)),
+        RemoteReport::Received { site, copy, answers_sip, keep } => {
+            rules.keep_received_point(&site, *copy, (answers_sip, keep))
+        }
+        RemoteReport::Lists { site, file, counts, allowed } => {
+            rules.record_lists(&site, (file, counts), allowed)
+        }
+        RemoteReport::SnapshotWanted { site, vps, point, is_last } => {
+            rules.snapshot_for_source(&site, (vps, point), is_last)
+        }
+        RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
+        RemoteReport::SiteAnswered { site, told, taken_over } => {
+            rules.record_site_answer(&site, &told, taken_over)
+        }
+    }
+}

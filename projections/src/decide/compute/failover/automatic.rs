@@ -1,0 +1,231 @@
+//! When the cluster takes a server over by itself, and from which recovery point.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use log_format::event::{
+    Absence, Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
+    SnapshotPurpose,
+};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+use crate::decide::compute::values::check_range;
+
+/// The most failovers of one server within an hour, unless a person has moved it in between. A
+/// server that brings its hosts down must not be handed on for ever.
+pub const MAX_FAILOVERS_AN_HOUR: usize = 2;
+const HOUR: Duration = Duration::from_secs(3_600);
+/// Hosts that were last heard within this time of each other have fallen silent at once.
+const AT_ONCE: Duration = Duration::from_secs(60);
+/// The shortest and the longest age that can be set for the recovery point of a failover.
+const MAX_AGE_SECONDS: (u32, u32) = (60, 31 * 86_400);
+/// The reason that the takeover of a failover has in the log.
+const FAILOVER_REASON: &str = "automatic failover";
+
+/// Why a server whose host is down waits for a person, although its failover is automatic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailoverHold {
+    /// The server has no lease, so it may still be on the network.
+    NoLease,
+    /// So many hosts fell silent at once that the fault may lie elsewhere.
+    ManyHosts,
+    /// The server has failed over [`MAX_FAILOVERS_AN_HOUR`] times.
+    Repeated,
+    /// No host that answers has a recovery point and could run the server.
+    NoTarget,
+    /// The newest usable recovery point was older than the job allows when the host fell silent.
+    TooOld {
+        /// The age of that point.
+        age: Duration,
+        /// The age that the job allows.
+        limit: Duration,
+    },
+    /// The hosts with a fresh recovery point lack the memory or the room.
+    NoRoom,
+}
+
+impl FailoverHold {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoLease => "no_lease",
+            Self::ManyHosts => "many_hosts",
+            Self::Repeated => "repeated",
+            Self::NoTarget => "no_target",
+            Self::TooOld { .. } => "too_old",
+            Self::NoRoom => "no_room",
+        }
+    }
+}
+
+impl ScheduleState {
+    /// The age of a recovery point above which a failover needs a person: the set one, or else two
+    /// cycles and an hour.
+    pub fn max_age(&self) -> Duration {
+        let usual = Duration::from_secs(u64::from(self.schedule.cycle_minutes) * 120) + HOUR;
+        self.failover.max_age_seconds.map_or(usual, |seconds| Duration::from_secs(seconds.into()))
+    }
+}
+
+impl Job {
+    /// Whether the job is a takeover that the cluster has started by itself.
+    pub fn is_failover(&self) -> bool {
+        self.by == Actor::System
+            && matches!(&self.work, JobKind::Takeover { reason, .. } if reason == FAILOVER_REASON)
+    }
+}
+
+impl Compute {
+    /// Since when a host's servers get no leases: the host is silent, or its engine service is, so
+    /// that its kernel unplugs them.
+    pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
+        let failed =
+            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).terms.unplugs);
+        self.silent.get(&host).copied().or(failed.map(|known| known.failed_at))
+    }
+
+    /// The recovery point from which a server fails over once its lease has ended, or why it waits
+    /// for a person. `None`: it is switched off, its host is well, its failover is not automatic,
+    /// or a takeover is at work.
+    pub fn failover_of<'a>(
+        &'a self,
+        vps: &'a Vps,
+        now: Timestamp,
+    ) -> Option<Result<&'a Point, FailoverHold>> {
+        let since = self.down_since(vps.place.host).filter(|_| vps.is_on)?;
+        let is_automatic = |plan: &ScheduleState| plan.failover.mode == FailoverMode::Automatic;
+        let is_busy = |job: &Job| {
+            job.vps() == Some(vps.id)
+                && (job.creates_server() || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
+        };
+        let points = self.replicas(vps).filter_map(|point| {
+            let SnapshotPurpose::Replica(job) = &point.keeper else { return None };
+            Some((point, self.plan(job).filter(|plan| is_automatic(plan))?.max_age()))
+        });
+        let points = Vec::from_iter(points);
+        let is_chosen =
+            !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && self.copies(plan, vps));
+        (is_chosen && !self.open_jobs().any(is_busy)).then(|| {
+            self.reason_to_hold(vps, now).map_or_else(|| self.failover_point(vps, points, since), Err)
+        })
+    }
+
+    fn reason_to_hold(&self, vps: &Vps, now: Timestamp) -> Option<FailoverHold> {
+        let recent = vps.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
+        #[cfg(bug = "failover_in_a_circle")]
+        let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
+        if !self.has_lease(vps) {
+            Some(FailoverHold::NoLease)
+        } else if self.is_one_of_many_silent(vps.place.host) {
+            Some(FailoverHold::ManyHosts)
+        } else {
+            (MAX_FAILOVERS_AN_HOUR <= recent).then_some(FailoverHold::Repeated)
+        }
+    }
+
+    /// Whether a host fell silent together with others, which are more than a third of the hosts
+    /// that can run servers. Hosts on which Palisade has stopped in order do not count.
+    fn is_one_of_many_silent(&self, host: HostId) -> bool {
+        let Some(own) = self.silent.get(&host) else { return false };
+        let is_along = |(other, heard): &(&HostId, &Timestamp)| {
+            self.host(**other).is_some()
+                && !matches!(self.leases_of(**other).terms.absence, Some(Absence::Stopped(_)))
+                && heard.since(*own).max(own.since(**heard)) <= AT_ONCE
+        };
+        let silent = self.silent.iter().filter(is_along).count();
+        #[cfg(bug = "failover_stampede")]
+        let silent = if log_format::planted::is_on("failover_stampede") { 0 } else { silent };
+        2 <= silent && self.leases.len() < 3 * silent
+    }
+
+    /// Chooses among recovery points, each with the age that its job allows. A host at which a
+    /// failover has just failed comes last, and then one that is being emptied.
+    fn failover_point<'a>(
+        &self,
+        vps: &Vps,
+        mut points: Vec<(&'a Point, Duration)>,
+        since: Timestamp,
+    ) -> Result<&'a Point, FailoverHold> {
+        points.retain(|(point, _)| self.could_take_over(vps, point));
+        let (newest, limit) = *points.last().ok_or(FailoverHold::NoTarget)?;
+        // The server may have written until its host fell silent, or until its long lease ended.
+        let leases = self.leases_of(vps.place.host);
+        let end = if leases.long_lease().is_zero() { since } else { leases.since.after(leases.long_lease()) };
+        #[cfg(bug = "failover_from_old_point")]
+        let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
+        points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
+        if points.is_empty() {
+            return Err(FailoverHold::TooOld { age: end.since(newest.taken_at), limit });
+        }
+        let has_failed = |host| vps.failovers.iter().any(|(at, tried)| *tried == host && since <= *at);
+        let with_room = points.into_iter().rev().map(|(point, _)| point);
+        with_room
+            .filter(|point| self.has_room(&point.place, &vps.profile))
+            .min_by_key(|point| (has_failed(point.place.host), self.is_draining(point.place.host)))
+            .ok_or(FailoverHold::NoRoom)
+    }
+
+    fn could_take_over(&self, vps: &Vps, point: &Point) -> bool {
+        let needs = Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) };
+        self.usable_pool(point.place.host, needs).is_some()
+    }
+
+    /// The newest recovery point from which a person could take a server over now. One on a host
+    /// with room comes first.
+    pub fn takeover_point<'a>(&'a self, vps: &'a Vps) -> Option<&'a Point> {
+        let usable = self.replicas(vps).rev().filter(|point| self.could_take_over(vps, point));
+        usable.min_by_key(|point| !self.has_room(&point.place, &vps.profile))
+    }
+
+    /// The servers of a host in the order of a failover: the highest priority first.
+    pub fn servers_by_priority(&self, host: HostId) -> Vec<&Vps> {
+        let mut own = Vec::from_iter(self.servers().filter(|vps| vps.place.host == host));
+        own.sort_by_key(|vps| (Reverse(vps.profile.priority()), &vps.profile.name));
+        #[cfg(bug = "priority_ignored")]
+        if log_format::planted::is_on("priority_ignored") {
+            own.sort_by_key(|vps| vps.id);
+        }
+        own
+    }
+
+    pub(in crate::decide::compute) fn count_failover(&mut self, job: &Job) {
+        let target = job.work.target().filter(|_| job.changes_host());
+        let Some((to, vps)) = target.zip(job.vps().and_then(|id| self.servers.get_mut(&id))) else { return };
+        if job.is_failover() {
+            vps.failovers.push((job.started_at, to.host));
+            vps.failovers.drain(..vps.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
+        } else {
+            vps.failovers.clear();
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_failover(
+        &self,
+        schedule: &Schedule,
+        policy: FailoverPolicy,
+    ) -> Decided {
+        if matches!(schedule.destination, Destination::Dataset(_)) {
+            let advice = "is for replication jobs; a backup job takes no server over";
+            return Err(Refused::invalid("failover", policy.mode.name(), advice));
+        }
+        if let Some(seconds) = policy.max_age_seconds {
+            check_range("max_age_seconds", seconds, MAX_AGE_SECONDS.0, MAX_AGE_SECONDS.1)?;
+        }
+        let before = self.compute.plan(&schedule.name).map(|plan| plan.failover).unwrap_or_default();
+        let set = FailoverSet { schedule: schedule.name.clone(), policy };
+        Ok(Vec::from_iter((policy != before).then(|| set.into())))
+    }
+
+    pub(in crate::decide::compute) fn fail_over(&self, id: VpsId) -> Option<Vec<Event>> {
+        let point = self.compute.failover_of(self.compute.vps(id)?, self.now.log)?.ok()?;
+        self.take_over(id, (point.place.host, Some(point.id)), false, FAILOVER_REASON.to_owned()).ok()
+    }
+}

@@ -1,0 +1,201 @@
+//! The rules that empty a host for maintenance, and that bring its servers back.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use log_format::event::{DrainSet, Event, JobDeadlineSet, JobKind, JobOutcome, Privilege, Step};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::Refused;
+use crate::decide::access::reach::allow;
+use crate::decide::compute::jobs::idle::MAX_DEADLINE_SECONDS;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::state::failover::Drain;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::values::check_range;
+
+/// The most moves of one drain that copy their data at once. Moves that wait for a moment without a
+/// call do not count, so a busy server holds up no other.
+const MAX_COPYING_MOVES: usize = 4;
+/// The most waiting moves that one log entry cancels or gives a new deadline.
+const MAX_CHANGED_MOVES: usize = 256;
+
+/// How far a server is in a drain, or in the return after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DrainState<'a> {
+    /// Its move begins when it is its turn, and its other tasks have ended.
+    Queued,
+    /// No host that answers could take it now.
+    NoRoom,
+    /// This task moves it.
+    Moving(&'a Job),
+    /// Its move has failed or was cancelled; `None`: the state no longer has that task.
+    Failed(Option<&'a Job>),
+    /// It has moved.
+    Done,
+}
+
+impl Compute {
+    /// The last drain of a host, or the return of its servers.
+    pub fn drain_of(&self, host: HostId) -> Option<&Drain> {
+        self.drains.get(&host)
+    }
+
+    /// Whether a host is being emptied, and takes no new servers.
+    pub fn is_draining(&self, host: HostId) -> bool {
+        #[cfg(bug = "drained_host_takes_servers")]
+        if log_format::planted::is_on("drained_host_takes_servers") {
+            return false;
+        }
+        self.drain_of(host).is_some_and(|drain| drain.is_draining)
+    }
+
+    /// The servers that a host's drain or their return concerns, the highest priority first.
+    pub fn drain_progress(&self, host: HostId) -> Vec<(&Vps, DrainState<'_>)> {
+        let Some(drain) = self.drain_of(host) else { return Vec::new() };
+        let state = |vps: &Vps| {
+            let attempt = drain.attempts.get(&vps.id).map(|id| self.job(*id));
+            let is_done = (vps.place.host == host) != drain.is_draining;
+            let has_left = drain.moved.contains_key(&vps.id);
+            let is_leaving = self.is_leaving_after_drain(host, vps.id);
+            let is_concerned = has_left
+                || is_leaving
+                || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
+            is_concerned.then(|| match attempt {
+                Some(Some(job)) if job.end.is_none() => DrainState::Moving(job),
+                _ if is_leaving => DrainState::Queued,
+                _ if is_done => DrainState::Done,
+                Some(job) => DrainState::Failed(job),
+                None if self.drain_target(host, vps).is_some() => DrainState::Queued,
+                None => DrainState::NoRoom,
+            })
+        };
+        let mut all = Vec::from_iter(self.servers().filter_map(|vps| Some((vps, state(vps)?))));
+        all.sort_by_key(|(vps, _)| (Reverse(vps.profile.priority()), &vps.profile.name));
+        all
+    }
+
+    /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
+    fn is_leaving_after_drain(&self, host: HostId, id: VpsId) -> bool {
+        let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else { return false };
+        self.open_jobs().any(|job| {
+            job.vps() == Some(id) && is_move_of_drain(job, host, true) && job.started_at < drain.since
+        })
+    }
+
+    /// The host to which a drain moves a server: one that has its recovery points, or else the one
+    /// with the most free memory. After the drain it is the drained host.
+    fn drain_target(&self, drained: HostId, vps: &Vps) -> Option<HostId> {
+        let store = self.pool(&vps.place).map(|pool| pool.kind);
+        let needs = Needs { store, ..Needs::with_capacity(&vps.profile) };
+        let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
+        let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
+        let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
+        hosts
+            .filter(|host| self.usable_pool(*host, needs).is_some())
+            .min_by_key(|host| (!has_points(*host), Reverse(self.unbooked_memory(*host))))
+    }
+
+    /// Whether a drain has a server whose move could begin.
+    pub(in crate::decide::compute) fn has_queued_moves(&self) -> bool {
+        let has_queued =
+            |host: &HostId| self.drain_progress(*host).iter().any(|(_, state)| *state == DrainState::Queued);
+        self.drains.keys().any(has_queued)
+    }
+
+    pub(in crate::decide::compute) fn apply_drain_set(&mut self, set: &DrainSet, at: Timestamp) {
+        let moved = self.drains.remove(&set.host).map(|drain| drain.moved).unwrap_or_default();
+        let deadline = at.after(Duration::from_secs(set.deadline_seconds.into()));
+        let is_own = |job: &&Job| is_move_of_drain(job, set.host, set.is_draining);
+        let attempts = self.open_jobs().filter(is_own).filter_map(|job| Some((job.vps()?, job.id))).collect();
+        self.drains
+            .insert(set.host, Drain { is_draining: set.is_draining, since: at, deadline, moved, attempts });
+    }
+
+    pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, job: &Job) {
+        for (host, drain) in &mut self.drains {
+            let is_concerned = |id: &VpsId| drain.is_draining || drain.moved.contains_key(id);
+            let vps =
+                job.vps().filter(|id| is_concerned(id) && is_move_of_drain(job, *host, drain.is_draining));
+            drain.attempts.extend(vps.map(|id| (id, job.id)));
+        }
+    }
+
+    /// Call it before the server gets its new host. One that moves on from where a drain has put it
+    /// is not brought back, unless that host is drained in turn.
+    pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: VpsId, to: HostId) {
+        let Some(from) = self.vps(id).map(|vps| vps.place.host) else { return };
+        let is_driven_on = self.is_draining(from);
+        let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
+        for (host, drain) in &mut self.drains {
+            let had_left = drain.moved.remove(&id).is_some();
+            if to != *host && ((*host == from && is_driven_off) || (had_left && is_driven_on)) {
+                drain.moved.insert(id, to);
+            }
+        }
+    }
+}
+
+fn is_move_of_drain(job: &Job, host: HostId, is_draining: bool) -> bool {
+    matches!(&job.work, JobKind::Move { to } if host == if is_draining { job.at.host } else { to.host })
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn drain(&self, host: HostId, deadline_seconds: u32) -> Decided {
+        self.check_drain(host, deadline_seconds)?;
+        self.need_active_host(host)?;
+        Ok(self.drain_events(DrainSet { host, is_draining: true, deadline_seconds }))
+    }
+
+    pub(in crate::decide::compute) fn undrain(&self, host: HostId, deadline_seconds: u32) -> Decided {
+        self.check_drain(host, deadline_seconds)?;
+        let is_news =
+            self.compute.drain_of(host).is_some_and(|drain| drain.is_draining || !drain.moved.is_empty());
+        let set = DrainSet { host, is_draining: false, deadline_seconds };
+        Ok(if is_news { self.drain_events(set) } else { Vec::new() })
+    }
+
+    fn check_drain(&self, host: HostId, deadline_seconds: u32) -> Result<(), Refused> {
+        self.rights.need(Privilege::VpsTakeover)?;
+        allow(
+            self.rights.reaches_all(),
+            "a drain moves servers of all partitions; ask an administrator of all",
+        )?;
+        self.model.host_is_active(host).ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
+        check_range("deadline_seconds", deadline_seconds, 0, MAX_DEADLINE_SECONDS).map(drop)
+    }
+
+    /// Moves in the other direction that have not stopped their servers yet are cancelled. Those in
+    /// this direction get the new deadline.
+    fn drain_events(&self, set: DrainSet) -> Vec<Event> {
+        let (host, is_draining, seconds) = (set.host, set.is_draining, set.deadline_seconds);
+        let mut events = vec![set.into()];
+        let is_waiting = |job: &&Job| job.deadline.is_some() && job.is_before_interruption();
+        for job in self.compute.open_jobs().filter(is_waiting).take(MAX_CHANGED_MOVES) {
+            if is_move_of_drain(job, host, !is_draining) {
+                events.extend(self.end(job, JobOutcome::Cancelled(self.actor())));
+            } else if is_move_of_drain(job, host, is_draining) {
+                events.push(JobDeadlineSet { job: job.id, seconds }.into());
+            }
+        }
+        events
+    }
+
+    /// Starts the next move of a drain, or of the return after one.
+    pub(in crate::decide::compute) fn advance_drains(&self) -> Option<Vec<Event>> {
+        self.compute.drains.iter().find_map(|(host, drain)| {
+            let progress = self.compute.drain_progress(*host);
+            let is_copying =
+                |state: &DrainState<'_>| matches!(state, DrainState::Moving(job) if job.is_live() || job.is_before(Step::AwaitIdle));
+            if MAX_COPYING_MOVES <= progress.iter().filter(|(_, state)| is_copying(state)).count() {
+                return None;
+            }
+            let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
+            let seconds = u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
+            queued.find_map(|(vps, _)| self.move_for_drain(vps, self.compute.drain_target(*host, vps)?, seconds).ok())
+        })
+    }
+}

@@ -1,0 +1,203 @@
+//! What the log knows of leases: which servers need one, the terms of each host, and how long a
+//! takeover has to wait. [`crate::plan::leases`] is the host's side.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Absence, Condition, Event, FailoverMode, JobKind, LeaseTerms, LeaseTermsSet, LeasesWaived,
+    SnapshotPurpose, Step,
+};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::failover::HostLeases;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// What a takeover waits beyond the lease of a host whose kernel unplugs the server.
+const UNPLUG_MARGIN: Duration = Duration::from_secs(2);
+/// What it waits beyond lease and grace period of a host whose engine service has to kill the
+/// server.
+const STOP_MARGIN: Duration = Duration::from_secs(10);
+/// Two clocks that a time server corrects differ by at most this part of a wait.
+const DRIFT_DIVISOR: u32 = 500;
+
+impl Compute {
+    /// The terms of a host's leases. A host that has set none stops its servers when their leases
+    /// end.
+    pub fn leases_of(&self, host: HostId) -> HostLeases {
+        let none = HostLeases { terms: LeaseTerms::default(), since: Timestamp::ZERO };
+        self.leases.get(&host).copied().unwrap_or(none)
+    }
+
+    /// Whether a host is silent, or has said that it stops.
+    pub fn is_away(&self, host: HostId) -> bool {
+        self.silent.contains_key(&host) || self.leases_of(host).terms.absence.is_some()
+    }
+
+    /// Whether another host could take a server over, now or after a running job. Such a server
+    /// runs only under a lease, unless that is waived.
+    pub fn is_leased(&self, vps: &Vps) -> bool {
+        self.replication_targets(vps).next().is_some() || self.takeover_of(vps).is_some()
+    }
+
+    /// The open takeover of a server.
+    pub fn takeover_of(&self, vps: &Vps) -> Option<&Job> {
+        self.open_jobs().find(|job| job.vps() == Some(vps.id) && matches!(job.work, JobKind::Takeover { .. }))
+    }
+
+    /// The hosts that have or are getting a recovery point of a server, each with the job's name.
+    fn replication_targets<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = (HostId, &'a str)> {
+        let copies = self.open_jobs().filter(|job| job.vps() == Some(vps.id)).filter_map(|job| {
+            if let JobKind::Copy { to, keeper, .. } = &job.work { Some((to.host, keeper)) } else { None }
+        });
+        let points = self.replicas(vps).map(|point| (point.place.host, &point.keeper));
+        points.chain(copies).filter_map(|(host, keeper)| {
+            if let SnapshotPurpose::Replica(job) = keeper { Some((host, job.as_str())) } else { None }
+        })
+    }
+
+    /// Whether a replicated server's lease is of no use: each of its targets is away, or belongs to
+    /// a job whose takeovers are forced.
+    pub fn may_waive(&self, vps: &Vps) -> bool {
+        self.may_waive_without(vps, None)
+    }
+
+    /// The same once the host `leaving` is away, too.
+    fn may_waive_without(&self, vps: &Vps, leaving: Option<HostId>) -> bool {
+        let is_harmless = |(host, job): (HostId, &str)| {
+            let is_forced = self.plan(job).is_some_and(|plan| plan.failover.mode == FailoverMode::Forced);
+            #[cfg(bug = "lease_kept_for_absent_target")]
+            if log_format::planted::is_on("lease_kept_for_absent_target") {
+                return is_forced;
+            }
+            is_forced || self.is_away(host) || Some(host) == leaving
+        };
+        self.has_level_11()
+            && self.is_leased(vps)
+            && self.takeover_of(vps).is_none()
+            && self.replication_targets(vps).all(is_harmless)
+    }
+
+    /// Whether a server leaves the network by itself when its host is cut off. Only then can a
+    /// takeover wait for that instead of being forced.
+    pub fn has_lease(&self, vps: &Vps) -> bool {
+        #[cfg(bug = "waived_lease_awaited")]
+        if log_format::planted::is_on("waived_lease_awaited") {
+            return self.has_leases(vps.place.host);
+        }
+        self.has_leases(vps.place.host) && vps.waived_at.is_none()
+    }
+
+    /// How long after its host's last renewal a server is certainly off the network.
+    pub fn wait_after_renewal(&self, vps: &Vps) -> Duration {
+        let host = vps.place.host;
+        let seconds = self.host(host).map_or(0, |known| known.lease_seconds);
+        self.wait_for(vps, Duration::from_secs(seconds.max(self.leases_of(host).terms.seconds).into()))
+    }
+
+    /// How long after its host has taken a long lease a server is certainly off the network; zero
+    /// if the host has taken none.
+    pub fn wait_after_stop(&self, vps: &Vps) -> Duration {
+        #[cfg(bug = "long_lease_not_awaited")]
+        if log_format::planted::is_on("long_lease_not_awaited") {
+            return Duration::ZERO;
+        }
+        let lease = self.leases_of(vps.place.host).long_lease();
+        if lease.is_zero() { lease } else { self.wait_for(vps, lease) }
+    }
+
+    fn wait_for(&self, vps: &Vps, lease: Duration) -> Duration {
+        let terms = self.leases_of(vps.place.host).terms;
+        // The server's host has confirmed the stop, and needs a majority to start it again.
+        let has_stopped = !vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_));
+        #[cfg(bug = "old_host_not_awaited")]
+        let terms = LeaseTerms {
+            unplugs: terms.unplugs || log_format::planted::is_on("old_host_not_awaited"),
+            ..terms
+        };
+        if has_stopped || terms.absence == Some(Absence::ShutDown) {
+            Duration::ZERO
+        } else if terms.unplugs {
+            lease + lease / DRIFT_DIVISOR + UNPLUG_MARGIN
+        } else {
+            lease + Duration::from_secs(vps.longest_grace.into()) + STOP_MARGIN
+        }
+    }
+
+    /// When a takeover from an absent host can go on at the earliest, by the log's time; `None`
+    /// while the host answers. It is for people: hosts count by their own clocks.
+    pub fn lease_end(&self, vps: &Vps) -> Option<Timestamp> {
+        let leases = self.leases_of(vps.place.host);
+        let stopped = leases.terms.absence.map(|_| leases.since.after(self.wait_after_stop(vps)));
+        let silent = self.silent.get(&vps.place.host).map(|heard| heard.after(self.wait_after_renewal(vps)));
+        stopped.max(silent)
+    }
+
+    /// Whether a takeover may go on once its server's lease has ended. A host that reports a failed
+    /// stop is alive, so only its kernel can be relied on to take the server off the network.
+    pub fn may_lapse(&self, job: &Job) -> bool {
+        let JobKind::Takeover { is_forced, .. } = job.work else { return false };
+        let has_lease = job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| self.has_lease(vps));
+        (is_forced || has_lease) && job.step() == Some(Step::Stop) && job.failures == 0
+    }
+
+    pub(in crate::decide::compute) fn apply_lease_terms(&mut self, set: &LeaseTermsSet, at: Timestamp) {
+        self.leases.insert(set.host, HostLeases { terms: set.terms, since: at });
+    }
+
+    pub(in crate::decide::compute) fn apply_leases_waived(&mut self, waived: &LeasesWaived, at: Timestamp) {
+        for id in &waived.servers {
+            self.servers.entry(*id).and_modify(|vps| vps.waived_at = waived.is_waived.then_some(at));
+        }
+    }
+}
+
+impl Rules<'_> {
+    /// A host that stops frees the servers that only it could take over in the same entry, since
+    /// their hosts may have no majority afterwards.
+    pub(in crate::decide::compute) fn set_lease_terms(
+        &self,
+        replaced: Timestamp,
+        terms: LeaseTerms,
+    ) -> Option<Vec<Event>> {
+        let host = self.command.origin.host;
+        #[cfg(bug = "late_terms_accepted")]
+        let replaced = match log_format::planted::is_on("late_terms_accepted") {
+            true => self.compute.leases_of(host).since,
+            false => replaced,
+        };
+        self.compute.host(host).filter(|_| self.compute.leases_of(host).since == replaced)?;
+        let is_freed = |vps: &&Vps| {
+            terms.absence.is_some()
+                && vps.place.host != host
+                && !self.compute.is_away(vps.place.host)
+                && !self.compute.may_waive(vps)
+                && self.compute.may_waive_without(vps, Some(host))
+        };
+        let waived = waiver_events(self.compute.servers().filter(is_freed), true);
+        Some([LeaseTermsSet { host, terms }.into()].into_iter().chain(waived).collect())
+    }
+
+    pub(in crate::decide::compute) fn waive_leases(&self, servers: &[VpsId]) -> Vec<Event> {
+        let own = servers.iter().filter_map(|id| self.server_of_reporter(*id));
+        waiver_events(own.filter(|vps| self.compute.may_waive(vps)), true)
+    }
+
+    /// A late report names an earlier waiver, and so cannot end one under which the host has given
+    /// up the lease again.
+    pub(in crate::decide::compute) fn end_waivers(&self, servers: &[(VpsId, Timestamp)]) -> Vec<Event> {
+        let named = |(id, at): &(VpsId, Timestamp)| {
+            self.server_of_reporter(*id).filter(|vps| vps.waived_at == Some(*at))
+        };
+        waiver_events(servers.iter().filter_map(named), false)
+    }
+}
+
+fn waiver_events<'a>(servers: impl Iterator<Item = &'a Vps>, is_waived: bool) -> Vec<Event> {
+    let ids = Vec::from_iter(servers.map(|vps| vps.id));
+    ids.chunks(LeasesWaived::MAX)
+        .map(|some| LeasesWaived { servers: some.to_vec(), is_waived }.into())
+        .collect()
+}

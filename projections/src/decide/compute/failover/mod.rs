@@ -1,0 +1,6 @@
+//! Leaving a host: moves, takeovers, drains, and the leases that make a takeover safe.
+
+pub(super) mod automatic;
+pub(super) mod drain;
+mod leases;
+mod switch;

@@ -1,0 +1,149 @@
+//! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
+
+use log_format::event::{JobKind, Point, Privilege, SnapshotPurpose};
+use log_format::ids::{HostId, PointId, VpsId};
+
+use crate::decide::Refused;
+use crate::decide::access::values::check_text;
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::job::Job;
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn move_vps(&self, id: VpsId, to: Option<HostId>) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        let former = vps.former_place.as_ref();
+        let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
+            let detail = format!("{} has never had another host; use `palisade vps move`", vps.profile.name);
+            Refused::Conflict("never_moved", detail)
+        })?;
+        self.need_another_host(vps, to)?;
+        self.need_active_host(vps.place.host)?;
+        // Prefer a pool that already has snapshots of the server, since less data must be sent.
+        let in_pools =
+            self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
+        let mut known = in_pools.rev().map(|point| &point.place).chain(former);
+        let pool = known
+            .find(|place| place.host == to && self.compute.pool(place).is_some())
+            .map(|place| place.pool.as_str());
+        let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let to = self.place_on(to, Needs { store, pool, ..Needs::with_capacity(&vps.profile) })?;
+        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Move { to })?);
+        Ok(events)
+    }
+
+    pub(in crate::decide::compute) fn take_over(
+        &self,
+        id: VpsId,
+        (to, point): (HostId, Option<PointId>),
+        is_forced: bool,
+        reason: String,
+    ) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        check_text("reason", &reason)?;
+        self.refuse_if_at_site(vps)?;
+        if is_forced {
+            self.rights.need(Privilege::VpsTakeoverForce)?;
+        }
+        self.need_another_host(vps, to)?;
+        let point = self.replica(vps, to, point)?;
+        let to = self.place_on(to, Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) })?;
+        // Ignore `--force` if the source host answers: it can stop the server itself, which is
+        // safer.
+        let is_forced = is_forced && self.silent_since(vps.place.host).is_some();
+        if !is_forced && self.silent_since(vps.place.host).is_some() && !self.compute.has_lease(vps) {
+            let detail = self.advice_to_force(vps.place.host, &vps.profile.name);
+            return Err(Refused::Conflict("host_inactive", detail));
+        }
+        // A forced takeover replaces a takeover that is still waiting for the source's lease to
+        // expire.
+        let gives_way = |job: &Job| match job.work {
+            JobKind::Takeover { .. } => is_forced,
+            JobKind::Clone { original } => original == id,
+            // Wait for a rollback on a host that answers, or the server could be left without a
+            // volume.
+            JobKind::Rollback { .. } => {
+                !job.is_replacing_volume() || self.silent_since(job.at.host).is_some()
+            }
+            JobKind::Move { .. } => !job.may_have_arrived(),
+            JobKind::Copy { .. } | JobKind::Snapshot { .. } => true,
+            JobKind::Restart | JobKind::Stop { .. } => true,
+            JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
+            | JobKind::AddImage { .. }
+            | JobKind::Create { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Import
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
+            | JobKind::Delete
+            | JobKind::Drill { .. } => false,
+        };
+        let mut events = self.end_jobs_or_refuse(vps, gives_way)?;
+        let work = JobKind::Takeover { to, point: point.id, is_forced, reason };
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
+        Ok(events)
+    }
+
+    pub(in crate::decide::compute) fn advice_to_force(&self, host: HostId, server: &str) -> String {
+        format!(
+            "host {} does not answer, and has no lease that would stop {server}; switch that machine off, and add \
+             --force --i-know-the-source-is-off",
+            self.host_name(host)
+        )
+    }
+
+    fn need_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
+        let advice = format!("is the host of {} already; choose another one", vps.profile.name);
+        if to == vps.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
+    }
+
+    /// Finds a server's recovery point on a host; without `id`, the newest one.
+    fn replica(&self, vps: &'a Vps, host: HostId, id: Option<PointId>) -> Result<&'a Point, Refused> {
+        let mut there = self.compute.replicas(vps).filter(|point| point.place.host == host);
+        there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
+            let (host, name) = (self.host_name(host), &vps.profile.name);
+            let which = if id.is_some() { "no such" } else { "no" };
+            let detail =
+                format!("host {host} has {which} recovery point of {name}; see `palisade vps points {name}`");
+            Refused::Conflict("no_recovery_point", detail)
+        })
+    }
+
+    pub(in crate::decide::compute) fn drill(&self, id: VpsId, host: HostId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        self.start_test_boot(self.replica(vps, host, None)?)
+    }
+
+    pub(in crate::decide::compute) fn check(&self, point: PointId) -> Decided {
+        let point = self.point(point)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        self.start_test_boot(point)
+    }
+
+    pub(in crate::decide::compute) fn start_test_boot(&self, point: &Point) -> Decided {
+        let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
+        self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
+    }
+
+    pub(in crate::decide::compute) fn remove_point(&self, id: PointId) -> Decided {
+        let point = self.point(id)?;
+        self.rights.need(Privilege::ReplicationEdit)?;
+        if self.is_used_by_open_job(point) {
+            return Err(Refused::InUse(id.to_string(), "tasks at work"));
+        }
+        let copies = self.compute.points_of(point.vps).iter().filter(|copy| copy.id == id);
+        Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
+    }
+
+    /// Whether an open job makes a volume from this snapshot.
+    pub(in crate::decide::compute) fn is_used_by_open_job(&self, held: &Point) -> bool {
+        let uses = |job: &Job| {
+            job.source_point() == Some(held.id) || (job.label().is_some() && job.point() == held.id)
+        };
+        !matches!(held.keeper, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
+    }
+}

@@ -1,0 +1,358 @@
+//! The events that follow from the end of a job. They share one log entry, so a job completes or
+//! rolls back atomically. Data that hosts must then remove is recorded as leftovers.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{
+    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, Point,
+    PointKept, PointMeasured, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step, VpsChanged,
+    VpsMoved, VpsPowerSet, VpsRemoved,
+};
+use log_format::ids::{Epoch, JobId, PointId};
+
+use super::moves::vps_moved_event;
+use crate::decide::compute::copies::retention;
+use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::networks::addresses::name_all_endpoints;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::job::Job;
+use crate::decide::{Calendar, Refused, Rejection, SYSTEM};
+
+/// How many base snapshots for incremental copies a source host keeps per target. The second is
+/// used if the newest is lost.
+const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn cancel(&self, id: JobId) -> Decided {
+        let reaches = |job: &&Job| {
+            self.rights.reaches(job.subject.as_ref().map_or(SYSTEM, |subject| &subject.partition))
+        };
+        let job =
+            self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
+        let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
+        self.rights.need(match job.work {
+            JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::VpsTakeover,
+            JobKind::Copy { .. } => Privilege::ReplicationEdit,
+            JobKind::Create { .. }
+            | JobKind::Clone { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Import
+            | JobKind::Drill { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. } => Privilege::VpsEdit,
+            JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
+            JobKind::AddImage { .. } | JobKind::Tidy(_) => Privilege::StorageEdit,
+            JobKind::MakePool { .. }
+            | JobKind::AdoptPool(_)
+            | JobKind::ChangePool(_)
+            | JobKind::Delete
+            | JobKind::Restart
+            | JobKind::Stop { .. } => {
+                return refuse("cannot be undone; wait for its end");
+            }
+        })?;
+        match &job.end {
+            None if job.has_switched() => {
+                refuse("has given the server to its new host; move it back afterwards")
+            }
+            None if job.work == JobKind::Restart && !job.awaits_idle() => {
+                refuse("is stopping the server already")
+            }
+            None if job.is_replacing_volume() => {
+                refuse("is replacing the data already; roll back again afterwards")
+            }
+            None if job.may_have_arrived() => Ok(self.cancel_live_move(job)),
+            None => Ok(self.end(job, JobOutcome::Cancelled(self.actor()))),
+            Some((_, JobOutcome::Cancelled(_))) => Ok(Vec::new()),
+            Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
+        }
+    }
+
+    /// The events that end a job with this outcome, including clean-up and mails.
+    pub(in crate::decide::compute) fn end(&self, job: &Job, ending: JobOutcome) -> Vec<Event> {
+        let mut events =
+            vec![JobEnded { job: job.id, subject: job.subject.clone(), ending: ending.clone() }.into()];
+        let mut leftovers = temporary_data_of(job);
+        if let Some(vps) = job.vps().and_then(|id| self.compute.vps(id)) {
+            match ending {
+                JobOutcome::Completed => self.add_completion_events(job, vps, &mut events, &mut leftovers),
+                JobOutcome::Failed(_) | JobOutcome::Cancelled(_) => {
+                    self.add_undo_events(job, vps, &mut events, &mut leftovers)
+                }
+            }
+        }
+        self.end_failback(job, &ending, &mut events, &mut leftovers);
+        events.extend(self.remove_unopened_repository(job, &ending));
+        self.record_image_of(job, &ending, &mut events, &mut leftovers);
+        self.record_check_result(job, &ending, &mut events, &mut leftovers);
+        events.extend(self.mark_for_removal(Some(job.id), leftovers));
+        self.add_mails_about_copy(job, &ending, &mut events);
+        events
+    }
+
+    fn add_completion_events(
+        &self,
+        job: &Job,
+        vps: &Vps,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let points = self.compute.points_of(vps.id).iter();
+        match &job.work {
+            JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
+            | JobKind::Drill { .. }
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Restart => {}
+            JobKind::Stop { grace_seconds } => {
+                let (subject, grace_seconds) = (vps.subject(), *grace_seconds);
+                events.extend(vps.is_on.then(|| VpsPowerSet { subject, is_on: false, grace_seconds }.into()));
+            }
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Import => {
+                events.extend(name_all_endpoints(&vps.profile))
+            }
+            JobKind::Restore { of, .. } => {
+                events.extend(name_all_endpoints(&vps.profile));
+                events.extend(self.add_restored_to_schedules(vps, *of));
+            }
+            JobKind::Delete => {
+                events.push(VpsRemoved { subject: vps.subject() }.into());
+                events.extend(self.pass_schedules_to_successor(vps));
+                events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
+                let stays = |point: &Point| {
+                    matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_))
+                };
+                leftovers.extend(points.filter(|point| !stays(point)).map(snapshot));
+                if job.step().is_some() {
+                    leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
+                }
+            }
+            JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
+            JobKind::Move { to } => {
+                events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
+                leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
+                // The former host keeps only the base snapshots that it shares with the new host.
+                let is_spent =
+                    |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
+                leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
+            }
+            JobKind::Takeover { to, point, .. } => {
+                events.extend(self.takeover_events(vps, to, *point));
+                // Administrators stop a server to prepare its takeover, so a stopped one is started
+                // again.
+                let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
+                let is_started = !vps.is_on && self.compute.taken_over_by(vps.id).is_none();
+                events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
+                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
+            }
+        }
+    }
+
+    /// Records the points of a finished copy: at its target, and the base at its source.
+    fn keep_copy(
+        &self,
+        job: &Job,
+        (vps, to, keeper): (&Vps, &PoolRef, &SnapshotPurpose),
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        leftovers.extend(self.left_by_former_targets(vps, to, keeper));
+        let dataset = job.repository.as_ref().and_then(|name| self.compute.dataset(name));
+        let copies = [
+            (dataset.map_or(to, |dataset| &dataset.place), keeper.clone()),
+            (&job.at, SnapshotPurpose::Base(to.clone())),
+        ];
+        let snapshot = job.result_of(Step::Snapshot);
+        let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
+        for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
+            let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
+            let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
+            self.keep_point_and_prune(job, point, events, leftovers);
+        }
+        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
+            events.push(PointMeasured { point: job.point(), bytes: *bytes }.into());
+        }
+    }
+
+    /// The events that move a server to the host of a recovery point. Each card gets back the MAC
+    /// address stored in that point, since software licences are bound to it, unless another server
+    /// has taken it. The IP addresses stay as they are.
+    fn takeover_events(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
+        let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+        let mut mac_held_by = None;
+        for then in self.compute.point(vps.id, point, to).iter().flat_map(|point| &point.profile.nics) {
+            let holder = self.compute.other_server_with_mac(then.mac, Some(vps.id));
+            let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
+            let is_free = after.nics.iter().all(|card| card.mac != mac);
+            if let Some(card) = after.nics.iter_mut().find(|card| card.number == then.number && is_free) {
+                card.mac = mac;
+                mac_held_by = mac_held_by.or(holder.map(|holder| {
+                    let is_own = holder.profile.partition == vps.profile.partition;
+                    if is_own { holder.profile.name.clone() } else { "another partition's server".to_owned() }
+                }));
+            }
+        }
+        let changed =
+            (after != before).then(|| VpsChanged { vps: vps.id, after, before, is_live: false }.into());
+        [VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by }.into()]
+            .into_iter()
+            .chain(changed)
+            .collect()
+    }
+
+    fn add_undo_events(&self, job: &Job, vps: &Vps, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+        match &job.work {
+            JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
+            | JobKind::Drill { .. }
+            | JobKind::Delete
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Stop { .. }
+            | JobKind::Restart => {}
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import => {
+                events.push(VpsRemoved { subject: vps.subject() }.into());
+                leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
+            }
+            // A job that ends in the log entry that starts it never reached a host, so nothing is
+            // left.
+            JobKind::Copy { .. } if self.compute.job(job.id).is_none() || job.repository.is_some() => {}
+            JobKind::Copy { to, .. } => {
+                let target = job.result_of(Step::Snapshot).map(|_| to);
+                let places = [&job.at].into_iter().chain(target);
+                leftovers.extend(
+                    places.map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point()))),
+                );
+            }
+            JobKind::Move { to } | JobKind::Takeover { to, .. } => {
+                events.extend(job.has_switched().then(|| vps_moved_event(vps, &job.at)));
+                // While the target still has an older volume to remove, this job has created no
+                // volume there.
+                if self.compute.host_with_blocking_leftover(job).is_none() {
+                    // The machine may have run on a target that was outwaited.
+                    let remains = match job.output_of(Step::CheckArrival) == Some(&Output::Lapsed) {
+                        true => LeftoverKind::Diverged(job.epoch, job.point()),
+                        false => LeftoverKind::Volume(job.epoch),
+                    };
+                    leftovers.push(leftover_in(to, vps.id, remains));
+                }
+            }
+        }
+    }
+
+    /// Records a new snapshot, and marks those beyond the retention limit for removal. A backup
+    /// that gets a test boot displaces older ones only after that check.
+    fn keep_point_and_prune(
+        &self,
+        job: &Job,
+        point: Point,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let dataset = self.compute.dataset_of(&point);
+        let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.start_test_boot(&point));
+        let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
+        let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
+        let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
+        leftovers.extend(match (&point.keeper, destination, dataset) {
+            (SnapshotPurpose::Base(_), ..) => {
+                self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
+            }
+            (SnapshotPurpose::SentToSite(_), ..) => self.bases_displaced_by(&point),
+            (_, _, Some(dataset)) => {
+                self.surplus_backups(dataset, &all, |point| self.compute.has_passed(point))
+            }
+            (_, Some(Destination::Host(_, keep)), None) => {
+                self.points_not_kept(&all, &(0..usize::from(*keep)).collect())
+            }
+            (_, Some(Destination::Dataset(_) | Destination::Site(..)) | None, None) => Vec::new(),
+        });
+        let checking = match check {
+            Some(Ok(started)) => started,
+            Some(Err(refused)) => {
+                let problem = Problem::new(
+                    ProblemCode::Missing,
+                    format!("the check could not start: {}", Rejection::from(refused)),
+                );
+                Vec::from_iter(self.point_checked_event(&point, Some(problem)))
+            }
+            None => Vec::new(),
+        };
+        events.push(PointKept { point }.into());
+        events.extend(checking);
+    }
+
+    /// The backups in `all` (newest first) that the dataset's retention rule does not keep. The
+    /// newest one that passed its check is always kept, or else the newest unchecked one.
+    pub(in crate::decide::compute) fn surplus_backups(
+        &self,
+        dataset: &Dataset,
+        all: &[&Point],
+        has_passed: impl Fn(&Point) -> Option<bool>,
+    ) -> Vec<Leftover> {
+        let times: Vec<_> = all.iter().map(|point| point.taken_at).collect();
+        let mut kept = retention::indices_to_keep(
+            &times,
+            dataset.retention,
+            Calendar::of(&self.model.mail.notifications),
+        );
+        let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
+        kept.extend(newest(Some(true)).or_else(|| newest(None)));
+        self.points_not_kept(all, &kept)
+    }
+
+    fn points_not_kept(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
+        let surplus = all
+            .iter()
+            .enumerate()
+            .filter(|(place, point)| !kept.contains(place) && !self.is_used_by_open_job(point));
+        surplus.map(|(_, point)| snapshot(point)).collect()
+    }
+}
+
+/// The temporary snapshots and volumes of a job, which are removed when it ends.
+fn temporary_data_of(job: &Job) -> Vec<Leftover> {
+    let Some(vps) = job.reads() else { return Vec::new() };
+    match &job.work {
+        JobKind::Clone { .. } => vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.point()))],
+        JobKind::Copy { .. } if job.repository.is_some() => {
+            vec![leftover_in(&job.at, vps, LeftoverKind::Snapshot(job.snapshot_point()))]
+        }
+        JobKind::Move { .. } if job.is_live() => Vec::new(),
+        JobKind::Move { to } => {
+            let second = job.planned.as_ref().map(|_| job.second_point());
+            let points = [job.point(), job.last_point()].into_iter().chain(second);
+            points
+                .flat_map(|point| {
+                    [&job.at, to].map(|place| leftover_in(place, vps, LeftoverKind::Snapshot(point)))
+                })
+                .collect()
+        }
+        JobKind::Drill { .. } => {
+            vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+        }
+        JobKind::Snapshot { .. } | JobKind::Rollback { .. } => temporary_snapshots_of(job),
+        JobKind::MakePool { .. }
+        | JobKind::ChangePool(_)
+        | JobKind::AddImage { .. }
+        | JobKind::Import
+        | JobKind::AdoptPool(_)
+        | JobKind::Tidy(_)
+        | JobKind::Restart
+        | JobKind::Stop { .. }
+        | JobKind::Create { .. }
+        | JobKind::Restore { .. }
+        | JobKind::Delete
+        | JobKind::Copy { .. }
+        | JobKind::Takeover { .. } => Vec::new(),
+    }
+}

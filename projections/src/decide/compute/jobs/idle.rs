@@ -1,0 +1,79 @@
+//! The rules for work that waits for a moment at which its server has no call.
+
+use std::time::Duration;
+
+use log_format::event::{ComputeEvent, Event, JobDeadlineSet, JobKind, JobPlanned, Output, Privilege, Step};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use super::steps::current_steps;
+use crate::decide::compute::command::IdleWork;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, VpsState};
+use crate::decide::compute::values::{check_range, checked_grace};
+
+/// How long work waits for a moment without a call, unless a person sets another time.
+pub const DEFAULT_DEADLINE_SECONDS: u32 = 30 * 60;
+/// The longest such wait.
+pub const MAX_DEADLINE_SECONDS: u32 = 86_400;
+
+impl Compute {
+    pub(in crate::decide::compute) fn apply_deadline(&mut self, set: &JobDeadlineSet, at: Timestamp) {
+        let deadline = at.after(Duration::from_secs(set.seconds.into()));
+        self.jobs.entry(set.job).and_modify(|job| job.deadline = Some(deadline));
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn when_idle(&self, id: VpsId, work: IdleWork, seconds: u32) -> Decided {
+        check_range("deadline_seconds", seconds, 0, MAX_DEADLINE_SECONDS)?;
+        let events = match work {
+            IdleWork::Move(to) => self.move_vps(id, to)?,
+            IdleWork::Stop(grace) => self.start_stop_job(id, grace)?,
+            IdleWork::Restart => {
+                self.refuse_if_busy(self.vps(id, Privilege::VpsOperate)?, Job::awaits_idle)?;
+                self.restart(id)?
+            }
+        };
+        Ok(self.with_wait_for_idle(events, seconds))
+    }
+
+    fn start_stop_job(&self, id: VpsId, grace: Option<u32>) -> Decided {
+        let vps = self.vps(id, Privilege::VpsOperate)?;
+        if self.compute.state_of(vps) != VpsState::Running {
+            return self.set_power(id, false, grace);
+        }
+        let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
+        self.refuse_if_busy(vps, |job| job.has_own_epoch() || job.awaits_idle())?;
+        self.need_active_host(vps.place.host)?;
+        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Stop { grace_seconds })
+    }
+
+    /// Lets the job that these events start wait before its stop, for so many seconds at most.
+    pub(super) fn with_wait_for_idle(&self, mut events: Vec<Event>, seconds: u32) -> Vec<Event> {
+        let job = self.new_job_id();
+        let compute =
+            |event: &Event| if let Event::Compute(event) = event { Some((**event).clone()) } else { None };
+        let steps = events.iter().filter_map(compute).find_map(|event| {
+            let ComputeEvent::JobStarted(started) = event else { return None };
+            Some(current_steps(&started.work, &started.at).to_vec())
+        });
+        let Some(mut steps) = steps else { return events };
+        if let Some(stop) = steps.iter().position(|step| *step == Step::Stop) {
+            steps.insert(stop, Step::AwaitIdle);
+            events.retain(|event| !matches!(compute(event), Some(ComputeEvent::JobPlanned(_))));
+            events.push(JobPlanned { job, steps, cause: None }.into());
+        }
+        events.push(JobDeadlineSet { job, seconds }.into());
+        events
+    }
+
+    /// Lets a job go on whose deadline has come while its server still has calls.
+    pub(super) fn end_overdue_wait(&self, job: &Job) -> Option<Vec<Event>> {
+        let is_overdue = job.awaits_idle() && job.deadline.is_some_and(|deadline| deadline <= self.now.log);
+        #[cfg(bug = "idle_not_awaited")]
+        let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
+        is_overdue.then(|| self.step_done_events(job, Step::AwaitIdle, Output::Overdue))
+    }
+}

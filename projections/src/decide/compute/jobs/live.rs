@@ -1,0 +1,180 @@
+//! The rules of a live move. The two hosts hand the machine over between themselves, so that it
+//! stands still for no entry of the log. The log only learns from the target how that has ended.
+//!
+//! ```text
+//! check ─ check hardware ─ migrate ──────────────────── arrived ─> the target owns it ─ start
+//!                             │ fails, is cancelled,       ^
+//!                             v or the target is silent    │
+//!                          check arrival ──────────────────┘
+//!                             │ not arrived, or the target's lease has ended
+//!                             v
+//!                          the source goes on
+//! ```
+
+use log_format::event::{
+    ComputeEvent, Condition, EngineKind, Event, JobDeadlineSet, JobOutcome, JobPlanned, JobStepDone, Output,
+    Privilege, Problem, ProblemCode, Step,
+};
+use log_format::ids::{HostId, VpsId};
+
+use super::steps::current_steps;
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
+
+const STEPS: [Step; 4] = [Step::CheckTarget, Step::CheckHardware, Step::Migrate, Step::Start];
+
+impl Job {
+    /// Whether the job moves a machine while it runs.
+    pub fn is_live(&self) -> bool {
+        self.steps().contains(&Step::CheckHardware)
+    }
+
+    /// Whether the target of a live move may run the machine, although the source still owns it.
+    pub fn may_have_arrived(&self) -> bool {
+        matches!(self.step(), Some(Step::Migrate | Step::CheckArrival))
+    }
+
+    /// The milliseconds for which a machine stood still, once its live move has brought it.
+    pub fn arrival(&self) -> Option<u32> {
+        self.done
+            .iter()
+            .find_map(|done| if let Output::Arrived(millis) = done.output { Some(millis) } else { None })
+    }
+}
+
+impl Compute {
+    /// Whether a live move may be undone without its target, once the lease there has ended.
+    pub fn may_outwait_target(&self, job: &Job) -> bool {
+        job.step() == Some(Step::CheckArrival) && job.work.target().is_some_and(|to| self.has_leases(to.host))
+    }
+
+    /// Whether a drain tries to move a server live. On a network that each host has by itself, the
+    /// calls would end all the same.
+    fn suits_live_move(&self, vps: &Vps) -> bool {
+        let last_move = self.jobs().find(|job| job.vps() == Some(vps.id) && job.changes_host());
+        self.has_level_14()
+            && self.networks_of(&vps.profile).all(|network| self.is_own(network) != Some(true))
+            && !last_move
+                .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn move_live(&self, id: VpsId, to: HostId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsTakeover)?;
+        let refuse = |why| {
+            Refused::Conflict(
+                "cannot_move_live",
+                format!("{} {why}; move it without --live", vps.profile.name),
+            )
+        };
+        if vps.profile.engine != EngineKind::Qemu {
+            return Err(refuse("is a container, which cannot move while it runs"));
+        }
+        if !vps.is_on || !matches!(vps.condition.0, Condition::Running(_)) {
+            return Err(refuse("does not run"));
+        }
+        let mut events = self.move_vps(id, Some(to))?;
+        events.retain(
+            |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::JobPlanned(_))),
+        );
+        events.push(JobPlanned { job: self.new_job_id(), steps: STEPS.into(), cause: None }.into());
+        Ok(events)
+    }
+
+    /// Starts the move of a drain: live if it can be, or else at a moment without a call.
+    pub(in crate::decide::compute) fn move_for_drain(&self, vps: &Vps, to: HostId, seconds: u32) -> Decided {
+        match self.move_live(vps.id, to).ok().filter(|_| self.compute.suits_live_move(vps)) {
+            Some(events) => {
+                Ok([events, vec![JobDeadlineSet { job: self.new_job_id(), seconds }.into()]].concat())
+            }
+            None => Ok(self.with_wait_for_idle(self.move_vps(vps.id, Some(to))?, seconds)),
+        }
+    }
+
+    /// Handles a target whose QEMU, processor or pool does not fit the machine.
+    pub(super) fn after_misfit(&self, job: &Job, problem: &Problem) -> Vec<Event> {
+        // Only the live move of a drain has a deadline.
+        if job.deadline.is_some() {
+            let with_wait =
+                |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
+            let steps = current_steps(&job.work, &job.at).iter().flat_map(with_wait).collect();
+            return vec![JobPlanned { job: job.id, steps, cause: None }.into()];
+        }
+        let (name, host) =
+            (job.subject.as_ref().map_or("", |subject| &subject.name), self.host_name(job.host()));
+        let detail = format!(
+            "{name} cannot move live to {host}; move it without --live, which restarts it: {problem}"
+        );
+        self.end(job, JobOutcome::Failed(Problem::new(problem.code, detail)))
+    }
+
+    /// Handles a report about a step during which the machine may have arrived.
+    pub(super) fn record_live_step(
+        &self,
+        job: &Job,
+        step: Step,
+        result: Result<Output, Problem>,
+    ) -> Option<Vec<Event>> {
+        let is_target = self.command.origin.host == job.host();
+        match (step, result) {
+            (_, Ok(Output::Lapsed)) => {
+                self.compute.may_outwait_target(job).then(|| self.step_done_events(job, step, Output::Lapsed))
+            }
+            _ if !is_target => None,
+            (_, Ok(output @ Output::Arrived(_))) | (Step::CheckArrival, Ok(output @ Output::Done)) => {
+                Some(self.step_done_events(job, step, output))
+            }
+            (Step::Migrate, Err(problem)) => Some(vec![check_arrival(job, &[], problem)]),
+            // The target asks its engine service again, until the other hosts have outwaited it.
+            _ => None,
+        }
+    }
+
+    /// Handles a live move whose target does not answer, while the machine may run there.
+    pub(super) fn after_silent_target(&self, job: &Job, problem: Problem) -> Option<Vec<Event>> {
+        if job.step() == Some(Step::Migrate) {
+            return Some(vec![check_arrival(job, &[], problem)]);
+        }
+        let is_removed = self.model.host_is_active(job.host()).is_none();
+        (is_removed && !self.compute.may_outwait_target(job))
+            .then(|| self.end(job, JobOutcome::Failed(problem)))
+    }
+
+    /// Cancels a live move while the machine may run at the target. If it does, the move completes.
+    pub(super) fn cancel_live_move(&self, job: &Job) -> Vec<Event> {
+        if job.step() != Some(Step::Migrate) {
+            return Vec::new();
+        }
+        let cancelled =
+            JobStepDone { job: job.id, step: Step::Migrate, output: Output::Cancelled(self.actor()) };
+        let cause = Problem::new(ProblemCode::EngineFailed, "the task was cancelled");
+        vec![cancelled.into(), check_arrival(job, &[Step::Migrate], cause)]
+    }
+
+    /// How a live move ends whose machine has not arrived; `None`: the job goes on.
+    pub(super) fn outcome_without_arrival(&self, job: &Job) -> Option<JobOutcome> {
+        job.output_of(Step::CheckArrival).filter(|_| job.arrival().is_none())?;
+        if let Some(Output::Cancelled(by)) = job.output_of(Step::Migrate) {
+            return Some(JobOutcome::Cancelled(by.clone()));
+        }
+        let (cause, name, source) =
+            (job.cause.as_ref()?, &job.subject.as_ref()?.name, self.host_name(job.at.host));
+        Some(JobOutcome::Failed(Problem::new(
+            cause.code,
+            format!("the live move has failed, so {name} goes on at {source}: {cause}"),
+        )))
+    }
+}
+
+fn check_arrival(job: &Job, also_done: &[Step], cause: Problem) -> Event {
+    let done = job.done.iter().map(|done| done.step).chain(also_done.iter().copied());
+    JobPlanned {
+        job: job.id,
+        steps: done.chain([Step::CheckArrival, Step::Start]).collect(),
+        cause: Some(cause),
+    }
+    .into()
+}

@@ -1,0 +1,96 @@
+//! The decisions between the steps of moving a virtual server to another host.
+//!
+//! ```text
+//! check ─ snapshot, send ─ snapshot, send ─ check ─ stop ─ snapshot, send ─ volume ─ start
+//! └────────── the server runs at its source ──────┘                               │    │ fails
+//!                                                          the target owns it ────┘    v
+//!                                    the source owns it again <──────────── stop at the target
+//! ```
+
+use log_format::event::{
+    Event, JobKind, JobOutcome, JobPlanned, LeftoverKind, Output, PoolRef, Problem, ProblemCode, Step,
+    VpsMoved,
+};
+use log_format::ids::PointId;
+
+use super::reports::is_transient;
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Vps;
+use crate::decide::compute::state::job::Job;
+
+pub(super) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Event {
+    VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
+}
+
+impl Rules<'_> {
+    /// The events that follow a completed step of a move that is not finished yet.
+    pub(super) fn events_after_move_step(&self, job: &Job, done: Step) -> Vec<Event> {
+        let (JobKind::Move { to }, Some(vps)) = (&job.work, job.vps().and_then(|id| self.compute.vps(id)))
+        else {
+            return Vec::new();
+        };
+        if done == Step::SecondSend {
+            // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
+            let first =
+                [&job.at, to].map(|place| leftover_in(place, vps.id, LeftoverKind::Snapshot(job.point())));
+            return self.mark_for_removal(Some(job.id), first.into());
+        }
+        // The target must own the server before starting it, or it would get no lease to run it.
+        Vec::from_iter((done != Step::StopAtTarget && job.has_switched()).then(|| vps_moved_event(vps, to)))
+    }
+
+    /// The reason to roll a move back although the step `done` succeeded, if there is one.
+    pub(super) fn reason_to_undo_move(&self, job: &Job, done: Step) -> Option<Problem> {
+        let (vps, to) = (self.compute.vps(job.vps()?)?, self.host_name(job.work.target()?.host));
+        let (name, source) = (&vps.profile.name, self.host_name(job.at.host));
+        match (done, job.output_of(done)?, &job.cause) {
+            (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && vps.is_on => {
+                let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
+                let detail = format!(
+                    "{to} took no incremental copy, so {name} would stand still for a full one. It runs on \
+                     at {source}; to move it anyway, stop it first. The cause: {why}"
+                );
+                Some(Problem::new(ProblemCode::EngineFailed, detail))
+            }
+            // A server that has run on the target may have written data there, so it stays there.
+            (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(job.at.host).is_none() => {
+                let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
+                Some(Problem::new(cause.code, detail))
+            }
+            _ => None,
+        }
+    }
+
+    /// Handles a step that failed for good after the target became the server's owner. The move
+    /// rolls back only if the engine itself refused the start: after any other failure the server
+    /// may be running there, and starting it at the source would run it twice.
+    pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
+        if job.step() != Some(Step::Start) || job.is_live() || is_transient(problem.code) {
+            return self.end(job, JobOutcome::Completed);
+        }
+        let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
+        vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
+    }
+
+    /// The data that a completed move leaves on its source host. Until the target has confirmed the
+    /// start, the source's volume may be the only one that works, so it stays as a snapshot.
+    pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
+        if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
+            LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
+        } else {
+            LeftoverKind::Volume(job.epoch)
+        }
+    }
+
+    /// Adds the names of host and server to a problem found by a check of the target host.
+    pub(super) fn explain_target_problem(&self, job: &Job, problem: Problem) -> Problem {
+        let is_check = matches!(job.step(), Some(Step::CheckTarget | Step::RecheckTarget));
+        let Some(subject) = job.subject.as_ref().filter(|_| is_check) else { return problem };
+        let (host, name) = (self.host_name(job.host()), &subject.name);
+        Problem::new(
+            problem.code,
+            format!("host {host} cannot run {name}, so nothing was stopped: {problem}"),
+        )
+    }
+}

@@ -1,0 +1,275 @@
+//! The rules for what hosts report. A report is repeated until its effect is in the log, so one
+//! that does not fit the state is no error: it changes nothing.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Condition, Event, HostCapabilities, HostSurveyed, JobHandedOver, JobKind, JobOutcome, JobStepDone,
+    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Point, PointKept, Problem, ProblemCode,
+    SnapshotPurpose, Step, VpsObserved,
+};
+use log_format::ids::{HostId, VpsId};
+
+use crate::decide::compute::command::Report;
+use crate::decide::compute::copies::snapshots::failed_rollback;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::{Job, StepResult};
+
+/// How often a step is retried after a transient failure.
+const RETRIES: u8 = 3;
+/// How long a job waits for a host that does not answer. A host that merely restarts resumes the
+/// job.
+const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
+        match report {
+            Report::Survey(survey, lease_seconds) => self.record_capabilities(survey, lease_seconds),
+            Report::Condition { vps, turn, condition } => self.record_condition(vps, turn, condition),
+            Report::Step { job, step, failures, result } => {
+                let job =
+                    self.compute.job(job).filter(|job| job.step() == Some(step) && job.failures == failures);
+                job.and_then(|job| self.record_step_result(job, step, result))
+            }
+            Report::Cleared { leftover, is_kept } => self.record_leftover_removed(leftover, is_kept),
+            Report::Bridges(seen) => Some(self.observe_bridges(seen)),
+            Report::Lost { vps, pool, points } => Some(self.record_lost_points(vps, &pool, &points)),
+            Report::Measured(vps, point, bytes) => self.record_point_size(vps, point, bytes),
+            Report::Capacity(capacity) => Some(self.record_capacity(capacity)),
+            Report::Filtered(reports) => Some(self.record_filtered(reports)),
+            Report::SipAnswered(vps, port) => self.record_sip_answer(vps, port),
+            Report::Silent(vps, since) => self.restart_silent_server(vps, since),
+            Report::Terms(replaced, terms) => self.set_lease_terms(replaced, terms),
+            Report::Waive(servers) => Some(self.waive_leases(&servers)),
+            Report::Leased(servers) => Some(self.end_waivers(&servers)),
+            Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
+            Report::FailOver(vps) => self.fail_over(vps),
+            Report::Usage(report) => self.record_usage(report),
+            Report::Due => self
+                .compute
+                .open_jobs()
+                .find_map(|job| self.hand_over_or_end_stuck_job(job).or_else(|| self.end_overdue_wait(job)))
+                .or_else(|| self.advance_drains())
+                .or_else(|| self.advance_removals())
+                .or_else(|| self.advance_runs())
+                .or_else(|| self.tidy_repository()),
+        }
+        .unwrap_or_default()
+    }
+
+    fn record_capabilities(
+        &self,
+        survey: Option<HostCapabilities>,
+        lease_seconds: u32,
+    ) -> Option<Vec<Event>> {
+        let host = self.command.origin.host;
+        let is_new = !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
+        is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
+    }
+
+    fn record_condition(&self, id: VpsId, turn: u64, condition: Condition) -> Option<Vec<Event>> {
+        let vps = self
+            .compute
+            .vps(id)
+            .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == turn)?;
+        let is_same = match (&vps.condition.0, &condition) {
+            // Compare only the codes: the text may differ at every attempt, and each new log entry
+            // would trigger another attempt.
+            (Condition::Failed(known), Condition::Failed(found)) => known.code == found.code,
+            (known, found) => known == found,
+        };
+        let is_news = !vps.is_reconciled || !is_same;
+        is_news.then(|| vec![VpsObserved { subject: vps.subject(), condition }.into()])
+    }
+
+    fn record_step_result(
+        &self,
+        job: &Job,
+        step: Step,
+        result: Result<Output, Problem>,
+    ) -> Option<Vec<Event>> {
+        let reporter = self.command.origin.host;
+        if job.may_have_arrived() {
+            return self.record_live_step(job, step, result);
+        }
+        if result == Ok(Output::Lapsed) {
+            return self
+                .record_lapse(job)
+                .filter(|_| job.work.target().is_some_and(|to| to.host == reporter));
+        }
+        // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
+        // for the end of the lease instead.
+        let outwaits = self.compute.may_lapse(job) && self.compute.leases_of(job.at.host).terms.unplugs;
+        if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
+            return None;
+        }
+        Some(match result {
+            Ok(output) => self.step_done_events(job, step, output),
+            Err(Problem { code, detail }) => {
+                let problem = Problem::new(code, detail);
+                match job.failures < RETRIES && is_transient(code) {
+                    true => vec![JobStepFailed { job: job.id, step, problem }.into()],
+                    // The server's data is partly deleted, so the deletion cannot be rolled back.
+                    false if step == Step::Wipe => self.end(job, JobOutcome::Completed),
+                    false if step == Step::CheckHardware && !is_transient(problem.code) => {
+                        self.after_misfit(job, &problem)
+                    }
+                    false if job.has_switched() => self.after_failed_start(job, problem),
+                    false => self.after_failed_step(job, problem),
+                }
+            }
+        })
+    }
+
+    fn record_lapse(&self, job: &Job) -> Option<Vec<Event>> {
+        (self.compute.may_lapse(job) && self.removed_target(job).is_none())
+            .then(|| self.step_done_events(job, Step::Stop, Output::Lapsed))
+    }
+
+    pub(super) fn step_done_events(&self, job: &Job, step: Step, output: Output) -> Vec<Event> {
+        let mut done = job.clone();
+        done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
+        let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
+        events.extend(self.keep_labelled_snapshot(job, step));
+        match self.outcome_after_step(&done, step) {
+            Some(ending) => events.extend(self.end(&done, ending)),
+            None => events.extend(self.events_after_move_step(&done, step)),
+        }
+        events
+    }
+
+    /// Ends a job whose step has failed for good. A rollback may instead go on with other steps.
+    fn after_failed_step(&self, job: &Job, problem: Problem) -> Vec<Event> {
+        if let Some(planned) = self.replan_rollback(job, &problem) {
+            return vec![planned];
+        }
+        let ending = failed_rollback(job, Err(&problem));
+        self.end(job, ending.unwrap_or_else(|| JobOutcome::Failed(self.explain_target_problem(job, problem))))
+    }
+
+    /// How a job ends now that this step is done; `None`: it goes on.
+    fn outcome_after_step(&self, job: &Job, step: Step) -> Option<JobOutcome> {
+        let problem = self.missing_sip_answer(job).or_else(|| self.reason_to_undo_move(job, step));
+        problem
+            .map(JobOutcome::Failed)
+            .or_else(|| failed_rollback(job, Ok(())))
+            .or_else(|| self.outcome_without_arrival(job))
+            .or(job.step().is_none().then_some(JobOutcome::Completed))
+    }
+
+    fn record_leftover_removed(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
+        let job = *self
+            .compute
+            .leftovers
+            .get(&leftover)
+            .filter(|_| leftover.place.host == self.command.origin.host)?;
+        let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
+        if let LeftoverKind::Diverged(epoch, id) = leftover.remains {
+            let mut rest = vec![LeftoverKind::Volume(epoch)];
+            match self.compute.vps(leftover.vps).filter(|_| is_kept) {
+                Some(vps) => {
+                    let (place, keeper, profile) =
+                        (leftover.place.clone(), SnapshotPurpose::Diverged, vps.profile.clone());
+                    let taken_at = self.to_clock_time(self.now.log);
+                    let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
+                    events.push(PointKept { point }.into());
+                }
+                None => rest.push(LeftoverKind::Snapshot(id)),
+            }
+            events.extend(self.mark_for_removal(
+                job,
+                rest.into_iter().map(|remains| Leftover { remains, ..leftover.clone() }).collect(),
+            ));
+        }
+        Some(events)
+    }
+
+    /// The target host of a job, if that host has been removed from the cluster.
+    fn removed_target(&self, job: &Job) -> Option<HostId> {
+        job.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
+    }
+
+    /// Why a job cannot continue: a host that it needs has not answered for too long.
+    fn reason_job_is_stuck(&self, job: &Job) -> Option<Problem> {
+        // Its source fell silent after the takeover was accepted, and has no lease to wait for.
+        if job.ends_lease()
+            && job.step() == Some(Step::Stop)
+            && job.failures == 0
+            && !self.compute.may_lapse(job)
+            && self.silent_since(job.at.host).is_some()
+        {
+            let detail = self.advice_to_force(job.at.host, &job.subject.as_ref()?.name);
+            return Some(Problem::new(ProblemCode::HostInactive, detail));
+        }
+        let (to, doer) = match job.work.target().filter(|_| matches!(job.work, JobKind::Takeover { .. })) {
+            // A takeover does not need its source host, unless that host has reported a failed
+            // stop.
+            Some(to) => (Some(to.host), (0 < job.failures).then(|| job.host())),
+            None => (self.removed_target(job), Some(job.host())),
+        };
+        let is_long_ago = |since| INACTIVE_HOST_TIMEOUT <= self.now.log.since(since);
+        let awaited = self.compute.host_with_blocking_leftover(job);
+        let mut needed = [to, doer, awaited].into_iter().flatten();
+        if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
+            return Some(self.host_inactive_problem(lost));
+        }
+        let host = awaited.filter(|_| is_long_ago(job.started_at))?;
+        let lack = self.compute.survey_of(host).err()?;
+        Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &lack)))
+    }
+
+    /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
+    fn hand_over_or_end_stuck_job(&self, job: &Job) -> Option<Vec<Event>> {
+        // The server may have no volume now, so the job waits for its host while that is a member.
+        if job.is_replacing_volume() && self.model.host_is_active(job.at.host).is_some() {
+            return None;
+        }
+        let problem = self.reason_job_is_stuck(job)?;
+        if job.may_have_arrived() {
+            return self.after_silent_target(job, problem);
+        }
+        // Skip hosts that still have to remove an earlier attempt's volume: once they have seen a
+        // later epoch, they would refuse that removal.
+        let is_clean = |host| {
+            let mut left = self.compute.leftovers.keys();
+            !left.any(|leftover| (Some(leftover.vps), leftover.place.host) == (job.vps(), host))
+        };
+        if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
+            && let Some(to) =
+                self.place_anywhere(Needs { source: Some(source), ..Needs::with_capacity(profile) }, is_clean)
+        {
+            let volume =
+                Leftover { place: job.at.clone(), vps: job.vps()?, remains: LeftoverKind::Volume(job.epoch) };
+            return Some(
+                [
+                    vec![JobHandedOver { job: job.id, to }.into()],
+                    self.mark_for_removal(Some(job.id), vec![volume]),
+                ]
+                .concat(),
+            );
+        }
+        // A move is not rolled back once the target owns the server, which may be running there.
+        let has_no_way_back = job.work == JobKind::Delete || job.has_switched();
+        Some(self.end(job, if has_no_way_back { JobOutcome::Completed } else { JobOutcome::Failed(problem) }))
+    }
+
+    pub(in crate::decide::compute) fn host_inactive_problem(&self, host: HostId) -> Problem {
+        Problem::new(ProblemCode::HostInactive, format!("host {} does not answer", self.host_name(host)))
+    }
+}
+
+impl Compute {
+    /// Whether the log already records these capabilities and this lease time for the host.
+    pub fn has_survey(&self, host: HostId, survey: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
+        let known = self.host(host).filter(|known| known.is_answering);
+        known.map(|known| (&known.survey, known.lease_seconds))
+            == survey.map(|survey| (survey, lease_seconds))
+    }
+}
+
+pub(super) const fn is_transient(code: ProblemCode) -> bool {
+    use ProblemCode::{CopyTimeout, CorruptStream, EnginesUnreachable, TargetUnreachable};
+    matches!(code, EnginesUnreachable | TargetUnreachable | CopyTimeout | CorruptStream)
+}

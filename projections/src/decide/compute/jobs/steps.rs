@@ -1,0 +1,63 @@
+//! The steps of each kind of job.
+//!
+//! To change the steps of a job, edit [`current_steps`] only. The rules then write them into the
+//! log as `JobPlanned`, so old logs replay as before, and hosts of two versions agree on the next
+//! step.
+
+use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::default_steps;
+
+/// The steps of a job that starts now. A step occurs once in a job.
+pub(super) fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+    match work {
+        JobKind::Move { .. } => &[
+            Step::CheckTarget,
+            Step::Snapshot,
+            Step::Send,
+            Step::SecondSnapshot,
+            Step::SecondSend,
+            Step::RecheckTarget,
+            Step::Stop,
+            Step::LastSnapshot,
+            Step::LastSend,
+            Step::MakeVolume,
+            Step::Start,
+        ],
+        JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
+        JobKind::Copy { keeper: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
+        JobKind::MakePool { .. }
+        | JobKind::Import
+        | JobKind::AdoptPool(_)
+        | JobKind::Tidy(_)
+        | JobKind::ChangePool(_)
+        | JobKind::Create { .. }
+        | JobKind::Restore { .. }
+        | JobKind::Clone { .. }
+        | JobKind::Delete
+        | JobKind::Copy { .. }
+        | JobKind::Drill { .. }
+        | JobKind::AddImage { .. }
+        | JobKind::Snapshot { .. }
+        | JobKind::Rollback { .. }
+        | JobKind::Stop { .. }
+        | JobKind::Restart => default_steps(work, at),
+    }
+}
+
+impl Rules<'_> {
+    /// The event that lists the steps of a new job, if they differ from [`default_steps`]. While
+    /// any host cannot read that event, the job keeps the default steps, so an upgrade delays no
+    /// job.
+    pub(in crate::decide::compute) fn job_planned_event(
+        &self,
+        JobStarted { job, work, at, .. }: &JobStarted,
+    ) -> Option<Event> {
+        let is_upload =
+            matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
+        let steps = if is_upload { &[Step::Snapshot, Step::Upload] } else { current_steps(work, at) };
+        let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
+        (steps != default_steps(work, at) && planned.level() <= self.model.level()).then_some(planned)
+    }
+}

@@ -1,0 +1,12 @@
+//! Names the volumes and snapshots that hosts must remove.
+
+use log_format::event::{Leftover, LeftoverKind, Point, PoolRef};
+use log_format::ids::VpsId;
+
+pub(super) fn snapshot(point: &Point) -> Leftover {
+    leftover_in(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
+}
+
+pub(super) fn leftover_in(place: &PoolRef, vps: VpsId, remains: LeftoverKind) -> Leftover {
+    Leftover { place: place.clone(), vps, remains }
+}

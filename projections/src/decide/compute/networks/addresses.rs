@@ -1,0 +1,135 @@
+//! The rules that add, remove and change the addresses of a virtual server that exists.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, VpsChanged, VpsNetwork, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::compute::command::NicRequest;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Vps;
+use crate::decide::{Refused, SYSTEM};
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn add_address(&self, id: VpsId, request: NicRequest) -> Decided {
+        let vps = self.vps_free_for_address_change(id)?;
+        let primary = vps.profile.addresses().next().map(|own| own.network.as_str());
+        let network = self.usable_network(vps, &request, primary)?;
+        self.check_choice(network, &request)?;
+        let mut after = vps.profile.clone();
+        self.give_address(&mut after, network, &request, 0)?;
+        Ok(self.address_change_events(vps, after))
+    }
+
+    pub(in crate::decide::compute) fn remove_address(&self, id: VpsId, address: IpAddr) -> Decided {
+        let vps = self.vps_free_for_address_change(id)?;
+        network_of(vps, address)?;
+        Ok(self.address_change_events(vps, spec_without_address(&vps.profile, address)))
+    }
+
+    /// Replaces an address on the same card if possible, so that the card keeps its name and its
+    /// MAC address, to which licences in the guest may be bound.
+    pub(in crate::decide::compute) fn change_address(
+        &self,
+        id: VpsId,
+        old: IpAddr,
+        request: NicRequest,
+    ) -> Decided {
+        let vps = self.vps_free_for_address_change(id)?;
+        let network = self.usable_network(vps, &request, Some(network_of(vps, old)?))?;
+        if request.address == Some(old) && network.range.contains(&old) {
+            return Ok(Vec::new());
+        }
+        self.check_choice(network, &request)?;
+        let mut after = vps.profile.clone();
+        // A customer may have chosen the card's MAC address, and must not bring it to a shared link.
+        let may_bring_card = self.owns_link(network);
+        let on_bridge =
+            after.nics.iter().find(|card| self.is_on_bridge(card, network)).map(|card| card.number);
+        let stays = after.nics.iter_mut().find_map(|card| {
+            let may_stay =
+                on_bridge.map_or(may_bring_card && card.addresses.len() == 1, |number| number == card.number);
+            card.addresses.iter_mut().find(|own| own.address == old && may_stay)
+        });
+        if let Some(own) = stays {
+            *own = self.choose_address(&vps.profile, network, request.address)?;
+        } else {
+            after = spec_without_address(&after, old);
+            self.give_address(&mut after, network, &request, 0)?;
+        }
+        Ok(self.address_change_events(vps, after))
+    }
+
+    /// Finds a server whose addresses may be changed. It is refused while a job creates, moves or
+    /// deletes it, since a job checks its target against the addresses only at its start.
+    fn vps_free_for_address_change(&self, id: VpsId) -> Result<&'a Vps, Refused> {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.changes_host()).map(|()| vps)
+    }
+
+    /// The network in which a request wants an address, if the server's host has its bridge. A
+    /// server may always get more addresses in a network that it already uses.
+    fn usable_network(
+        &self,
+        vps: &Vps,
+        request: &NicRequest,
+        usual: Option<&str>,
+    ) -> Result<&VpsNetwork, Refused> {
+        let is_meant = |network: &&VpsNetwork| match (&request.network, request.address) {
+            (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
+            (None, address) => address.is_some_and(|address| network.range.contains(&address)),
+        };
+        let own = self.compute.networks_of(&vps.profile).find(is_meant).map(|network| network.name.as_str());
+        let network = self.network_for(request, &vps.profile.partition, own.or(usual))?;
+        let network = network.ok_or_else(|| {
+            Refused::invalid("network", "", "is missing; add one with `palisade network add`")
+        })?;
+        self.need_bridge(network, vps.place.host).map(|()| network)
+    }
+
+    fn address_change_events(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {
+        let before = vps.profile.clone();
+        let named = name_endpoints(&after, after.addresses_beyond(&before));
+        let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
+        [vec![VpsChanged { vps: vps.id, after, before, is_live: false }.into()], named, unnamed].concat()
+    }
+
+    pub(in crate::decide::compute) fn unname_endpoints(
+        &self,
+        addresses: impl Iterator<Item = IpAddr>,
+    ) -> Vec<Event> {
+        let named = addresses.filter(|address| self.model.endpoints.of(*address).is_some());
+        named.map(|address| EndpointUnnamed { network: address.into(), by: Actor::System }.into()).collect()
+    }
+}
+
+fn network_of(vps: &Vps, address: IpAddr) -> Result<&str, Refused> {
+    let own = vps.profile.addresses().find(|own| own.address == address);
+    let name = &vps.profile.name;
+    let advice = || format!("is no address of {name}; `palisade vps show {name}` lists them");
+    own.map(|own| own.network.as_str())
+        .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
+}
+
+fn spec_without_address(spec: &VpsSpec, address: IpAddr) -> VpsSpec {
+    let mut spec = spec.clone();
+    spec.nics.iter_mut().for_each(|card| card.addresses.retain(|own| own.address != address));
+    spec.nics.retain(|card| !card.addresses.is_empty());
+    spec
+}
+
+/// The events that give each address of a server the server's name, so that attacks show it.
+pub(in crate::decide::compute) fn name_all_endpoints(spec: &VpsSpec) -> Vec<Event> {
+    name_endpoints(spec, spec.addresses().map(|own| own.address))
+}
+
+fn name_endpoints(spec: &VpsSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
+    let customer = if spec.partition == SYSTEM { "" } else { &spec.partition };
+    let named = |address: IpAddr| {
+        let [name, customer] = [&spec.name, customer].map(|text| Text::new(text.as_bytes()));
+        EndpointNamed { network: address.into(), name, customer, by: Actor::System }.into()
+    };
+    addresses.map(named).collect()
+}

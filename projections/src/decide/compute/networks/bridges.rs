@@ -1,0 +1,122 @@
+//! Which hosts have the bridge of a network, and whether hosts may make it.
+//!
+//! A host that creates a bridge gives it the gateway's address. On an existing network that address
+//! belongs to the real router, so hosts create bridges only for cluster-internal networks.
+
+use std::collections::BTreeMap;
+
+use log_format::event::{BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, VpsNetwork};
+use log_format::ids::HostId;
+
+use crate::decide::Member;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::networks::Bridges;
+
+impl Compute {
+    /// The most networks in one report of a host. Each causes up to two events, and a log entry
+    /// holds 1,024 events.
+    pub const MAX_BRIDGES_REPORTED: usize = 256;
+
+    /// Whether a network is cluster-internal, so hosts create its bridge; `None`: not all hosts
+    /// have reported on it.
+    pub fn is_own(&self, network: &VpsNetwork) -> Option<bool> {
+        self.bridges_of(network)?.is_own
+    }
+
+    /// Whether hosts must wait for a network's bridge instead of creating it. Below log format
+    /// level 5 hosts cannot report bridges, so each host decides from its own routes.
+    pub fn awaits_bridge(&self, network: &VpsNetwork) -> bool {
+        self.has_level_5() && self.is_own(network) != Some(true)
+    }
+
+    /// What a host last reported of a network's bridge.
+    pub fn bridge_state(&self, network: &VpsNetwork, host: HostId) -> Option<BridgeState> {
+        self.bridges_of(network)?.states.get(&host).copied()
+    }
+
+    /// Why a host cannot connect a server to a network. The text continues a sentence that begins
+    /// with the host's name.
+    pub fn bridge_trouble(&self, network: &VpsNetwork, host: HostId) -> Option<String> {
+        let VpsNetwork { name, bridge, range, .. } = network;
+        match (self.bridge_state(network, host)?, self.is_own(network)) {
+            (BridgeState::Other, _) | (BridgeState::Own | BridgeState::Missing, Some(true) | None) => None,
+            (BridgeState::Own, Some(false)) => Some(format!(
+                "has only a bridge {bridge} that Palisade made, which does not lead to the network {name}; \
+                 delete it there, and set the real one up"
+            )),
+            (BridgeState::NotABridge, _) => Some(format!(
+                "has an interface {bridge} that is not a bridge; the network {name} needs a bridge of that name"
+            )),
+            (BridgeState::RangeReached, _) => Some(format!(
+                "has no bridge {bridge} for the network {name}, and makes none since it reaches {range} already; \
+                 set that bridge up there, or add the network with the right --bridge"
+            )),
+            (BridgeState::Missing, Some(false)) => {
+                Some(format!("has no bridge {bridge} for the network {name}; set that bridge up there"))
+            }
+        }
+    }
+
+    /// The hosts with an engine service that cannot plug a server into some network.
+    pub fn hosts_without_a_bridge(&self) -> impl Iterator<Item = HostId> {
+        let lacks =
+            |host: &HostId| self.networks().any(|network| self.bridge_trouble(network, *host).is_some());
+        self.hosts.keys().copied().filter(lacks)
+    }
+
+    fn bridges_of(&self, network: &VpsNetwork) -> Option<&Bridges> {
+        self.bridges.get(&network.name.to_ascii_lowercase())
+    }
+
+    pub(in crate::decide::compute) fn bridges_mut(&mut self, network: &str) -> &mut Bridges {
+        self.bridges.entry(network.to_ascii_lowercase()).or_default()
+    }
+}
+
+impl Rules<'_> {
+    /// Records the bridges that a host reports. A host repeats its report until the network is
+    /// classified, so a network also gets classified after a host that never reported is removed.
+    pub(in crate::decide::compute) fn observe_bridges(
+        &self,
+        seen: Vec<(VpsNetwork, BridgeState)>,
+    ) -> Vec<Event> {
+        let (host, mut events) = (self.command.origin.host, Vec::new());
+        for (network, state) in seen.into_iter().take(Compute::MAX_BRIDGES_REPORTED) {
+            // The network may have been added again with another bridge since the host made its
+            // report.
+            if self.compute.network(&network.name) != Some(&network) {
+                continue;
+            }
+            let mut known = self.compute.bridges_of(&network).cloned().unwrap_or_default();
+            if known.states.insert(host, state) != Some(state) {
+                events.push(BridgeObserved { host, network: network.name.clone(), state }.into());
+            }
+            if let (None, Some(is_own)) = (known.is_own, self.classify(&network, &known.states)) {
+                events.push(NetworkClassified { network: network.name, is_own }.into());
+            }
+        }
+        events
+    }
+
+    /// Whether a network is cluster-internal; `None`: a host that could disprove that has not
+    /// reported yet.
+    fn classify(&self, network: &VpsNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
+        let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
+        let has_vlan = self.compute.policy_of(network).vlan.is_some();
+        if has_vlan || any(BridgeState::Other) || any(BridgeState::NotABridge) {
+            return Some(false);
+        }
+        // An inactive host may have a bridge that the administrator named, but hardly one with the
+        // default name `pal-…`, so only a named bridge makes us wait for inactive hosts.
+        let is_named = network.bridge != VpsNetwork::default_bridge(&network.name);
+        let is_awaited = |member: &Member| {
+            member.role != HostRole::SensorOnly
+                && (member.is_active || (is_named && self.compute.host(member.host).is_some()))
+        };
+        let have_all_reported =
+            self.model.members().filter(is_awaited).all(|member| states.contains_key(&member.host));
+        // A route to the range may lead to a bridge that an earlier version made on another host.
+        have_all_reported.then(|| any(BridgeState::Own) || !any(BridgeState::RangeReached))
+    }
+}

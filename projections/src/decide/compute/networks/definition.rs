@@ -1,0 +1,215 @@
+//! The rules for networks, and for their decoys: unused addresses that expose scanners.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{
+    NetworkDefined, NetworkPolicy, NetworkRemoved, NetworkServices, NetworkServicesSet, Privilege,
+    VpsNetwork, VpsSpec,
+};
+
+use crate::address::special;
+use crate::decide::Refused;
+use crate::decide::compute::command::{NetworkChange, PolicyChange};
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::values::check_name;
+
+/// The most networks of a cluster: as many as there are VLANs.
+const MAX_NETWORKS: usize = 4_096;
+/// The longest name that Linux allows for a network device, in bytes.
+const MAX_BRIDGE_NAME_BYTES: usize = 15;
+/// The most name servers that the C library reads from `resolv.conf`.
+const MAX_NAME_SERVERS: usize = 3;
+
+impl Compute {
+    /// A network's name servers and NAT. A network on the administrator's bridge has no NAT, even
+    /// if that was asked for before the hosts had found the bridge.
+    pub fn services_of(&self, network: &VpsNetwork) -> NetworkServices {
+        let asked = self.services.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default();
+        NetworkServices { has_nat: asked.has_nat && self.is_own(network) != Some(false), ..asked }
+    }
+
+    /// The name servers of the first of a server's networks that has some.
+    pub fn name_servers_of(&self, spec: &VpsSpec) -> Vec<IpAddr> {
+        let mut all = self.networks_of(spec).map(|network| self.services_of(network).name_servers);
+        all.find(|addresses| !addresses.is_empty()).unwrap_or_default()
+    }
+
+    /// The unused address ranges of all networks that have decoys on: no server, gateway or host is
+    /// in them.
+    pub fn decoys(&self, hosts: &[IpAddr]) -> Vec<IpNet> {
+        let mut taken: BTreeSet<IpAddr> = self.addresses().chain(hosts.iter().copied()).collect();
+        taken.extend(&self.retired);
+        let mut open: Vec<IpNet> = Vec::new();
+        for network in self.networks().filter(|network| network.has_decoys) {
+            taken.extend([network.gateway, network.range.network(), network.range.broadcast()]);
+            open.push(network.range);
+        }
+        let mut decoys = Vec::new();
+        // The loop ends: each split lengthens a prefix, so a taken address causes at most 128
+        // splits.
+        while let Some(range) = open.pop() {
+            if taken.range(range.network()..=range.broadcast()).next().is_none() {
+                decoys.push(range);
+            } else if let Ok(halves) = range.subnets(range.prefix_len() + 1) {
+                open.extend(halves);
+            }
+        }
+        decoys.sort();
+        decoys
+    }
+
+    /// The addresses of all virtual servers.
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.servers_with_address().map(|(address, _)| address)
+    }
+
+    /// The network of each address of a server; networks that no longer exist are skipped.
+    pub fn networks_of(&self, spec: &VpsSpec) -> impl Iterator<Item = &VpsNetwork> {
+        spec.addresses().filter_map(|own| self.network(&own.network))
+    }
+}
+
+/// Whether a server or a gateway may have an address of this range.
+pub(super) fn is_assignable_address(range: IpNet, address: IpAddr) -> bool {
+    range.contains(&address) && address != range.network() && address != range.broadcast()
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn add_network(
+        &self,
+        network: VpsNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+    ) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        let VpsNetwork { name, partition, range, bridge, gateway, has_decoys: _ } = &network;
+        check_name("name", &name.to_ascii_lowercase())?;
+        self.check_partition(partition)?;
+        if range.trunc() != *range {
+            return Err(Refused::invalid(
+                "range",
+                &range.to_string(),
+                format!("names a host; write {}", range.trunc()),
+            ));
+        }
+        if range.prefix_len() < 8
+            || range.max_prefix_len() - 2 < range.prefix_len()
+            || special(range.addr()).is_some()
+        {
+            return Err(Refused::invalid(
+                "range",
+                &range.to_string(),
+                "is no range for servers, such as 10.1.0.0/24",
+            ));
+        }
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+        let has_form =
+            bridge.starts_with(|first: char| first.is_ascii_alphabetic()) && bridge.chars().all(is_plain);
+        if !has_form || MAX_BRIDGE_NAME_BYTES < bridge.len() {
+            let advice = format!(
+                "is not the name of a bridge: up to {MAX_BRIDGE_NAME_BYTES} letters and digits, as in br0"
+            );
+            return Err(Refused::invalid("bridge", bridge, advice));
+        }
+        if !is_assignable_address(*range, *gateway) {
+            return Err(Refused::invalid(
+                "gateway",
+                &gateway.to_string(),
+                format!("is no address of a host in {range}"),
+            ));
+        }
+        if self.compute.network(name).is_some() {
+            return Err(Refused::Exists("network", name.clone()));
+        }
+        let overlaps = |other: &&VpsNetwork| other.range.contains(range) || range.contains(&other.range);
+        if let Some(other) = self.compute.networks().find(overlaps) {
+            let detail = format!(
+                "{range} overlaps {} of the network {}; choose another range",
+                other.range, other.name
+            );
+            return Err(Refused::Conflict("range_in_use", detail));
+        }
+        if MAX_NETWORKS <= self.compute.networks.len() {
+            return Err(Refused::Full("networks", MAX_NETWORKS));
+        }
+        let services_set = self.set_services(&network, services)?;
+        let policy_set = self.set_policy(&network, policy)?;
+        Ok([vec![NetworkDefined { network }.into()], services_set, policy_set].concat())
+    }
+
+    pub(in crate::decide::compute) fn change_network(
+        &self,
+        name: &str,
+        change: NetworkChange,
+        policy: PolicyChange,
+    ) -> Decided {
+        let before = self.network(name)?;
+        self.rights.need(Privilege::StorageEdit)?;
+        let network =
+            VpsNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
+        let present = self.compute.services_of(before);
+        let services = NetworkServices {
+            name_servers: change.name_servers.unwrap_or(present.name_servers),
+            has_nat: change.has_nat.unwrap_or(present.has_nat),
+        };
+        let defined = (network != *before).then(|| NetworkDefined { network }.into());
+        let present = self.compute.policy_of(before);
+        let policy = NetworkPolicy {
+            vlan: present.vlan,
+            give: policy.give.unwrap_or(present.give),
+            open_to: policy.open_to.unwrap_or(present.open_to),
+            reaches_console: policy.reaches_console.unwrap_or(present.reaches_console),
+        };
+        let changes = [self.set_services(before, services)?, self.set_policy(before, policy)?].concat();
+        Ok(defined.into_iter().chain(changes).collect())
+    }
+
+    /// The event that sets a network's name servers and NAT; `None` if nothing would change.
+    fn set_services(&self, network: &VpsNetwork, services: NetworkServices) -> Decided {
+        if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
+            let advice = format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");
+            return Err(Refused::invalid("dns", &extra.to_string(), advice));
+        }
+        let is_unusable = |address: &&IpAddr| address.is_unspecified() || address.is_multicast();
+        if let Some(address) = services.name_servers.iter().find(is_unusable) {
+            let advice = "is not the address of a name server, such as 9.9.9.9";
+            return Err(Refused::invalid("dns", &address.to_string(), advice));
+        }
+        if services.has_nat && self.compute.is_own(network) == Some(false) {
+            let advice =
+                format!("is on your own bridge {}, so NAT is the work of its router", network.bridge);
+            return Err(Refused::invalid("nat", &network.name, advice));
+        }
+        let is_new = services != self.compute.services_of(network);
+        Ok(Vec::from_iter(is_new.then(|| NetworkServicesSet { name: network.name.clone(), services }.into())))
+    }
+
+    pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
+        let name = self.network(name)?.name.clone();
+        self.rights.need(Privilege::StorageEdit)?;
+        if self.compute.servers().any(|vps| vps.profile.addresses().any(|own| own.network == name)) {
+            return Err(Refused::InUse(name, "virtual servers"));
+        }
+        Ok(vec![NetworkRemoved { name }.into()])
+    }
+
+    /// Finds a network by name, among the partitions that the caller may access.
+    pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
+        let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.partition));
+        network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
+    }
+
+    pub(in crate::decide::compute) fn check_partition(&self, name: &str) -> Result<(), Refused> {
+        if self.model.accounts.has_partition(name) && self.rights.reaches(name) {
+            return Ok(());
+        }
+        Err(Refused::invalid(
+            "partition",
+            name,
+            "is not one of your partitions; `palisade partition list` shows them",
+        ))
+    }
+}

@@ -1,0 +1,139 @@
+//! How networks are kept apart, and what the servers' filters have met.
+
+use std::time::Duration;
+
+use log_format::event::{
+    AddressFilter, AddressSpan, AllowedAddress, Event, Filtered, NetworkPolicy, NetworkPolicySet,
+    PacketsFiltered, VpsNetwork,
+};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use super::definition::is_assignable_address;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::{Refused, SYSTEM};
+
+/// The numbers that 802.1Q has for VLANs.
+const VLANS: std::ops::RangeInclusive<u16> = 1..=4_094;
+/// The most partitions that one network is open to.
+const MAX_OPEN_TO: usize = 1_000;
+/// How long a server's list of filtered packets can only grow. A guest decides what is on that
+/// list, and must not be able to fill the log with it.
+const FILTER_REPORT_INTERVAL: Duration = Duration::from_secs(600);
+
+impl Compute {
+    /// The most servers in one report of filtered packets.
+    pub const MAX_FILTER_REPORTS: usize = 256;
+
+    /// A network's VLAN, its range for new addresses, and who may reach it.
+    pub fn policy_of(&self, network: &VpsNetwork) -> NetworkPolicy {
+        self.policies.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default()
+    }
+
+    /// Whether two networks are on one bridge and in one VLAN, so that one card serves both.
+    pub(super) fn share_link(&self, one: &VpsNetwork, other: &VpsNetwork) -> bool {
+        one.bridge == other.bridge && self.policy_of(one).vlan == self.policy_of(other).vlan
+    }
+
+    /// Whether the servers of a partition may begin a conversation with a network.
+    pub fn is_open_to(&self, network: &VpsNetwork, partition: &str) -> bool {
+        let policy = self.policies.get(&network.name.to_ascii_lowercase());
+        [partition, SYSTEM].contains(&network.partition.as_str())
+            || partition == SYSTEM
+            || policy.is_some_and(|policy| policy.open_to.iter().any(|name| name == partition))
+    }
+
+    /// Whether one of a server's networks lets it reach the hosts' console and API.
+    pub fn reaches_console(&self, vps: &Vps) -> bool {
+        self.networks_of(&vps.profile).any(|network| self.policy_of(network).reaches_console)
+    }
+
+    /// The kinds of packets that a server's filter has met lately, and that are still not allowed.
+    pub fn filtered_packets<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = Filtered> {
+        let reported = self.filtered.get(&vps.id).into_iter().flat_map(|(_, packets)| packets);
+        reported.copied().filter(|packet| !self.is_allowed_now(vps, *packet))
+    }
+
+    fn is_allowed_now(&self, vps: &Vps, packet: Filtered) -> bool {
+        let spec = &vps.profile;
+        let (is_off, allowed) = (spec.address_filter() == AddressFilter::Off, spec.allowed_addresses());
+        match packet {
+            Filtered::Mac(mac) => {
+                is_off
+                    || allowed.contains(&AllowedAddress::Mac(mac))
+                    || spec.nics.iter().any(|card| card.mac == mac)
+            }
+            Filtered::Address(address) => {
+                let covers = |one: &AllowedAddress| matches!(one, AllowedAddress::Range(range) if range.contains(&address));
+                is_off || spec.has_address(address) || allowed.iter().any(covers)
+            }
+            Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_off,
+            Filtered::PeerPort(_) => false,
+            Filtered::ConsolePort(_) => self.reaches_console(vps),
+            Filtered::ClosedNetwork(address) => self
+                .networks()
+                .find(|network| network.range.contains(&address))
+                .is_none_or(|network| self.is_open_to(network, &spec.partition)),
+        }
+    }
+
+    /// Whether the log should get this list of a server's filtered packets now.
+    pub fn is_filter_news(&self, vps: VpsId, packets: &[Filtered], now: Timestamp) -> bool {
+        self.filtered.get(&vps).map_or(!packets.is_empty(), |(since, known)| {
+            let has_only_grown = known.iter().all(|packet| packets.contains(packet));
+            known != packets && (has_only_grown || FILTER_REPORT_INTERVAL <= now.since(*since))
+        })
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_filtered(
+        &self,
+        reports: Vec<(VpsId, Vec<Filtered>)>,
+    ) -> Vec<Event> {
+        let event = |(id, mut packets): (VpsId, Vec<Filtered>)| {
+            let vps = self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)?;
+            packets.truncate(PacketsFiltered::MAX);
+            let is_news = self.compute.is_filter_news(id, &packets, self.now.log);
+            is_news.then(|| PacketsFiltered { subject: vps.subject(), packets }.into())
+        };
+        reports.into_iter().take(Compute::MAX_FILTER_REPORTS).filter_map(event).collect()
+    }
+
+    /// The event that gives a network this policy, if that changes anything.
+    pub(super) fn set_policy(&self, network: &VpsNetwork, mut policy: NetworkPolicy) -> Decided {
+        if let Some(vlan) = policy.vlan {
+            check_vlan(network, vlan)?;
+        }
+        if let Some(give @ AddressSpan { first, last }) = policy.give
+            && (last < first || ![first, last].iter().all(|end| is_assignable_address(network.range, *end)))
+        {
+            let advice =
+                format!("is no range of hosts in {}; name its lowest and its highest", network.range);
+            return Err(Refused::invalid("give", &give.to_string(), advice));
+        }
+        if let Some(extra) = policy.open_to.get(MAX_OPEN_TO) {
+            let advice = format!("is one too many; name up to {MAX_OPEN_TO} partitions");
+            return Err(Refused::invalid("open_to", extra, advice));
+        }
+        let before = self.compute.policy_of(network);
+        let mut added = policy.open_to.iter().filter(|name| !before.open_to.contains(name));
+        added.try_for_each(|name| self.check_partition(name))?;
+        policy.open_to.sort();
+        policy.open_to.dedup();
+        let name = network.name.clone();
+        Ok(Vec::from_iter((policy != before).then(|| NetworkPolicySet { name, policy }.into())))
+    }
+}
+
+fn check_vlan(network: &VpsNetwork, vlan: u16) -> Result<(), Refused> {
+    let flaw = if !VLANS.contains(&vlan) {
+        "is no VLAN; use 1 to 4094"
+    } else if network.bridge == VpsNetwork::default_bridge(&network.name) {
+        "needs your own bridge, which has the uplink; name it, as in --bridge br0"
+    } else {
+        return Ok(());
+    };
+    Err(Refused::invalid("vlan", &vlan.to_string(), flaw))
+}

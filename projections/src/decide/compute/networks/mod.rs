@@ -1,0 +1,8 @@
+//! The networks of virtual servers: addresses, bridges and filters.
+
+pub(super) mod addresses;
+mod bridges;
+mod definition;
+mod isolation;
+pub(super) mod nics;
+mod offers;

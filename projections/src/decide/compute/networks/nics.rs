@@ -1,0 +1,318 @@
+//! Assigns IP and MAC addresses to virtual servers, so that no address is used twice.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use ipnet::{IpNet, Ipv4AddrRange, Ipv6AddrRange};
+use log_format::event::{Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
+use log_format::ids::VpsId;
+
+use super::definition::is_assignable_address;
+use crate::decide::compute::command::NicRequest;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::{Endpoints, Refused, SYSTEM};
+
+impl Compute {
+    /// The lowest address that a network gives, and that no server, gateway, host or named system
+    /// has.
+    pub fn free_address(
+        &self,
+        network: &VpsNetwork,
+        hosts: impl Iterator<Item = IpAddr>,
+        endpoints: &Endpoints,
+    ) -> Option<IpAddr> {
+        let others = hosts.chain(named_addresses(endpoints, network.range)).chain([network.gateway]);
+        let taken: BTreeSet<IpAddr> = self.addresses().chain(others).collect();
+        let given = match self.policy_of(network).give.map(|give| (give.first, give.last)) {
+            Some((IpAddr::V4(first), IpAddr::V4(last))) => Ipv4AddrRange::new(first, last).into(),
+            Some((IpAddr::V6(first), IpAddr::V6(last))) => Ipv6AddrRange::new(first, last).into(),
+            _ => network.range.hosts(),
+        };
+        let mut free = given
+            .filter(|address| is_assignable_address(network.range, *address) && !taken.contains(address));
+        // Phones keep contacting a deleted server's address, so such addresses are assigned last.
+        let first = free.next()?;
+        [first].into_iter().chain(free).find(|address| !self.retired.contains(address)).or(Some(first))
+    }
+}
+
+/// The single addresses of a range that have a name. A named network takes no address.
+fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = IpAddr> {
+    let named = Vec::from_iter(endpoints.within(&range));
+    named.into_iter().filter(|named| named.prefix_len() == named.max_prefix_len()).map(|named| named.addr())
+}
+
+/// Whether a clone or a restored server keeps the IP and MAC addresses of the original.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::decide::compute) enum OldAddresses {
+    Replaced,
+    KeptIfFree,
+}
+
+impl Rules<'_> {
+    /// Gives a server an address, on its card on that network's bridge or on a new card. A new
+    /// card's number is at least `number`.
+    pub(super) fn give_address(
+        &self,
+        spec: &mut VpsSpec,
+        network: &VpsNetwork,
+        request: &NicRequest,
+        number: u8,
+    ) -> Result<(), Refused> {
+        if VpsSpec::MAX_ADDRESSES <= spec.addresses().count() {
+            return Err(limit_reached_error(spec, "addresses", VpsSpec::MAX_ADDRESSES));
+        }
+        let address = self.choose_address(spec, network, request.address)?;
+        if let Some(card) = spec.nics.iter_mut().find(|card| self.is_on_bridge(card, network)) {
+            if let Some(mac) = request.mac.filter(|mac| *mac != card.mac) {
+                let advice =
+                    format!("is for a new card, and this address goes onto {}; leave it out", card.name());
+                return Err(Refused::invalid("mac", &mac.to_string(), advice));
+            }
+            card.addresses.push(address);
+            return Ok(());
+        }
+        let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
+        let next = next.filter(|_| spec.nics.len() < VpsSpec::MAX_NICS);
+        let number = number.max(next.ok_or_else(|| limit_reached_error(spec, "cards", VpsSpec::MAX_NICS))?);
+        let mac =
+            request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
+        spec.nics.push(Nic { number, mac, addresses: vec![address] });
+        Ok(())
+    }
+
+    /// Validates the wanted address, or picks the next free one. The addresses in `spec` count as
+    /// taken, since that server may not be in the log yet.
+    pub(super) fn choose_address(
+        &self,
+        spec: &VpsSpec,
+        network: &VpsNetwork,
+        wanted: Option<IpAddr>,
+    ) -> Result<NicAddress, Refused> {
+        let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
+        let address = match wanted {
+            Some(address) => self.check_address(network, address)?,
+            None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
+                let detail = format!("the network {} has no free address; add another one", network.name);
+                Refused::Conflict("network_full", detail)
+            })?,
+        };
+        Ok(NicAddress { network: network.name.clone(), address })
+    }
+
+    pub(super) fn is_on_bridge(&self, card: &Nic, network: &VpsNetwork) -> bool {
+        let own = card.addresses.first().and_then(|own| self.compute.network(&own.network));
+        own.is_some_and(|own| self.compute.share_link(own, network))
+    }
+
+    /// Whether the caller owns a network, and all others that share its bridge and VLAN.
+    pub(in crate::decide::compute) fn owns_link(&self, network: &VpsNetwork) -> bool {
+        let is_foreign = |other: &VpsNetwork| {
+            !self.rights.reaches(&other.partition) && self.compute.share_link(other, network)
+        };
+        self.is_provider() || !self.compute.networks().any(is_foreign)
+    }
+
+    /// Refuses the address or MAC address that a customer has chosen on a network of others, where
+    /// it could be that of a machine which the cluster does not know.
+    pub(in crate::decide::compute) fn check_choice(
+        &self,
+        network: &VpsNetwork,
+        request: &NicRequest,
+    ) -> Result<(), Refused> {
+        let is_own = self.is_provider() || self.rights.reaches(&network.partition);
+        let what = match request {
+            NicRequest { address: Some(_), .. } if !is_own => "addresses",
+            NicRequest { mac: Some(_), .. } if !self.owns_link(network) => "MAC addresses",
+            NicRequest { .. } => return Ok(()),
+        };
+        Err(Refused::Forbidden(format!(
+            "the network {} is shared, so only the provider chooses {what} there; leave it out",
+            network.name
+        )))
+    }
+
+    /// Gives a new server its primary address, if there is a network for it.
+    pub(in crate::decide::compute) fn give_first_address(
+        &self,
+        spec: &mut VpsSpec,
+        request: &NicRequest,
+    ) -> Result<(), Refused> {
+        let network = self.network_for(request, &spec.partition, None)?;
+        network.map_or(Ok(()), |network| {
+            self.check_choice(network, request)?;
+            self.give_address(spec, network, request, 0)
+        })
+    }
+
+    /// The settings of a clone or a restored server: cards with the old numbers, and an address in
+    /// each of the old networks. `request` applies to the primary address.
+    pub(in crate::decide::compute) fn spec_with_copied_cards(
+        &self,
+        old: &VpsSpec,
+        request: &NicRequest,
+        addresses: OldAddresses,
+    ) -> Result<VpsSpec, Refused> {
+        let mut spec = VpsSpec { nics: Vec::new(), ..old.clone() };
+        let mut former = old.nics.iter().flat_map(|card| card.addresses.iter().map(move |own| (card, own)));
+        let Some((primary, first)) = former.next() else {
+            return self.give_first_address(&mut spec, request).map(|()| spec);
+        };
+        let reuse = |spec: &VpsSpec, card: &Nic, own: &NicAddress, network: &VpsNetwork| {
+            let is_wanted =
+                addresses == OldAddresses::KeptIfFree && network.name.eq_ignore_ascii_case(&own.network);
+            let address = self.check_address(network, own.address).ok().filter(|old| !spec.has_address(*old));
+            let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
+            let mac = self.check_mac(card.mac, None).ok().filter(|_| !has_card);
+            if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
+        };
+        let Some(network) = self.network_for(request, &old.partition, Some(&first.network))? else {
+            return Ok(spec);
+        };
+        let kept = reuse(&spec, primary, first, network);
+        let chosen = NicRequest {
+            network: None,
+            address: request.address.filter(|address| Some(*address) != kept.address),
+            mac: request.mac.filter(|mac| Some(*mac) != kept.mac),
+        };
+        self.check_choice(network, &chosen)?;
+        let (address, mac) = (request.address.or(kept.address), request.mac.or(kept.mac));
+        self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
+        // A copy whose primary card was put on another bridge drops that card's other addresses, so
+        // that it cannot reach the old bridge.
+        let has_left =
+            self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
+        for (card, own) in former.filter(|(card, _)| !has_left || card.number != primary.number) {
+            if let Some(network) = self.former_network(&own.network, &old.partition) {
+                let request = reuse(&spec, card, own, network);
+                self.give_address(&mut spec, network, &request, card.number)?;
+            }
+        }
+        Ok(spec)
+    }
+
+    /// Finds a network that the original server used, unless the name now belongs to a network of
+    /// another partition.
+    pub(in crate::decide::compute) fn former_network(
+        &self,
+        name: &str,
+        partition: &str,
+    ) -> Option<&VpsNetwork> {
+        self.compute.network(name).filter(|network| [partition, SYSTEM].contains(&network.partition.as_str()))
+    }
+
+    /// Chooses the network for a requested address. `usual` is the default: a network that the
+    /// server or its original already uses.
+    pub(in crate::decide::compute) fn network_for(
+        &self,
+        request: &NicRequest,
+        partition: &str,
+        usual: Option<&str>,
+    ) -> Result<Option<&VpsNetwork>, Refused> {
+        let usual = usual.and_then(|name| self.former_network(name, partition));
+        let may_use = |network: &&VpsNetwork| {
+            let is_shared = network.partition == SYSTEM && self.rights.reaches(SYSTEM);
+            let is_offered = self.compute.is_offered(network, partition);
+            network.partition == partition || is_shared || is_offered || Some(*network) == usual
+        };
+        if let Some(name) = &request.network {
+            let network = self.compute.network(name).filter(may_use);
+            let advice = "is no network that this server can use; `palisade network list` shows them";
+            return network.map(Some).ok_or_else(|| Refused::invalid("network", name, advice));
+        }
+        let mut usable = self.compute.networks().filter(may_use);
+        if let Some(address) = request.address {
+            let advice = "is in no network that this server can use; `palisade network list` shows them";
+            let network = usable.find(|network| network.range.contains(&address));
+            return network
+                .map(Some)
+                .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice));
+        }
+        // A customer's own network comes first, then the one that is offered to the customer.
+        let only = |is_meant: &dyn Fn(&&VpsNetwork) -> bool| {
+            let mut meant = self.compute.networks().filter(is_meant);
+            meant.next().map(|first| meant.next().is_none().then_some(first))
+        };
+        let preferred = only(&|network| network.partition == partition)
+            .or_else(|| only(&|network| self.compute.is_offered(network, partition)));
+        let usual = usual.or(preferred.flatten().filter(|_| partition != SYSTEM));
+        match (usual, usable.next(), usable.next(), request.mac) {
+            (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
+            (None, Some(one), Some(other), _) => {
+                let advice = format!("is missing; choose one, such as {} or {}", one.name, other.name);
+                Err(Refused::invalid("network", "", advice))
+            }
+            (None, None, _, Some(mac)) => Err(Refused::invalid(
+                "mac",
+                &mac.to_string(),
+                "needs a network; add one with `palisade network add`",
+            )),
+            (None, None, _, None) => Ok(None),
+        }
+    }
+
+    fn check_address(&self, network: &VpsNetwork, address: IpAddr) -> Result<IpAddr, Refused> {
+        let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
+        if !is_assignable_address(network.range, address) {
+            return invalid(format!("is no address of a host in {}", network.range));
+        }
+        if address == network.gateway || self.model.hosts.owner(address).is_some() {
+            return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
+        }
+        let holder = match self.compute.servers().find(|vps| vps.profile.has_address(address)) {
+            Some(holder) => self.describe_server_for_caller(holder),
+            None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
+                "a named telephone system; `palisade settings endpoints` lists them".to_owned()
+            }
+            None => return Ok(address),
+        };
+        Err(Refused::Conflict("address_in_use", format!("{address} is in use by {holder}")))
+    }
+
+    /// Refuses a MAC address that is invalid for a network card, or that another server has.
+    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, own: Option<VpsId>) -> Result<Mac, Refused> {
+        if let Some(flaw) = mac.flaw() {
+            return Err(Refused::invalid(
+                "mac",
+                &mac.to_string(),
+                format!("{flaw}; use one like {}", self.new_mac(&[])),
+            ));
+        }
+        if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
+            return Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
+        }
+        self.compute.other_server_with_mac(mac, own).map_or(Ok(mac), |holder| {
+            Err(Refused::Conflict(
+                "mac_in_use",
+                format!("{mac} is in use by {}", self.describe_server_for_caller(holder)),
+            ))
+        })
+    }
+
+    /// A free, locally administered MAC address. With 40 random bits, the first attempt almost
+    /// always succeeds.
+    pub(in crate::decide::compute) fn new_mac(&self, beside: &[Nic]) -> Mac {
+        let attempts = (0..=u8::MAX).map(|attempt| {
+            let [a, b, c, d, e, ..] = self.unique_bytes(&[b'm', attempt]);
+            Mac([2, a, b, c, d, e])
+        });
+        attempts
+            .into_iter()
+            .find(|mac| self.compute.holder_of(*mac).is_none() && beside.iter().all(|card| card.mac != *mac))
+            .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
+    }
+
+    /// Describes a server for an error message, by name only if the caller may see it.
+    fn describe_server_for_caller(&self, vps: &Vps) -> String {
+        match self.rights.reaches(&vps.profile.partition) {
+            true => format!("the virtual server {}", vps.profile.name),
+            false => "a virtual server of another partition".to_owned(),
+        }
+    }
+}
+
+fn limit_reached_error(spec: &VpsSpec, what: &str, most: usize) -> Refused {
+    let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
+    Refused::Conflict("list_full", detail)
+}

@@ -1,0 +1,81 @@
+//! Which customers may put their servers on a network of the provider.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{ImageOffer, NetworkOffered, Privilege, VpsNetwork};
+
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::{Refused, SYSTEM};
+
+/// The most offers that one command makes or withdraws.
+const MAX_CHANGED: usize = 1_000;
+
+impl Compute {
+    /// The partitions to which a network is offered.
+    pub fn offer_of(&self, network: &VpsNetwork) -> ImageOffer {
+        let offers = self.offers_of(network);
+        match offers.contains(&None) {
+            true => ImageOffer::All,
+            false => ImageOffer::Partitions(offers.iter().flatten().cloned().collect()),
+        }
+    }
+
+    /// Whether the users of a partition may put their servers on a network of the provider.
+    pub fn is_offered(&self, network: &VpsNetwork, partition: &str) -> bool {
+        let offers = self.offers_of(network);
+        offers.contains(&None) || offers.contains(&Some(partition.to_owned()))
+    }
+
+    fn offers_of(&self, network: &VpsNetwork) -> &BTreeSet<Option<String>> {
+        static NONE: BTreeSet<Option<String>> = BTreeSet::new();
+        self.offers.get(&network.name.to_ascii_lowercase()).unwrap_or(&NONE)
+    }
+
+    pub(in crate::decide::compute) fn apply_network_offered(&mut self, event: &NetworkOffered) {
+        let offers = self.offers.entry(event.name.to_ascii_lowercase()).or_default();
+        offers.remove(&event.partition);
+        offers.extend(event.is_offered.then(|| event.partition.clone()));
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn set_network_offer(&self, name: &str, offer: ImageOffer) -> Decided {
+        let network = self.network_to_offer(name)?;
+        let wanted: BTreeSet<Option<String>> = match offer {
+            ImageOffer::All => [None].into(),
+            ImageOffer::Partitions(names) => names.into_iter().map(Some).collect(),
+        };
+        let changed = Vec::from_iter(wanted.symmetric_difference(self.compute.offers_of(network)));
+        if MAX_CHANGED < changed.len() {
+            let advice = format!("changes more than {MAX_CHANGED} offers at once; take several steps");
+            return Err(Refused::invalid("offer", name, advice));
+        }
+        changed.iter().copied().flatten().try_for_each(|partition| self.check_partition(partition))?;
+        let event = |partition: &Option<String>| NetworkOffered {
+            name: network.name.clone(),
+            partition: partition.clone(),
+            is_offered: wanted.contains(partition),
+        };
+        Ok(changed.into_iter().map(|partition| event(partition).into()).collect())
+    }
+
+    pub(in crate::decide::compute) fn offer_network_to(&self, partition: String, name: &str) -> Decided {
+        let network = self.network_to_offer(name)?;
+        self.check_partition(&partition)?;
+        let is_new = !self.compute.is_offered(network, &partition);
+        let offered =
+            NetworkOffered { name: network.name.clone(), partition: Some(partition), is_offered: true };
+        Ok(Vec::from_iter(is_new.then(|| offered.into())))
+    }
+
+    fn network_to_offer(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
+        let network = self.network(name)?;
+        self.rights.need(Privilege::StorageEdit)?;
+        if network.partition != SYSTEM {
+            let advice = "belongs to a customer; only networks of the partition system are offered";
+            return Err(Refused::invalid("offer", &network.name, advice));
+        }
+        Ok(network)
+    }
+}

@@ -1,0 +1,211 @@
+//! The memory of each host and the room in its pools, and whether a server fits there.
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{
+    Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
+    Topic, VpsOption, VpsSpec,
+};
+use log_format::ids::HostId;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::capacity::room_of;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::values::check_range;
+
+/// The memory that a host's servers may have together, in percent of its own, unless set. A
+/// container's memory is a limit, of which it mostly uses a part.
+const DEFAULT_MEMORY_PERCENT: u32 = 200;
+/// The lowest and the highest value of that setting.
+const MEMORY_PERCENT_RANGE: (u32, u32) = (10, 100_000);
+/// A pool is nearly full below the first percentage of free space, until it has the second one.
+const NEARLY_FULL_PERCENT: (u64, u64) = (15, 20);
+/// A pool with less free space than this percentage takes no further server.
+const FULL_PERCENT: u64 = 2;
+/// The change of free space, in percent of a pool's size, that is written to the log.
+const REPORTED_CHANGE_PERCENT: u64 = 5;
+
+impl Compute {
+    /// What a host last reported of its memory and pools.
+    pub fn capacity_of(&self, host: HostId) -> Option<&Capacity> {
+        self.capacities.hosts.get(&host)
+    }
+
+    /// The memory that a host's servers may have together, in percent of the host's own.
+    pub fn memory_percent(&self) -> u32 {
+        self.capacities.memory_percent.unwrap_or(DEFAULT_MEMORY_PERCENT)
+    }
+
+    /// The bytes of memory that a host's servers may have together; `None`: it has not reported.
+    pub fn bookable_memory(&self, host: HostId) -> Option<u64> {
+        Some(percent_of(self.capacity_of(host)?.memory_bytes, self.memory_percent().into()))
+    }
+
+    /// The bytes of memory of a host's servers, running or not, and of those on their way there.
+    pub fn booked_memory(&self, host: HostId) -> u64 {
+        let comes = |job: &&Job| job.changes_host() && job.work.target().is_some_and(|to| to.host == host);
+        let coming = self.open_jobs().filter(comes).filter_map(|job| self.vps(job.vps()?));
+        let there = self.servers().filter(|vps| vps.place.host == host);
+        there.chain(coming.filter(|vps| vps.place.host != host)).map(|vps| vps.profile.memory_bytes).sum()
+    }
+
+    /// Whether a pool's host has reported that it is nearly full.
+    pub fn is_nearly_full(&self, place: &PoolRef) -> bool {
+        self.capacities.warnings.get(place).is_some_and(|warning| warning.is_nearly_full)
+    }
+
+    /// Whether a host's capacity differs enough from the log's for a report.
+    pub fn is_capacity_news(&self, host: HostId, found: &Capacity) -> bool {
+        let Some(known) = self.capacity_of(host) else { return true };
+        let has_changed = |now: &PoolRoom| {
+            room_of(known, &now.pool).is_none_or(|then| {
+                let step = percent_of(then.total_bytes, REPORTED_CHANGE_PERCENT);
+                step < then
+                    .free_bytes
+                    .abs_diff(now.free_bytes)
+                    .max(then.total_bytes.abs_diff(now.total_bytes))
+                    || is_full(then) != is_full(now)
+            })
+        };
+        (known.memory_bytes, known.processors, known.pools.len())
+            != (found.memory_bytes, found.processors, found.pools.len())
+            || found.taken_macs.iter().any(|mac| !known.taken_macs.contains(mac))
+            || found.pools.iter().any(|room| has_changed(room) || self.judge_pool(host, room).is_some())
+    }
+
+    /// The event for a pool that has become nearly full, or has room again.
+    fn judge_pool(&self, host: HostId, room: &PoolRoom) -> Option<PoolJudged> {
+        let (place, &PoolRoom { total_bytes, free_bytes, .. }) =
+            (PoolRef { host, pool: room.pool.clone() }, room);
+        let was_nearly_full = self.is_nearly_full(&place);
+        let least = if was_nearly_full { NEARLY_FULL_PERCENT.1 } else { NEARLY_FULL_PERCENT.0 };
+        let is_nearly_full = free_bytes < percent_of(total_bytes, least);
+        (is_nearly_full != was_nearly_full).then_some(PoolJudged {
+            place,
+            is_nearly_full,
+            total_bytes,
+            free_bytes,
+        })
+    }
+
+    /// The bytes of a host's own memory that no server has; negative if it is overbooked, and
+    /// `None` if the host has not reported.
+    pub(in crate::decide::compute) fn unbooked_memory(&self, host: HostId) -> Option<i128> {
+        Some(i128::from(self.capacity_of(host)?.memory_bytes) - i128::from(self.booked_memory(host)))
+    }
+
+    /// Whether a further server fits into the memory of a host and into its pool. A host that has
+    /// not reported its capacity takes every server.
+    pub(in crate::decide::compute) fn has_room(&self, place: &PoolRef, spec: &VpsSpec) -> bool {
+        let wanted = self.booked_memory(place.host).saturating_add(spec.memory_bytes);
+        #[cfg(bug = "failover_without_room")]
+        let wanted = if log_format::planted::is_on("failover_without_room") { 0 } else { wanted };
+        self.bookable_memory(place.host).is_none_or(|bookable| wanted <= bookable)
+            && self.capacity_of(place.host).is_none_or(|own| spec.memory_bytes <= own.memory_bytes)
+            && !self.room_in(place).is_some_and(is_full)
+    }
+
+    fn room_in(&self, place: &PoolRef) -> Option<&PoolRoom> {
+        room_of(self.capacity_of(place.host)?, &place.pool)
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_capacity(&self, mut capacity: Capacity) -> Vec<Event> {
+        let host = self.command.origin.host;
+        capacity.taken_macs.truncate(Capacity::MAX_MACS);
+        capacity.pools.retain(|room| self.compute.pool(&PoolRef { host, pool: room.pool.clone() }).is_some());
+        if !self.compute.is_capacity_news(host, &capacity) {
+            return Vec::new();
+        }
+        let judged =
+            Vec::from_iter(capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room)));
+        let mailed =
+            (1..).zip(&judged).filter(|(_, pool)| self.compute.capacities.is_mail_due(pool, self.now.log));
+        let mails =
+            self.queue_mails_without_alerts(mailed.map(|(ordinal, _)| Topic::Incident { ordinal }).collect());
+        let measured = Event::from(CapacityMeasured { host, capacity });
+        [measured].into_iter().chain(judged.into_iter().map(Event::from)).chain(mails).collect()
+    }
+
+    pub(in crate::decide::compute) fn set_overbooking(&self, memory_percent: u32) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        check_range("memory_percent", memory_percent, MEMORY_PERCENT_RANGE.0, MEMORY_PERCENT_RANGE.1)?;
+        let is_new = memory_percent != self.compute.memory_percent();
+        Ok(Vec::from_iter(is_new.then(|| OverbookingSet { memory_percent }.into())))
+    }
+
+    /// Refuses a further server for which the host lacks memory, or the pool room. A host that has
+    /// not reported its capacity takes every server.
+    pub(super) fn need_capacity(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
+        self.need_memory(place.host, spec.memory_bytes, 0)?;
+        self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
+            let [free, total] = [room.free_bytes, room.total_bytes].map(bytes_in_words);
+            Err(self.no_room_error(place, &format!("has {free} free of {total}")))
+        })
+    }
+
+    /// Refuses new limits that a pool cannot keep: a disk larger than itself, or I/O on ZFS.
+    pub(in crate::decide::compute) fn check_limits_in_pool(
+        &self,
+        place: &PoolRef,
+        new: &[VpsOption],
+    ) -> Result<(), Refused> {
+        let is_zfs = self.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
+        if let Some(mbps) = VpsOption::io_mbps(new).filter(|_| is_zfs) {
+            let advice = "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
+            return Err(Refused::invalid("io_mbps", &mbps.to_string(), advice));
+        }
+        match (VpsOption::disk_bytes(new), self.compute.room_in(place)) {
+            (Some(&disk), Some(room)) if room.total_bytes < disk => {
+                let [disk, total] = [disk, room.total_bytes].map(bytes_in_words);
+                Err(self.no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses to raise a server's memory from `had` to `bytes` if its host lacks that much.
+    pub(super) fn need_memory(&self, host: HostId, bytes: u64, had: u64) -> Result<(), Refused> {
+        let (Some(capacity), Some(bookable)) =
+            (self.compute.capacity_of(host), self.compute.bookable_memory(host))
+        else {
+            return Ok(());
+        };
+        let booked = self.compute.booked_memory(host).saturating_sub(had);
+        if bytes <= had || (bytes <= capacity.memory_bytes && booked + bytes <= bookable) {
+            return Ok(());
+        }
+        let free = bookable.saturating_sub(booked).min(capacity.memory_bytes);
+        let [own, bookable, booked, bytes, free] =
+            [capacity.memory_bytes, bookable, booked, bytes, free].map(bytes_in_words);
+        // The sum of the other customers' servers is the provider's business.
+        let detail = match self.is_provider() {
+            true => format!(
+                "{bytes} of memory do not fit on host {}, where {free} are left: it has {own}, its servers may \
+                 have {bookable} together, and others have {booked}; see `palisade capacity show`",
+                self.host_name(host)
+            ),
+            false => {
+                format!("{bytes} of memory do not fit on the host, where {free} are left; ask the provider")
+            }
+        };
+        Err(Refused::Conflict("no_capacity", detail))
+    }
+
+    fn no_room_error(&self, place: &PoolRef, figures: &str) -> Refused {
+        let (pool, host) = (&place.pool, self.host_name(place.host));
+        let detail =
+            format!("the pool {pool} of host {host} {figures}; `palisade storage grow` makes it larger");
+        Refused::Conflict("no_capacity", detail)
+    }
+}
+
+fn is_full(room: &PoolRoom) -> bool {
+    room.free_bytes < percent_of(room.total_bytes, FULL_PERCENT)
+}
+
+fn percent_of(amount: u64, percent: u64) -> u64 {
+    u64::try_from(u128::from(amount) * u128::from(percent) / 100).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,79 @@
+//! The rule for entering a virtual server: with a command, a shell, or a copy of files.
+
+use log_format::event::{EngineKind, GuestAccess, Privilege, VpsEntered};
+use log_format::ids::VpsId;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+
+/// The longest path that Linux allows, in bytes. It also limits the recorded names of programs and
+/// users.
+const LONGEST_PATH: usize = 4_095;
+
+impl Rules<'_> {
+    /// The event that puts an access into the audit log. The API opens the session only after it.
+    pub(in crate::decide::compute) fn enter(&self, id: VpsId, access: GuestAccess) -> Decided {
+        let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. }
+        | GuestAccess::Export(Some(point)) = access
+        {
+            // A backup can be read after its server was deleted.
+            let point = Some(self.point(point)?).filter(|point| point.vps == id);
+            let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+            self.rights.need(Privilege::VpsEnter)?;
+            (self.compute.subject_of(point), point.profile.engine)
+        } else {
+            let vps = self.vps(id, Privilege::VpsEnter)?;
+            self.refuse_if_busy(vps, |job| job.controls_start_and_stop() && access != GuestAccess::Output)?;
+            (vps.subject(), vps.profile.engine)
+        };
+        // What a shell is for a container, the serial console is for a machine.
+        let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
+        let access = if is_console { GuestAccess::Console } else { access };
+        self.check_engine(&subject.name, engine, &access)?;
+        check_access(&access)?;
+        Ok(vec![VpsEntered { subject, access }.into()])
+    }
+
+    /// Refuses a kind of access that this kind of server does not have.
+    fn check_engine(&self, name: &str, engine: EngineKind, access: &GuestAccess) -> Result<(), Refused> {
+        let advice = match (engine, access) {
+            (EngineKind::Lxc, GuestAccess::Screen) => {
+                return Err(Refused::Conflict(
+                    "not_a_machine",
+                    format!("{name} is a container, which has no screen; use its terminal"),
+                ));
+            }
+            (EngineKind::Lxc, _) | (_, GuestAccess::Export(_)) => return Ok(()),
+            (_, GuestAccess::Download { point: Some(_), .. }) => {
+                "restore this copy as another server, and take the files from there"
+            }
+            (_, GuestAccess::Console | GuestAccess::Output) if self.compute.has_level_13() => return Ok(()),
+            _ if self.compute.has_level_14() => return Ok(()),
+            _ => "use SSH until all hosts are upgraded",
+        };
+        Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
+    }
+}
+
+fn check_access(access: &GuestAccess) -> Result<(), Refused> {
+    let check = |field, text: &String, start: &str, example: &str| {
+        let is_right =
+            !text.is_empty() && text.starts_with(start) && text.len() <= LONGEST_PATH && !text.contains('\0');
+        is_right.then_some(()).ok_or_else(|| Refused::invalid(field, text, format!("is not {example}")))
+    };
+    let check_user = |user| check("user", user, "", "a user of the guest, such as root");
+    match access {
+        GuestAccess::Command { program, user } => {
+            check("command", program, "", "a program, such as ls").and_then(|()| check_user(user))
+        }
+        GuestAccess::Shell { user } => check_user(user),
+        GuestAccess::Output
+        | GuestAccess::Console
+        | GuestAccess::Screen
+        | GuestAccess::Password
+        | GuestAccess::Export(_) => Ok(()),
+        GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
+            check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
+        }
+    }
+}

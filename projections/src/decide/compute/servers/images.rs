@@ -1,0 +1,223 @@
+//! The images of the cluster: which pools hold each, and which partitions may use it.
+
+use log_format::event::{
+    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, JobKind, JobOutcome,
+    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, VpsOption, VpsSpec,
+};
+use log_format::ids::ImageId;
+
+use super::placement::Needs;
+use crate::decide::compute::command::NewImage;
+use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::servers::AddedImage;
+use crate::decide::compute::values::{check_image_source, check_name};
+use crate::decide::{Refused, SYSTEM};
+
+/// The most images of a cluster.
+const MAX_IMAGES: usize = 512;
+/// The most partitions that an image is offered to by name.
+const MAX_PARTITIONS_PER_IMAGE: usize = 1_000;
+const ISO_TOO_EARLY: &str = "is an ISO, which can be used once all hosts are upgraded";
+
+impl Compute {
+    /// Every image, in order of name.
+    pub fn images(&self) -> impl Iterator<Item = &AddedImage> {
+        self.images.values()
+    }
+
+    /// Finds an image by its name.
+    pub fn image_named(&self, name: &str) -> Option<&AddedImage> {
+        self.images.get(name)
+    }
+
+    /// Finds an image by its id.
+    pub fn image(&self, id: ImageId) -> Option<&AddedImage> {
+        self.images().find(|added| added.image.id == id)
+    }
+
+    /// Whether a new server's source is the ISO of an installer.
+    pub fn is_iso(&self, source: &Source) -> bool {
+        match source {
+            Source::Template(_) => false,
+            Source::Image(path) => Image::is_iso(path),
+            Source::Added(id) => self.image(*id).is_some_and(|added| Image::is_iso(&added.image.source)),
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_image_defined(&mut self, image: &Image) {
+        let places = self.images.remove(&image.name).map(|added| added.places).unwrap_or_default();
+        self.images.insert(image.name.clone(), AddedImage { image: image.clone(), places });
+    }
+
+    pub(in crate::decide::compute) fn apply_image_unpacked(
+        &mut self,
+        ImageUnpacked { image, place }: &ImageUnpacked,
+    ) {
+        if let Some(added) = self.images.values_mut().find(|added| added.image.id == *image) {
+            added.places.insert(place.clone());
+        }
+    }
+
+    /// Withdraws the offers to a removed partition, so that a new one of that name does not get
+    /// them.
+    pub(in crate::decide::compute) fn withdraw_offers(&mut self, partition: &str) {
+        for added in self.images.values_mut() {
+            if let ImageOffer::Partitions(names) = &mut added.image.offer {
+                names.retain(|name| name != partition);
+            }
+        }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn add_image(
+        &self,
+        NewImage { name, source, host, pool, offer }: NewImage,
+    ) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        check_name("name", &name)?;
+        check_image_source("source", &source)?;
+        let being_added = self.compute.open_jobs().filter_map(Job::image_name);
+        let names: Vec<&str> = self.compute.images.keys().map(String::as_str).chain(being_added).collect();
+        if names.contains(&name.as_str()) {
+            return Err(Refused::Exists("image", name));
+        }
+        if MAX_IMAGES <= names.len() {
+            return Err(Refused::Full("images", MAX_IMAGES));
+        }
+        if Image::is_iso(&source) && !self.compute.has_level_14() {
+            return Err(Refused::invalid("source", &source, ISO_TOO_EARLY));
+        }
+        let place = self.place_on(
+            host,
+            Needs {
+                pool: pool.as_deref(),
+                engine: engine_for(&source),
+                may_emulate: true,
+                ..Needs::CONTAINER
+            },
+        )?;
+        self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })
+    }
+
+    pub(in crate::decide::compute) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
+        let before = &self.image_to_change(name)?.image;
+        let image = Image { offer: self.checked_offer(offer)?, ..before.clone() };
+        Ok(Vec::from_iter((image != *before).then(|| ImageDefined { image }.into())))
+    }
+
+    /// Removes an image. All pools of its kind are told to drop it, since a pool may have
+    /// fetched it for a creation that failed, which the log does not record.
+    pub(in crate::decide::compute) fn remove_image(&self, name: &str) -> Decided {
+        let Image { id, source, .. } = self.image_to_change(name)?.image.clone();
+        if self.compute.open_jobs().any(|job| job.source_image() == Some(id)) {
+            return Err(Refused::InUse(name.to_owned(), "tasks at work"));
+        }
+        let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
+            let suitable = known.survey.pools.iter().filter(|pool| pool.kind.engine() == engine_for(&source));
+            suitable.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
+        });
+        let removed = ImageRemoved { name: name.to_owned() }.into();
+        Ok([vec![removed], self.mark_for_removal(None, pools.collect())].concat())
+    }
+
+    fn image_to_change(&self, name: &str) -> Result<&'a AddedImage, Refused> {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.compute.image_named(name).ok_or_else(|| Refused::NotFound("image", name.to_owned()))
+    }
+
+    fn checked_offer(&self, offer: ImageOffer) -> Result<ImageOffer, Refused> {
+        let ImageOffer::Partitions(mut names) = offer else { return Ok(offer) };
+        if let Some(extra) = names.get(MAX_PARTITIONS_PER_IMAGE) {
+            let advice = format!(
+                "is one too many; name up to {MAX_PARTITIONS_PER_IMAGE} partitions, or offer it to all"
+            );
+            return Err(Refused::invalid("offered_to", extra, advice));
+        }
+        names.iter().try_for_each(|name| self.check_partition(name))?;
+        names.sort();
+        names.dedup();
+        Ok(ImageOffer::Partitions(names))
+    }
+
+    /// Finds an image that a new server of this partition may use. The provider may use any image
+    /// in any partition.
+    pub(super) fn offered_image(&self, id: ImageId, partition: &str) -> Result<&'a Image, Refused> {
+        let may_use = |added: &&AddedImage| added.is_offered_to(partition) || self.rights.reaches(SYSTEM);
+        let added = self.compute.image(id).filter(may_use);
+        added.map(|added| &added.image).ok_or_else(|| Refused::NotFound("image", id.to_string()))
+    }
+
+    /// The option that puts a new server's source into its drive, if that is an ISO.
+    pub(super) fn iso_option(
+        &self,
+        source: &Source,
+        profile: &VpsSpec,
+        options: &[VpsOption],
+    ) -> Result<Option<VpsOption>, Refused> {
+        let advice = match VpsOption::disk_bytes(options) {
+            _ if !self.compute.is_iso(source) => return Ok(None),
+            _ if !self.compute.has_level_14() => ISO_TOO_EARLY,
+            None if profile.engine == EngineKind::Qemu => {
+                "needs an empty disk to install on; add its size, such as --disk 20G"
+            }
+            Some(_) | None => return Ok(Some(VpsOption::Iso(profile.origin.clone()))),
+        };
+        Err(Refused::invalid("iso", &profile.origin, advice))
+    }
+
+    /// Refuses a new server whose added image is only on hosts that do not answer.
+    pub(super) fn need_image_on_active_host(&self, source: &Source) -> Result<(), Refused> {
+        let Source::Added(id) = source else { return Ok(()) };
+        let is_in_reach =
+            |added: &&AddedImage| added.places.iter().any(|at| self.silent_since(at.host).is_none());
+        self.compute.image(*id).filter(|added| !is_in_reach(added)).map_or(Ok(()), |added| {
+            let name = &added.image.name;
+            let detail =
+                format!("no host that holds the image {name} answers; wait, or remove it and add it again");
+            Err(Refused::Conflict("host_inactive", detail))
+        })
+    }
+
+    /// For a job that ends: records the pool that now holds its image, or marks a failed image for
+    /// removal.
+    pub(in crate::decide::compute) fn record_image_of(
+        &self,
+        job: &Job,
+        ending: &JobOutcome,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let (place, is_done) = (job.at.clone(), *ending == JobOutcome::Completed);
+        if let JobKind::AddImage { name, source, mut offer } = job.work.clone() {
+            let id = job.added_image_id();
+            let (true, Some(&Output::Unpacked(bytes))) = (is_done, job.output_of(Step::Unpack)) else {
+                return leftovers.push(image_leftover(&place, id));
+            };
+            // A partition may have been removed meanwhile, and a later one may get its name.
+            if let ImageOffer::Partitions(names) = &mut offer {
+                names.retain(|partition| self.model.accounts.has_partition(partition));
+            }
+            events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
+            events.push(ImageUnpacked { image: id, place }.into());
+        } else if let Some(added) = job.source_image().and_then(|id| self.compute.image(id))
+            && is_done
+            && !added.places.contains(&place)
+        {
+            events.push(ImageUnpacked { image: added.image.id, place }.into());
+        }
+    }
+}
+
+/// The engine whose pools hold the image from this source.
+fn engine_for(source: &str) -> EngineKind {
+    if Image::is_iso(source) { EngineKind::Qemu } else { EngineKind::Lxc }
+}
+
+fn image_leftover(place: &PoolRef, image: ImageId) -> Leftover {
+    let (vps, point) = image.snapshot();
+    leftover_in(place, vps, LeftoverKind::Snapshot(point))
+}

@@ -1,0 +1,425 @@
+//! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
+
+use log_format::event::{
+    BackupExclusion, EngineKind, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef,
+    Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption, VpsPowerSet,
+    VpsSpec,
+};
+use log_format::ids::{PointId, VpsId};
+
+use super::placement::Needs;
+use crate::decide::compute::command::{NewClone, NewVps, NicRequest, SealedSetup, VpsChange};
+use crate::decide::compute::networks::addresses::name_all_endpoints;
+use crate::decide::compute::networks::nics::OldAddresses;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Vps, VpsState};
+use crate::decide::compute::values::{
+    DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
+    checked_rules,
+};
+use crate::decide::{Refused, SYSTEM};
+
+/// The most virtual servers of a cluster. The ids of all must fit into the event of one run.
+pub(in crate::decide::compute) const MAX_SERVERS: usize = 3_000;
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn create(
+        &self,
+        new: NewVps,
+        options: Vec<VpsOption>,
+        setup: Option<SealedSetup>,
+    ) -> Decided {
+        self.rights.need(Privilege::VpsEdit)?;
+        self.check_new_name(&new.name)?;
+        let partition = new.partition.clone().unwrap_or_else(|| self.usual_partition().to_owned());
+        self.check_partition(&partition)?;
+        let engine = new.engine.unwrap_or(EngineKind::Lxc);
+        let origin = self.checked_source(&new, engine, &partition)?;
+        if !self.compute.is_iso(&new.source) {
+            check_root_access(&new, &origin, setup.as_ref())?;
+        }
+        if engine == EngineKind::Qemu && setup.is_some() && !self.compute.has_level_13() {
+            let advice = "takes SSH keys and user data once all hosts are upgraded";
+            return Err(Refused::invalid("engine", "qemu", advice));
+        }
+        let mut profile = VpsSpec {
+            nics: Vec::new(),
+            name: new.name,
+            partition,
+            engine,
+            origin,
+            memory_bytes: checked_memory(new.memory_bytes.unwrap_or(DEFAULT_MEMORY))?,
+            may_emulate: new.may_emulate,
+            grace_seconds: checked_grace(new.grace_seconds.unwrap_or(DEFAULT_GRACE))?,
+            exclusion: BackupExclusion::Never,
+            rules: OwnRules::default(),
+            options: Vec::new(),
+        };
+        self.give_first_address(&mut profile, &new.card)?;
+        self.switch_filter_on(&mut profile);
+        let iso = self.iso_option(&new.source, &profile, &options)?;
+        self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
+        let needs =
+            Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::with_capacity(&profile) };
+        // An image file exists on one host only, so only a server from a template may go to
+        // another.
+        let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
+        let host = new.host.unwrap_or(self.command.origin.host);
+        let place = if may_move { self.place_near(host, needs) } else { self.place_on(host, needs) }?;
+        self.check_limits_in_pool(&place, &profile.options)?;
+        self.need_image_on_active_host(&new.source)?;
+        let work = JobKind::Create { source: new.source, password: new.password, may_move };
+        let mut events = self.add_server(profile, place, new.is_on, work)?;
+        events.extend(
+            setup.map(|setup| GuestSetupSealed { job: self.new_job_id(), setup: setup.sealed }.into()),
+        );
+        Ok(events)
+    }
+
+    /// The partition of a new server for which the caller names none.
+    pub(in crate::decide::compute) fn usual_partition(&self) -> &'a str {
+        let own = self.model.accounts.partitions().find(|name| self.rights.reaches(name));
+        own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM)
+    }
+
+    /// Returns the name or the path under which a new server's source is shown.
+    fn checked_source(&self, new: &NewVps, engine: EngineKind, partition: &str) -> Result<String, Refused> {
+        match &new.source {
+            Source::Template(name) => check_name("template", name).map(|()| name.clone()),
+            Source::Image(path) => {
+                self.rights.need(Privilege::StorageEdit)?;
+                check_image_source("image", path).map(|()| path.clone())
+            }
+            Source::Added(id) => {
+                let name = &self.offered_image(*id, partition)?.name;
+                let advice = "is for containers; give a virtual machine an ISO, or the path of a disk";
+                (engine == EngineKind::Lxc || self.compute.is_iso(&new.source))
+                    .then(|| name.clone())
+                    .ok_or_else(|| Refused::invalid("image", name, advice))
+            }
+        }
+    }
+
+    pub(in crate::decide::compute) fn clone_vps(&self, new: NewClone) -> Decided {
+        let NewClone { original, name, card, replicate, exclusion, is_on } = new;
+        let original = self.vps(original, Privilege::VpsEdit)?;
+        self.check_new_name(&name)?;
+        self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        let profile = VpsSpec {
+            name,
+            exclusion,
+            ..self.spec_with_copied_cards(&original.profile, &card, OldAddresses::Replaced)?
+        };
+        self.place_on(
+            original.place.host,
+            Needs { pool: Some(&original.place.pool), ..Needs::with_capacity(&profile) },
+        )?;
+        let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
+        let mut events = self.add_server(
+            profile,
+            original.place.clone(),
+            is_on,
+            JobKind::Clone { original: original.id },
+        )?;
+        if let Some(name) = replicate {
+            events.extend(self.add_to_replication_job(&name, &clone)?);
+        }
+        Ok(events)
+    }
+
+    /// Adds a server to a replication job, unless the job already selects it.
+    fn add_to_replication_job(&self, name: &str, vps: &Vps) -> Decided {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
+        let advice = "is no replication job; `palisade replication list` shows them";
+        let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
+        let mut schedule = plan.schedule.clone();
+        match &mut schedule.selection {
+            _ if plan.selects(vps) => return Ok(Vec::new()),
+            Selection::Listed(servers) => servers.push(vps.id),
+            Selection::All | Selection::Partition(_) => {
+                return Err(Refused::invalid(
+                    "replicate",
+                    name,
+                    "is for another partition; choose another job",
+                ));
+            }
+        }
+        Ok(self.schedule_defined_events(schedule, None))
+    }
+
+    pub(in crate::decide::compute) fn restore(
+        &self,
+        point: PointId,
+        name: Option<String>,
+        card: Option<NicRequest>,
+    ) -> Decided {
+        let point = self.point(point)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        let name = name.unwrap_or_else(|| point.profile.name.clone());
+        self.check_name_is_free(&name)?;
+        let mut profile = match card {
+            Some(card) => VpsSpec {
+                name,
+                ..self.spec_with_copied_cards(
+                    &self.compute.with_own_networks(point.profile.clone()),
+                    &card,
+                    OldAddresses::KeptIfFree,
+                )?
+            },
+            None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
+        };
+        let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
+        profile.options = self.restored_options(&point.profile, present);
+        let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })
+    }
+
+    /// The pool in which a volume is made from a snapshot: the snapshot's own. Any host can fetch a
+    /// backup from a repository, so there the dataset's pool only comes first.
+    pub(in crate::decide::compute) fn place_for_copy_of(
+        &self,
+        point: &Point,
+        needs: Needs<'_>,
+    ) -> Result<PoolRef, Refused> {
+        let own = self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..needs });
+        match self.compute.repository_of(point) {
+            Some(_) => own.or_else(|_| self.place_near(point.place.host, needs)),
+            None => own,
+        }
+    }
+
+    /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
+    /// base for incremental transfers is chosen last.
+    pub(in crate::decide::compute) fn point(&self, id: PointId) -> Result<&'a Point, Refused> {
+        let copies = self
+            .compute
+            .points()
+            .filter(|point| point.id == id && self.rights.reaches(&point.profile.partition));
+        let point = copies.min_by_key(|point| matches!(point.keeper, SnapshotPurpose::Base(_)));
+        point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
+    }
+
+    fn check_new_name(&self, name: &str) -> Result<(), Refused> {
+        self.need_license()?;
+        self.check_name_is_free(name)
+    }
+
+    pub(in crate::decide::compute) fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
+        check_name("name", name)?;
+        // A deleted server keeps its name for the restore, against callers who cannot restore it.
+        let is_foreign = |id: &VpsId| {
+            self.compute
+                .points_of(*id)
+                .last()
+                .is_some_and(|point| !self.rights.reaches(&point.profile.partition))
+        };
+        let is_kept = self.compute.deleted.iter().any(|(id, gone)| gone.name == name && is_foreign(id));
+        if is_kept || self.compute.named(name).is_some() {
+            return Err(Refused::Exists("virtual server", name.to_owned()));
+        }
+        Ok(())
+    }
+
+    fn new_id(&self) -> VpsId {
+        VpsId::new(self.unique_bytes(b"vps"))
+    }
+
+    pub(in crate::decide::compute) fn need_room_for_server(&self) -> Result<(), Refused> {
+        if MAX_SERVERS <= self.compute.servers.len() {
+            return Err(Refused::Full("virtual servers", MAX_SERVERS));
+        }
+        Ok(())
+    }
+
+    pub(in crate::decide::compute) fn add_server(
+        &self,
+        mut profile: VpsSpec,
+        place: PoolRef,
+        is_on: bool,
+        work: JobKind,
+    ) -> Decided {
+        self.need_room_for_server()?;
+        self.compute.add_limits_for_quotas(&mut profile);
+        let subject =
+            Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
+        let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
+        Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
+    }
+
+    pub(in crate::decide::compute) fn change(
+        &self,
+        id: VpsId,
+        change: VpsChange,
+        options: Vec<VpsOption>,
+    ) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+        if let Some(name) = change.name.filter(|name| *name != before.name) {
+            self.check_name_is_free(&name)?;
+            after.name = name;
+        }
+        if let Some(mac) = change.mac {
+            self.set_mac(&mut after, id, mac)?;
+        }
+        after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
+        self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
+        self.set_options(&mut after, options)?;
+        let new = after.options.iter().filter(|option| !before.options.contains(option));
+        self.check_limits_in_pool(&vps.place, &Vec::from_iter(new.cloned()))?;
+        after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
+        after.exclusion = change.exclusion.unwrap_or(before.exclusion);
+        if let Some(rules) = change.rules {
+            // An attack detected by these rules blocks its source in the whole cluster, so changing
+            // them needs the cluster-wide privilege.
+            self.rights.need(Privilege::SettingsEdit)?;
+            after.rules = checked_rules(rules)?;
+        }
+        let state = self.compute.state_of(vps);
+        let is_running = state == VpsState::Running;
+        let is_live =
+            change.is_live && change.mac.is_some() && is_running && before.engine == EngineKind::Lxc;
+        if after == before && !is_live {
+            return Ok(Vec::new());
+        }
+        // A server that is still being created has no named endpoints yet; its job names them at
+        // its end.
+        let is_renamed = after.name != before.name && state != VpsState::Creating;
+        let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
+        Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
+    }
+
+    /// Gives the primary card a MAC address.
+    fn set_mac(&self, spec: &mut VpsSpec, id: VpsId, mac: Mac) -> Result<(), Refused> {
+        let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
+        let network = self.compute.networks_of(spec).next();
+        if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|card| card.mac != mac)) {
+            self.check_choice(network, &NicRequest { mac: Some(mac), ..NicRequest::default() })?;
+        }
+        let (primary, others) = spec
+            .nics
+            .split_first_mut()
+            .ok_or_else(|| invalid("needs a network card, and this server has none"))?;
+        if others.iter().any(|card| card.mac == mac) {
+            return Err(invalid("belongs to another card of this server; choose another"));
+        }
+        primary.mac = self.check_mac(mac, Some(id))?;
+        Ok(())
+    }
+
+    pub(in crate::decide::compute) fn set_power(
+        &self,
+        id: VpsId,
+        is_on: bool,
+        grace: Option<u32>,
+    ) -> Decided {
+        let vps = self.vps(id, Privilege::VpsOperate)?;
+        let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
+        if is_on {
+            self.refuse_if_at_site(vps)?;
+        }
+        let state = self.compute.state_of(vps);
+        if state == VpsState::Deleting {
+            self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
+        }
+        let is_so = state == if is_on { VpsState::Running } else { VpsState::Stopped };
+        Ok((!is_so)
+            .then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into())
+            .into_iter()
+            .collect())
+    }
+
+    /// Starts a job that stops a server, whose host then starts it again. A server that is switched
+    /// off is only started.
+    pub(in crate::decide::compute) fn restart(&self, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsOperate)?;
+        self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
+        if !vps.is_on {
+            return self.set_power(id, true, None);
+        }
+        self.need_active_host(vps.place.host)?;
+        self.start(Some(vps.subject()), vps.place.clone(), JobKind::Restart)
+    }
+
+    pub(in crate::decide::compute) fn delete(&self, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
+        Ok(events)
+    }
+
+    /// The open jobs that use a server's volume.
+    fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
+        let uses_volume = move |job: &&Job| match job.work {
+            JobKind::Drill { .. } => false,
+            JobKind::Clone { original } if original == vps => true,
+            JobKind::MakePool { .. }
+            | JobKind::ChangePool(_)
+            | JobKind::Create { .. }
+            | JobKind::Clone { .. }
+            | JobKind::Restore { .. }
+            | JobKind::Delete
+            | JobKind::Copy { .. }
+            | JobKind::Move { .. }
+            | JobKind::Takeover { .. }
+            | JobKind::AddImage { .. }
+            | JobKind::Snapshot { .. }
+            | JobKind::Rollback { .. }
+            | JobKind::Stop { .. }
+            | JobKind::Import
+            | JobKind::AdoptPool(_)
+            | JobKind::Tidy(_)
+            | JobKind::Restart => job.vps() == Some(vps),
+        };
+        self.compute.open_jobs().filter(uses_volume)
+    }
+
+    /// Refuses while a job that matches `is_in_the_way` is running on the server.
+    pub(in crate::decide::compute) fn refuse_if_busy(
+        &self,
+        vps: &Vps,
+        is_in_the_way: impl Fn(&Job) -> bool,
+    ) -> Result<(), Refused> {
+        let own = |job: &&Job| is_in_the_way(job) && job.vps() == Some(vps.id);
+        self.jobs_on(vps.id).find(own).map_or(Ok(()), |job| Err(server_busy_error(vps, job)))
+    }
+
+    /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
+    pub(in crate::decide::compute) fn end_jobs_or_refuse(
+        &self,
+        vps: &Vps,
+        gives_way: impl Fn(&Job) -> bool,
+    ) -> Decided {
+        if let Some(job) = self.jobs_on(vps.id).find(|job| !gives_way(job)) {
+            return Err(server_busy_error(vps, job));
+        }
+        let ending = |job: &Job| {
+            if job.has_switched() { JobOutcome::Completed } else { JobOutcome::Cancelled(self.actor()) }
+        };
+        Ok(self.jobs_on(vps.id).flat_map(|job| self.end(job, ending(job))).collect())
+    }
+}
+
+/// Refuses a container from an image into which root could sign in only with the image's own
+/// password.
+fn check_root_access(new: &NewVps, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
+    let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
+    match (new.engine, &new.source) {
+        (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {
+            let advice = "needs an SSH key or a new password for root, since its own is public; \
+                          use --ssh-key FILE or --root-password-stdin";
+            Err(Refused::invalid("image", origin, advice))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn server_busy_error(vps: &Vps, job: &Job) -> Refused {
+    let (name, work, id) = (&vps.profile.name, job.work.name(), job.id.to_string());
+    let id = id.get(..8).unwrap_or_default();
+    Refused::Conflict(
+        "vps_busy",
+        format!("{name} is busy with the task {id} ({work}); wait for it, or see `palisade tasks`"),
+    )
+}

@@ -1,0 +1,10 @@
+//! Virtual servers, and what they are made of: images, pools and the room on hosts.
+
+mod capacity;
+mod guests;
+mod images;
+pub(super) mod lifecycle;
+mod options;
+pub(super) mod placement;
+mod pools;
+pub(super) mod service;

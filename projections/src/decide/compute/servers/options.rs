@@ -1,0 +1,225 @@
+//! Validates the options of a virtual server, and keeps a customer from loosening the provider's.
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{
+    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, DEFAULT_PROCESSES, EngineKind, Mac, Privilege,
+    ServiceCheck, VpsOption, VpsSpec,
+};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::{Calendar, Refused};
+
+/// The most processors that QEMU gives a virtual machine without further options.
+const MAX_MACHINE_CPUS: u32 = 255;
+/// The limits for a disk, in bytes. The upper one is that of a pool.
+const DISK_BYTES: std::ops::RangeInclusive<u64> = 16 << 20..=1 << 50;
+/// The limits for processes. An init with a few services needs the lower one, and Linux has no more
+/// ids than the upper one.
+const PROCESSES: std::ops::RangeInclusive<u32> = 32..=1 << 22;
+/// The most bytes of swap, as for memory.
+const MAX_SWAP_BYTES: u64 = 16 << 40;
+/// The highest limit for disk I/O and for bandwidth, far above what a disk or a card does.
+const MAX_MBPS: u32 = 1_000_000;
+const MAX_PRIORITY: u32 = 1_000;
+/// The longest name or path of an ISO.
+const MAX_ISO_BYTES: usize = 4_096;
+
+impl Rules<'_> {
+    /// Sets options, if the server can have them and the caller may set them.
+    pub(in crate::decide::compute) fn set_options(
+        &self,
+        spec: &mut VpsSpec,
+        options: Vec<VpsOption>,
+    ) -> Result<(), Refused> {
+        for option in options.into_iter().map(normalised) {
+            if let Some(flaw) = flaw_of(&option, spec.engine).filter(|_| !option.is_default()) {
+                return Err(Refused::invalid(option.name(), &value_in_words(&option), flaw));
+            }
+            self.check_disk_of_machine(spec, &option)?;
+            if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
+            {
+                self.rights.need(Privilege::VpsEnter)?;
+            }
+            if !self.is_provider() && self.loosens(spec, &option) {
+                let name = option.name();
+                return Err(Refused::Forbidden(format!(
+                    "{name} protects the server's neighbours, so only the provider can loosen it"
+                )));
+            }
+            spec.set(option);
+        }
+        Ok(())
+    }
+
+    /// The disk of a machine only grows. Its size counts for the quota, and without this option only
+    /// the provider knows it.
+    fn check_disk_of_machine(&self, spec: &VpsSpec, option: &VpsOption) -> Result<(), Refused> {
+        let (VpsOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
+        let advice = match VpsOption::disk_bytes(&spec.options) {
+            None if *wanted == 0 => return Ok(()),
+            _ if !self.compute.has_level_13() => {
+                "can be set for a virtual machine once all hosts are upgraded".to_owned()
+            }
+            Some(had) if wanted < had => {
+                format!("would shrink the disk; use {} or more", bytes_in_words(*had))
+            }
+            None if !self.is_provider() && VpsOption::iso(&spec.options).is_none() => {
+                "is first set by the provider for a virtual machine".to_owned()
+            }
+            Some(_) | None => return Ok(()),
+        };
+        Err(Refused::invalid(option.name(), &value_in_words(option), advice))
+    }
+
+    /// The options of a restored server. A customer must not get back what the provider has taken
+    /// away since the backup, so those of the `present` server count, or else the filter is on.
+    pub(super) fn restored_options(&self, then: &VpsSpec, present: Option<&VpsSpec>) -> Vec<VpsOption> {
+        let mut spec = then.clone();
+        if !self.is_provider() {
+            match present {
+                Some(present) => {
+                    spec.options.retain(|option| !is_providers(option));
+                    present.options.iter().filter(|option| is_providers(option)).for_each(|option| {
+                        spec.set(option.clone());
+                    });
+                }
+                None => {
+                    spec.set(VpsOption::AllowedAddresses(AllowedAddresses::default()));
+                    self.switch_filter_on(&mut spec);
+                }
+            }
+        }
+        spec.options
+    }
+
+    /// Switches a server's filter on, unless a host is too old to read that.
+    pub(in crate::decide::compute) fn switch_filter_on(&self, spec: &mut VpsSpec) {
+        let on = VpsOption::AddressFilter(AddressFilter::On);
+        if on.level() <= self.model.level() {
+            spec.set(on);
+        }
+    }
+
+    /// Whether an option gives a server more of what it shares with its neighbours. Memory,
+    /// processors and disk are bounded by the partition's quotas instead.
+    pub(in crate::decide::compute) fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
+        let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
+        let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
+        match option {
+            VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
+            VpsOption::Check(_)
+            | VpsOption::RestartWhenSilent(_)
+            | VpsOption::Uefi(_)
+            | VpsOption::Iso(_) => false,
+            VpsOption::Priority(priority) => spec.priority() < *priority,
+            VpsOption::Processes(count) => {
+                VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
+            }
+            VpsOption::Swap(_) => {
+                VpsOption::swap_limit(had, spec.memory_bytes) < VpsOption::swap_limit(new, spec.memory_bytes)
+            }
+            VpsOption::Io(mbps) => lifts(VpsOption::io_mbps(had), *mbps),
+            VpsOption::Bandwidth(mbps) => lifts(VpsOption::bandwidth_mbps(had), *mbps),
+            VpsOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
+            VpsOption::AllowedAddresses(AllowedAddresses(addresses)) => {
+                addresses.iter().any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
+            }
+        }
+    }
+
+    /// Whether an address lies in one of the caller's own networks.
+    fn owns_address(&self, address: &AllowedAddress) -> bool {
+        let AllowedAddress::Range(range) = address else { return false };
+        self.compute
+            .networks()
+            .any(|network| network.range.contains(range) && self.rights.reaches(&network.partition))
+    }
+}
+
+/// Whether only the provider can loosen an option.
+const fn is_providers(option: &VpsOption) -> bool {
+    !matches!(
+        option,
+        VpsOption::Cpus(_)
+            | VpsOption::TimeZone(_)
+            | VpsOption::Disk(_)
+            | VpsOption::Check(_)
+            | VpsOption::RestartWhenSilent(_)
+            | VpsOption::Uefi(_)
+            | VpsOption::Iso(_)
+    )
+}
+
+fn normalised(mut option: VpsOption) -> VpsOption {
+    if let VpsOption::AllowedAddresses(AllowedAddresses(addresses)) = &mut option {
+        addresses.sort();
+        addresses.dedup();
+    }
+    option
+}
+
+fn value_in_words(option: &VpsOption) -> String {
+    if let VpsOption::Disk(bytes) = option { bytes_in_words(*bytes) } else { option.to_string() }
+}
+
+/// What is wrong with an option that does not have its default value, and a right form.
+fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
+    match (option, engine) {
+        (VpsOption::Cpus(cpus), EngineKind::Lxc) => {
+            (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
+        }
+        (VpsOption::Cpus(cpus), EngineKind::Qemu) => cpus
+            .whole()
+            .is_none_or(|count| MAX_MACHINE_CPUS < count)
+            .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
+        (VpsOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
+            .is_none_or(|known| known.name() != zone)
+            .then_some("is not a time zone; use a name such as Europe/Berlin"),
+        (VpsOption::TimeZone(_) | VpsOption::Processes(_) | VpsOption::Swap(_), EngineKind::Qemu) => {
+            Some("cannot be set for a virtual machine; set it inside")
+        }
+        (VpsOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
+        (VpsOption::Iso(_), EngineKind::Lxc) => Some("is for virtual machines; add --engine qemu"),
+        (VpsOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
+            || name.contains(char::is_control))
+        .then_some("is no name of an ISO, such as debian"),
+        (VpsOption::Disk(bytes), _) => {
+            (!DISK_BYTES.contains(bytes)).then_some("is no size for a disk; use 16M or more, as in 10G")
+        }
+        (VpsOption::Processes(count), EngineKind::Lxc) => {
+            (!PROCESSES.contains(count)).then_some("is out of range; use 32 to 4194304, as in 2048")
+        }
+        (VpsOption::Swap(swap), EngineKind::Lxc) => {
+            (Some(MAX_SWAP_BYTES) < swap.0).then_some("is no size for swap; use 0 to 16T, as in 512M")
+        }
+        (VpsOption::Io(mbps) | VpsOption::Bandwidth(mbps), _) => {
+            (MAX_MBPS < *mbps).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
+        }
+        (VpsOption::Check(ServiceCheck::Command(_)), EngineKind::Qemu) => {
+            Some("cannot be run in a virtual machine; use sip or sip:PORT")
+        }
+        (VpsOption::Check(check), _) => {
+            (!check.is_valid()).then_some("is no check; use one such as sip:5060")
+        }
+        (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Uefi(_), _) => None,
+        (VpsOption::Priority(priority), _) => {
+            (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
+        }
+        (VpsOption::AllowedAddresses(AllowedAddresses(addresses)), _) => {
+            let too_many = AllowedAddresses::MAX < addresses.len();
+            let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");
+            flaw.or_else(|| addresses.iter().find_map(flaw_of_allowed))
+        }
+    }
+}
+
+fn flaw_of_allowed(address: &AllowedAddress) -> Option<&'static str> {
+    match address {
+        AllowedAddress::Range(range) => (range.trunc() != *range)
+            .then_some("names a host with a prefix; write 192.0.2.50 or 192.0.2.0/24"),
+        // The lowest bit of the first byte marks a multicast address.
+        AllowedAddress::Mac(Mac([first, ..])) => {
+            (first & 1 == 1).then_some("is no address of a sender; use one like 00:00:5e:00:01:07")
+        }
+    }
+}

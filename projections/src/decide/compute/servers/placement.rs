@@ -1,0 +1,276 @@
+//! Which host and pool can take a virtual server, and what the others lack.
+
+use std::cmp::Reverse;
+
+use log_format::event::{
+    EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind, Virtualization,
+    VpsNetwork, VpsSpec,
+};
+use log_format::ids::HostId;
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+/// What a virtual server needs of a host.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::decide::compute) struct Needs<'a> {
+    pub(in crate::decide::compute) engine: EngineKind,
+    pub(in crate::decide::compute) may_emulate: bool,
+    pub(in crate::decide::compute) pool: Option<&'a str>,
+    /// The kind of store that holds the server's snapshots; the pool must be of the same kind.
+    pub(in crate::decide::compute) store: Option<StoreKind>,
+    pub(in crate::decide::compute) source: Option<&'a Source>,
+    /// The server's network cards, each of which needs a bridge on the host.
+    pub(in crate::decide::compute) nics: &'a [Nic],
+    /// The server whose memory and data must fit; `None` if there is no better choice than a host
+    /// that is too full, as for a takeover.
+    pub(in crate::decide::compute) must_fit: Option<&'a VpsSpec>,
+}
+
+impl<'a> Needs<'a> {
+    /// What any container needs, whatever its source and its networks.
+    pub(super) const CONTAINER: Self = Self {
+        engine: EngineKind::Lxc,
+        may_emulate: false,
+        pool: None,
+        store: None,
+        source: None,
+        nics: &[],
+        must_fit: None,
+    };
+
+    pub(in crate::decide::compute) fn of(profile: &'a VpsSpec) -> Self {
+        Self {
+            engine: profile.engine,
+            may_emulate: profile.may_emulate,
+            pool: None,
+            store: None,
+            source: None,
+            nics: &profile.nics,
+            must_fit: None,
+        }
+    }
+
+    fn lacks_virtualization(&self, survey: &HostCapabilities) -> bool {
+        self.engine == EngineKind::Qemu
+            && !self.may_emulate
+            && survey.virtualization != Virtualization::Active
+    }
+
+    /// What a server needs that is new on a host: that, and memory and room.
+    pub(in crate::decide::compute) fn with_capacity(profile: &'a VpsSpec) -> Self {
+        Self { must_fit: Some(profile), ..Self::of(profile) }
+    }
+}
+
+fn missing_prerequisite(what: &str, remedy: &str) -> MissingPrerequisite {
+    MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() }
+}
+
+fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
+    let options = match kind {
+        StoreKind::Btrfs => "--loop 8G",
+        StoreKind::Zfs => "--loop 8G --kind zfs",
+        StoreKind::Qcow2 => "--kind qcow2",
+    };
+    missing_prerequisite(
+        &format!("it has no pool of {}", kind.name()),
+        &format!("sudo palisade storage init {options}"),
+    )
+}
+
+impl Compute {
+    /// What a host's engine service can do, or what is missing for the service to run there.
+    pub fn survey_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
+        match self.host(host) {
+            Some(known) if known.is_answering => Ok(&known.survey),
+            Some(_) => {
+                Err(missing_prerequisite("its engine service does not answer", "sudo palisade storage init"))
+            }
+            None => Err(missing_prerequisite(
+                "its engine service, which needs root, does not run",
+                "sudo palisade storage init --loop 8G",
+            )),
+        }
+    }
+
+    /// What a host lacks to run a container.
+    pub fn missing_for_containers(&self, host: HostId) -> Option<MissingPrerequisite> {
+        self.pool_for(host, Needs::CONTAINER).err()
+    }
+
+    /// A host's pool for snapshots of this kind of store.
+    pub(in crate::decide::compute) fn pool_of(
+        &self,
+        host: HostId,
+        kind: StoreKind,
+    ) -> Result<&Pool, MissingPrerequisite> {
+        first_usable_pool(
+            self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind),
+            missing_pool(kind),
+        )
+    }
+
+    /// The pool in which a host that answers could run a server now.
+    pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Needs<'_>) -> Option<PoolRef> {
+        let can_run = !needs.lacks_virtualization(self.survey_of(host).ok()?);
+        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let mut networks = addresses.filter_map(|own| self.network(&own.network));
+        let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
+        let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
+        let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
+        (can_run && has_bridges && fits && !self.is_away(host)).then_some(place)
+    }
+
+    fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
+        let survey = self.survey_of(host)?;
+        let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
+        if let Some(lack) = engine.and_then(|(_, lack)| lack.clone()) {
+            return Err(lack);
+        }
+        if let Some(Source::Template(name)) = needs.source {
+            let found =
+                survey.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
+            let unknown = format!("it has no template {name} for {}", needs.engine.name());
+            found
+                .ok_or_else(|| missing_prerequisite(&unknown, "palisade template list"))?
+                .lack
+                .clone()
+                .map_or(Ok(()), Err)?;
+        }
+        let suits = |pool: &&Pool| {
+            pool.kind.engine() == needs.engine
+                && needs.store.is_none_or(|store| pool.kind == store)
+                && needs.pool.is_none_or(|name| pool.name == name)
+        };
+        let usual = if needs.engine == EngineKind::Qemu { StoreKind::Qcow2 } else { StoreKind::Btrfs };
+        let none = match needs.pool {
+            Some(name) => missing_prerequisite(
+                &format!("it has no pool {name} for {}", needs.engine.name()),
+                "palisade storage list",
+            ),
+            None => missing_pool(needs.store.unwrap_or(usual)),
+        };
+        let place = |pool: &Pool| PoolRef { host, pool: pool.name.clone() };
+        let mut pools = Vec::from_iter(survey.pools.iter().filter(suits));
+        pools.retain(|pool| !self.is_being_removed(&place(pool)));
+        pools.sort_by_key(|pool| self.is_nearly_full(&place(pool)));
+        first_usable_pool(pools.into_iter(), none)
+    }
+}
+
+/// The first pool that works. If none does, the error says what the first one lacks.
+fn first_usable_pool<'a>(
+    pools: impl Iterator<Item = &'a Pool>,
+    none: MissingPrerequisite,
+) -> Result<&'a Pool, MissingPrerequisite> {
+    let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or(none)?;
+    pool.lack.clone().map_or(Ok(pool), Err)
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn host_not_ready_error(
+        &self,
+        host: HostId,
+        lack: &MissingPrerequisite,
+    ) -> Refused {
+        Refused::Conflict(
+            "host_not_ready",
+            format!("host {} is not ready: {lack} there", self.host_name(host)),
+        )
+    }
+
+    pub(in crate::decide::compute) fn need_active_host(&self, host: HostId) -> Result<(), Refused> {
+        match self.model.host_is_active(host) {
+            None => Err(Refused::NotFound("host", host.to_string())),
+            Some(true) => Ok(()),
+            Some(false) => Err(Refused::Conflict(
+                "host_inactive",
+                format!("host {} does not answer; see `palisade cluster status`", self.host_name(host)),
+            )),
+        }
+    }
+
+    pub(in crate::decide::compute) fn survey_of_active_host(
+        &self,
+        host: HostId,
+    ) -> Result<&HostCapabilities, Refused> {
+        self.need_active_host(host)?;
+        self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))
+    }
+
+    /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
+    pub(in crate::decide::compute) fn place_on(
+        &self,
+        host: HostId,
+        needs: Needs<'_>,
+    ) -> Result<PoolRef, Refused> {
+        let survey = self.survey_of_active_host(host)?;
+        if needs.must_fit.is_some() && self.compute.is_draining(host) {
+            let name = self.host_name(host);
+            let detail =
+                format!("host {name} is drained and takes no server; run `palisade cluster undrain {name}`");
+            return Err(Refused::Conflict("host_draining", detail));
+        }
+        if needs.lacks_virtualization(survey) {
+            let (name, reason) = (self.host_name(host), &survey.virtualization);
+            return Err(Refused::Conflict(
+                "no_virtualization",
+                format!(
+                    "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is \
+                     disabled for VPSs on this host. --allow-emulation runs one without it, many times slower"
+                ),
+            ));
+        }
+        let pool =
+            self.compute.pool_for(host, needs).map_err(|lack| self.host_not_ready_error(host, &lack))?;
+        let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
+        let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
+        networks.try_for_each(|network| self.need_bridge(network, host))?;
+        let place = PoolRef { host, pool: pool.name.clone() };
+        needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)
+    }
+
+    pub(in crate::decide::compute) fn need_bridge(
+        &self,
+        network: &VpsNetwork,
+        host: HostId,
+    ) -> Result<(), Refused> {
+        self.compute.bridge_trouble(network, host).map_or(Ok(()), |trouble| {
+            Err(Refused::Conflict("bridge_missing", format!("host {} {trouble}", self.host_name(host))))
+        })
+    }
+
+    /// Chooses a pool on `host` while that has memory and room to spare, or else on the best host.
+    pub(in crate::decide::compute) fn place_near(
+        &self,
+        host: HostId,
+        needs: Needs<'_>,
+    ) -> Result<PoolRef, Refused> {
+        let memory = needs.must_fit.map_or(0, |spec| i128::from(spec.memory_bytes));
+        let has_spare = |place: &PoolRef| {
+            !self.compute.is_nearly_full(place)
+                && self.compute.unbooked_memory(host).is_none_or(|unbooked| memory <= unbooked)
+        };
+        match self.place_on(host, needs) {
+            Ok(place) if has_spare(&place) => Ok(place),
+            near => self.place_anywhere(needs, |_| true).map_or(near, Ok),
+        }
+    }
+
+    /// Chooses among the suitable hosts: first by room in the pool, then by the memory that no
+    /// server has, then by the fewest servers.
+    pub(in crate::decide::compute) fn place_anywhere(
+        &self,
+        needs: Needs<'_>,
+        suits: impl Fn(HostId) -> bool,
+    ) -> Option<PoolRef> {
+        let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
+        let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
+        places.min_by_key(|place| {
+            let servers = self.compute.servers().filter(|vps| vps.place.host == place.host).count();
+            (self.compute.is_nearly_full(place), Reverse(self.compute.unbooked_memory(place.host)), servers)
+        })
+    }
+}

@@ -1,0 +1,104 @@
+//! The rules that make, grow and remove pools.
+
+use engine_protocol::bytes_in_words;
+use log_format::event::{HostCapabilities, JobKind, PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::values::{check_name, check_path};
+
+/// The most pools that one host can have.
+const MAX_POOLS: usize = 32;
+/// The smallest and the largest size of a loop file, in bytes. btrfs needs the minimum, and the
+/// maximum is beyond what file systems can hold.
+const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
+
+impl Compute {
+    /// Whether a job is removing a pool, so that nothing new may go there.
+    pub(super) fn is_being_removed(&self, place: &PoolRef) -> bool {
+        self.open_jobs().any(|job| job.work == JobKind::ChangePool(PoolChange::Remove) && job.at == *place)
+    }
+
+    /// The first kind of object that still needs a pool, such as "backups".
+    fn use_of_pool(&self, place: &PoolRef) -> Option<&'static str> {
+        let works_there = |job: &Job| job.at == *place || job.work.target() == Some(place);
+        let uses = [
+            ("virtual servers", self.servers().any(|vps| vps.place == *place)),
+            ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
+            ("snapshots or recovery points", self.points().any(|point| point.place == *place)),
+            ("images", self.images().any(|added| added.places.contains(place))),
+            ("tasks at work", self.open_jobs().any(works_there)),
+            ("data that is being removed", self.leftovers().any(|(leftover, _)| leftover.place == *place)),
+        ];
+        uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn make_pool(
+        &self,
+        place: PoolRef,
+        kind: StoreKind,
+        site: PoolSite,
+    ) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        match &site {
+            PoolSite::Loop(bytes) => check_pool_size("loop", *bytes)?,
+            PoolSite::Existing(path) => check_path("path", path)?,
+            PoolSite::Default => {}
+        }
+        let survey = self.check_new_pool(&place)?;
+        if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
+            return Err(self.host_not_ready_error(place.host, lack));
+        }
+        self.start(None, place, JobKind::MakePool { kind, site })
+    }
+
+    /// Checks that the caller may give a host this further pool. Returns what the host can do.
+    pub(in crate::decide::compute) fn check_new_pool(
+        &self,
+        place: &PoolRef,
+    ) -> Result<&HostCapabilities, Refused> {
+        self.rights.need(Privilege::StorageEdit)?;
+        check_name("name", &place.pool)?;
+        let survey = self.survey_of_active_host(place.host)?;
+        if self.compute.pool(place).is_some() || self.compute.open_jobs().any(|job| job.at == *place) {
+            return Err(Refused::Exists("pool", place.pool.clone()));
+        }
+        if MAX_POOLS <= survey.pools.len() {
+            return Err(Refused::Full("pools on this host", MAX_POOLS));
+        }
+        Ok(survey)
+    }
+
+    /// Refuses a pool that is not there, or whose host does not answer.
+    pub(in crate::decide::compute) fn need_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+        self.survey_of_active_host(place.host)?;
+        if self.compute.pool(place).is_none() || self.compute.is_being_removed(place) {
+            let host = self.host_name(place.host);
+            let advice = format!("is no pool of host {host}; `palisade storage list` shows them");
+            return Err(Refused::invalid("pool", &place.pool, advice));
+        }
+        Ok(())
+    }
+
+    pub(in crate::decide::compute) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.need_pool(&place)?;
+        match (change, self.compute.use_of_pool(&place)) {
+            (PoolChange::Grow(bytes), _) => check_pool_size("to", bytes)?,
+            (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
+            (PoolChange::Remove, None) => {}
+        }
+        self.start(None, place, JobKind::ChangePool(change))
+    }
+}
+
+fn check_pool_size(field: &'static str, bytes: u64) -> Result<(), Refused> {
+    if LOOP_FILE_BYTES.contains(&bytes) {
+        return Ok(());
+    }
+    Err(Refused::invalid(field, &bytes_in_words(bytes), "is no size for a pool; use 256M or more, as in 8G"))
+}

@@ -1,0 +1,83 @@
+//! Which servers are expected to answer SIP, and the restart of one that stays silent.
+
+use std::time::Duration;
+
+use engine_protocol::TELEPHONE_TEMPLATES;
+use log_format::event::{
+    Actor, DEFAULT_SIP_PORT, Event, JobKind, JobStarted, ServiceCheck, SipAnswered, VpsOption,
+};
+use log_format::ids::VpsId;
+use log_format::time::Timestamp;
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+
+/// The most restarts of a silent server within [`RESTART_PERIOD`]. A restart by a person begins a
+/// new count.
+pub const MAX_RESTARTS_WHEN_SILENT: usize = 3;
+const RESTART_PERIOD: Duration = Duration::from_secs(86_400);
+
+impl Compute {
+    /// The check that a server has to pass; `None`: its silence is no fault.
+    pub fn required_check(&self, vps: &Vps) -> Option<ServiceCheck> {
+        match VpsOption::check(&vps.profile.options).cloned().unwrap_or_default() {
+            ServiceCheck::Auto => {
+                let is_telephone_system = TELEPHONE_TEMPLATES.contains(&vps.profile.origin.as_str());
+                let port = self.sip_port(vps.id).or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
+                port.map(ServiceCheck::Sip)
+            }
+            ServiceCheck::Off => None,
+            chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_)) => Some(chosen),
+        }
+    }
+
+    /// The port on which a server has answered its host's OPTIONS.
+    pub fn sip_port(&self, vps: VpsId) -> Option<u16> {
+        self.service_facts.get(&vps)?.sip_port
+    }
+
+    /// Whether the cluster would restart this server now if it were silent.
+    pub fn may_restart_when_silent(&self, vps: &Vps, now: Timestamp) -> bool {
+        let restarts = self.service_facts.get(&vps.id).into_iter().flat_map(|facts| &facts.restarts);
+        VpsOption::restart_when_silent(&vps.profile.options) == Some(&true)
+            && self.required_check(vps).is_some()
+            && self.state_of(vps) == VpsState::Running
+            && restarts.filter(|at| now.since(**at) < RESTART_PERIOD).count() < MAX_RESTARTS_WHEN_SILENT
+    }
+
+    pub(in crate::decide::compute) fn apply_sip_answered(&mut self, answered: &SipAnswered) {
+        self.service_facts.entry(answered.subject.id).or_default().sip_port = Some(answered.port);
+    }
+
+    pub(in crate::decide::compute) fn count_restart(&mut self, started: &JobStarted, at: Timestamp) {
+        let (JobKind::Restart, Some(subject)) = (&started.work, &started.subject) else { return };
+        if started.by == Actor::System {
+            let restarts = &mut self.service_facts.entry(subject.id).or_default().restarts;
+            restarts.push(at);
+            restarts.drain(..restarts.len().saturating_sub(MAX_RESTARTS_WHEN_SILENT));
+        } else if let Some(facts) = self.service_facts.get_mut(&subject.id) {
+            facts.restarts.clear();
+        }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(in crate::decide::compute) fn record_sip_answer(&self, id: VpsId, port: u16) -> Option<Vec<Event>> {
+        let vps = self.server_of_reporter(id).filter(|_| self.compute.sip_port(id) != Some(port))?;
+        Some(vec![SipAnswered { subject: vps.subject(), port }.into()])
+    }
+
+    /// `since` is when the silent run began, so that a late report does not end the next run.
+    pub(in crate::decide::compute) fn restart_silent_server(
+        &self,
+        id: VpsId,
+        since: Timestamp,
+    ) -> Option<Vec<Event>> {
+        let vps = self.server_of_reporter(id).filter(|vps| vps.condition.1 == since)?;
+        self.compute.may_restart_when_silent(vps, self.now.log).then(|| self.restart(id).ok())?
+    }
+
+    pub(in crate::decide::compute) fn server_of_reporter(&self, id: VpsId) -> Option<&'a Vps> {
+        self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)
+    }
+}

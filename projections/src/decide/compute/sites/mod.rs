@@ -1,0 +1,7 @@
+//! Other clusters: paired sites, and servers that come from outside. See docs/internals/sites.md.
+
+mod failback;
+mod newcomers;
+pub(super) mod pairing;
+pub(super) mod points;
+pub(super) mod takeover;

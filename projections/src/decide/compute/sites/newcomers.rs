@@ -1,0 +1,262 @@
+//! The rules for servers that come from outside the cluster: in an archive, or in the pool of
+//! another cluster. Their settings may come from anyone, so they are checked like a user's.
+
+use log_format::event::{
+    AllowedAddresses, Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention,
+    SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsOption, VpsSpec,
+};
+use log_format::ids::{Epoch, HostId, VpsId};
+
+use crate::decide::compute::command::{FoundCopy, Newcomer, NicRequest};
+use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
+use crate::decide::compute::networks::addresses::name_all_endpoints;
+use crate::decide::compute::networks::nics::OldAddresses;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::values::{
+    LONGEST_NAME, check_name, check_path, checked_grace, checked_memory, checked_rules,
+};
+use crate::decide::{Refused, SYSTEM};
+
+/// The most snapshots and backups of one server that the cluster takes from outside.
+pub(super) const MAX_FOUND_POINTS: usize = 1_024;
+/// No engine service has counted this far, and the epochs above it are enough for ever.
+const MAX_ADOPTED_EPOCH: Epoch = Epoch::new(1 << 48);
+
+impl Compute {
+    /// The name of the dataset that lists the snapshots of an adopted pool.
+    pub fn adopted_dataset_name(&self, place: &PoolRef) -> String {
+        let usual = format!("from-{:.1$}", place.pool, LONGEST_NAME - 12);
+        let is_taken = self.dataset(&usual).is_some_and(|other| other.place != *place)
+            || self.repository(&usual).is_some();
+        if is_taken { format!("{usual}-{:.6}", place.host.to_string()) } else { usual }
+    }
+
+    /// Gives each address of another cluster's server the network that holds it here, if any does.
+    pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: VpsSpec) -> VpsSpec {
+        let partition = spec.partition.clone();
+        for own in spec.nics.iter_mut().flat_map(|card| &mut card.addresses) {
+            let holds = |network: &&log_format::event::VpsNetwork| {
+                network.range.contains(&own.address)
+                    && [partition.as_str(), SYSTEM].contains(&network.partition.as_str())
+            };
+            if let Some(network) = self.network(&own.network).filter(holds).or(self.networks().find(holds)) {
+                own.network.clone_from(&network.name);
+            }
+        }
+        spec
+    }
+}
+
+impl Rules<'_> {
+    /// Validates settings that come from outside. They keep their networks' names.
+    pub(super) fn checked_foreign_spec(&self, given: &VpsSpec, partition: &str) -> Result<VpsSpec, Refused> {
+        check_name("name", &given.name)?;
+        check_path("origin", &given.origin)?;
+        if VpsSpec::MAX_NICS < given.nics.len() || VpsSpec::MAX_ADDRESSES < given.addresses().count() {
+            let advice = "has more cards or addresses than a server can have: 8 and 32";
+            return Err(Refused::invalid("name", &given.name, advice));
+        }
+        given.addresses().try_for_each(|own| check_name("network", &own.network.to_ascii_lowercase()))?;
+        let mut spec = VpsSpec {
+            partition: partition.to_owned(),
+            memory_bytes: checked_memory(given.memory_bytes)?,
+            grace_seconds: checked_grace(given.grace_seconds)?,
+            rules: checked_rules(given.rules.clone())?,
+            options: Vec::new(),
+            ..given.clone()
+        };
+        spec.nics.retain(|card| !card.addresses.is_empty());
+        spec.nics.sort_by_key(|card| card.number);
+        spec.nics.dedup_by_key(|card| card.number);
+        if self.rights.need(Privilege::SettingsEdit).is_err() {
+            spec.rules = OwnRules::default();
+        }
+        let mut options = given.options.clone();
+        if !self.is_provider() {
+            self.switch_filter_on(&mut spec);
+            options.retain(|option| !self.loosens(&spec, option));
+        }
+        self.set_options(&mut spec, options).map(|()| spec)
+    }
+
+    /// The same for the settings of another cluster that this one need not trust. They loosen no
+    /// filter and no rule of protection.
+    pub(super) fn checked_spec_of_source(
+        &self,
+        given: &VpsSpec,
+        partition: &str,
+    ) -> Result<VpsSpec, Refused> {
+        let mut spec = VpsSpec { rules: OwnRules::default(), ..self.checked_foreign_spec(given, partition)? };
+        for default in [
+            VpsOption::AllowedAddresses(AllowedAddresses::default()),
+            VpsOption::Priority(0),
+            VpsOption::Processes(0),
+        ] {
+            spec.set(default);
+        }
+        self.switch_filter_on(&mut spec);
+        Ok(spec)
+    }
+
+    /// The partition that a server brings if the caller has it, or else the caller's usual one.
+    pub(super) fn partition_for<'b>(&'b self, brought: &'b str) -> &'b str {
+        if self.check_partition(brought).is_ok() { brought } else { self.usual_partition() }
+    }
+
+    /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
+    fn spec_of(&self, new: Newcomer) -> Result<VpsSpec, Refused> {
+        let Newcomer { spec: given, name, partition, card, is_on: _ } = new;
+        let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition).to_owned());
+        self.check_partition(&partition)?;
+        let named = VpsSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
+        self.check_name_is_free(&named.name)?;
+        let old = self.compute.with_own_networks(self.checked_foreign_spec(&named, &partition)?);
+        let Some(card) = card else { return Ok(VpsSpec { nics: Vec::new(), ..old }) };
+        let is_unknown = |network: &str| self.former_network(network, &partition).is_none();
+        if let Some(first) = old.addresses().next()
+            && is_unknown(&first.network)
+            && card == NicRequest::default()
+        {
+            let (name, address, network) = (&old.name, first.address, &first.network);
+            let detail = format!(
+                "{name} had the address {address} in the network {network}, which this cluster lacks; add it with \
+                 `palisade network add`, choose another with --network, or use --isolated"
+            );
+            return Err(Refused::Conflict("network_missing", detail));
+        }
+        // A customer must not choose an address in a network of others by way of a manifest.
+        let may_keep =
+            self.is_provider() || self.compute.networks_of(&old).all(|network| self.owns_link(network));
+        let addresses = if may_keep { OldAddresses::KeptIfFree } else { OldAddresses::Replaced };
+        if !self.is_provider() {
+            for own in old.addresses().filter(|own| !is_unknown(&own.network)).skip(1) {
+                let wanted = NicRequest { network: Some(own.network.clone()), ..NicRequest::default() };
+                self.network_for(&wanted, &partition, None)?;
+            }
+            self.network_for(&card, &partition, None)?;
+        }
+        self.spec_with_copied_cards(&old, &card, addresses)
+    }
+
+    pub(in crate::decide::compute) fn import(
+        &self,
+        new: Newcomer,
+        host: Option<HostId>,
+        pool: Option<&str>,
+    ) -> Decided {
+        self.rights.need(Privilege::VpsEdit)?;
+        let is_on = new.is_on;
+        let spec = self.spec_of(new)?;
+        let needs = Needs { pool, ..Needs::with_capacity(&spec) };
+        let place = match (host, pool) {
+            (None, None) => self.place_near(self.command.origin.host, needs),
+            _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
+        }?;
+        self.check_limits_in_pool(&place, &spec.options)?;
+        self.add_server(spec, place, is_on, JobKind::Import)
+    }
+
+    pub(in crate::decide::compute) fn adopt_pool(&self, place: PoolRef, path: String) -> Decided {
+        check_path("path", &path)?;
+        self.check_new_pool(&place)?;
+        self.start(None, place, JobKind::AdoptPool(path))
+    }
+
+    /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
+    fn need_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+        self.rights.need(Privilege::StorageEdit)?;
+        self.need_all_partitions()?;
+        self.need_pool(place)
+    }
+
+    pub(in crate::decide::compute) fn adopt_server(
+        &self,
+        place: PoolRef,
+        id: VpsId,
+        epoch: Epoch,
+        new: Newcomer,
+    ) -> Decided {
+        self.need_adopted_pool(&place)?;
+        self.rights.need(Privilege::VpsEdit)?;
+        let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.vps == id);
+        if self.compute.vps(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
+            let name = self.compute.vps(id).map_or(&new.spec.name, |vps| &vps.profile.name);
+            let detail = format!("the cluster has {name} already, so this volume is an older one of it");
+            return Err(Refused::Conflict("already_exists", detail));
+        }
+        let is_on = new.is_on;
+        let mut profile = self.spec_of(new)?;
+        self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
+        self.need_room_for_server()?;
+        self.compute.add_limits_for_quotas(&mut profile);
+        let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
+        let named = name_all_endpoints(&profile);
+        let added = VpsAdded { vps: id, profile, place, is_on };
+        let adopted = VpsAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
+        Ok([added.into(), adopted.into()].into_iter().chain(named).collect())
+    }
+
+    pub(in crate::decide::compute) fn adopt_points(
+        &self,
+        place: &PoolRef,
+        mut found: Vec<FoundCopy>,
+    ) -> Decided {
+        self.need_adopted_pool(place)?;
+        found.retain(|copy| self.compute.point(copy.vps, copy.point, place).is_none());
+        let name = self.compute.adopted_dataset_name(place);
+        let mut events = Vec::new();
+        let mut labels = Vec::new();
+        for copy in self.checked_copies(found)? {
+            let is_home = self.compute.vps(copy.vps).is_some_and(|vps| vps.place == *place);
+            let label = copy.label.clone().filter(|label| {
+                is_home
+                    && check_name("label", label).is_ok()
+                    && self.compute.labelled(copy.vps, label).is_none()
+                    && !labels.contains(&(copy.vps, label.clone()))
+            });
+            labels.extend(label.clone().map(|label| (copy.vps, label)));
+            let keeper =
+                label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);
+            events.push(PointKept { point: copy.into_point(place.clone(), keeper) }.into());
+        }
+        if labels.len() < events.len() && self.compute.dataset(&name).is_none() {
+            if MAX_SCHEDULES <= self.compute.datasets.len() {
+                return Err(Refused::Full("datasets", MAX_SCHEDULES));
+            }
+            let most = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
+            let retention = Retention { last: most, daily: most, weekly: most, monthly: most };
+            let dataset = Dataset { name, place: place.clone(), retention, is_checked: false };
+            events.insert(0, DatasetDefined { dataset }.into());
+        }
+        Ok(events)
+    }
+
+    /// Validates found copies, and sorts them by age.
+    pub(in crate::decide::compute) fn checked_copies(
+        &self,
+        mut found: Vec<FoundCopy>,
+    ) -> Result<Vec<FoundCopy>, Refused> {
+        if FoundCopy::MAX < found.len() {
+            return Err(Refused::Full("copies in one request", FoundCopy::MAX));
+        }
+        found.sort_by_key(|copy| (copy.taken_at, copy.point));
+        found.dedup_by_key(|copy| copy.point);
+        found.into_iter().map(|copy| self.checked_copy(copy)).collect()
+    }
+
+    pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundCopy) -> Result<FoundCopy, Refused> {
+        if MAX_FOUND_POINTS <= self.compute.points_of(copy.vps).len() {
+            return Err(Refused::Full("copies of one server", MAX_FOUND_POINTS));
+        }
+        if self.compute.is_point_of_another(copy.point, copy.vps) {
+            return Err(Refused::Exists("recovery point", copy.point.to_string()));
+        }
+        // A manifest must not hand the copies of a living server to another partition.
+        let own = self.compute.vps(copy.vps).map(|vps| vps.profile.partition.as_str());
+        let partition = own.unwrap_or_else(|| self.partition_for(&copy.spec.partition));
+        let spec = self.checked_foreign_spec(&copy.spec, partition)?;
+        Ok(FoundCopy { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
+    }
+}

@@ -1,0 +1,335 @@
+//! The state of sites, and the rules that pair two clusters. See docs/internals/sites.md.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Destination, FailoverPolicy, Point, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
+    SiteRemoved, SiteRole, SnapshotPurpose, SourceTerms, Whereabouts, WhereaboutsSet,
+};
+use log_format::ids::{Epoch, PairingId, PointId, VpsId};
+use log_format::time::Timestamp;
+
+use crate::decide::access::reach::allow;
+use crate::decide::compute::command::{NewInvitation, Pairing, SourceChange};
+use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::sites::{ServerAtSite, SiteState, SourceServer};
+use crate::decide::compute::values::{check_name, check_path, check_range};
+use crate::decide::{Refused, SYSTEM};
+
+/// How long an invitation can be used.
+pub const INVITATION_LASTS: Duration = Duration::from_secs(86_400);
+/// The most sites of a cluster, sources and targets together.
+const MAX_SITES: usize = 64;
+/// The most networks of one source that are mapped.
+const MAX_MAPPED_NETWORKS: usize = 256;
+const DEFAULT_KEEP_DAYS: u16 = 7;
+const MAX_KEEP_DAYS: u32 = 365;
+
+impl Compute {
+    /// Every site, in order of name.
+    pub fn sites(&self) -> impl Iterator<Item = &SiteState> {
+        self.sites.by_name.values()
+    }
+
+    /// Finds a site by its name.
+    pub fn site(&self, name: &str) -> Option<&SiteState> {
+        self.sites.by_name.get(name)
+    }
+
+    /// The source that uses a pairing to send its copies here.
+    pub fn source_with(&self, id: PairingId) -> Option<&Site> {
+        self.sites().map(|state| &state.site).find(|site| site.id == id && site.terms().is_some())
+    }
+
+    /// The servers of a source, by their ids in this cluster.
+    pub fn servers_of_source<'a>(&'a self, site: &'a str) -> impl Iterator<Item = (VpsId, &'a SourceServer)> {
+        self.sites.servers.iter().filter(move |(_, own)| own.site == site).map(|(id, own)| (*id, own))
+    }
+
+    /// What is known of a server that belongs to a source.
+    pub fn source_server(&self, vps: VpsId) -> Option<&SourceServer> {
+        self.sites.servers.get(&vps)
+    }
+
+    /// The recovery points of a source's server, the oldest first.
+    pub fn points_from_site(&self, vps: VpsId) -> impl DoubleEndedIterator<Item = &Point> {
+        self.points_of(vps).iter().filter(|point| matches!(point.keeper, SnapshotPurpose::FromSite(_)))
+    }
+
+    /// The newest snapshot of a server that a site has got.
+    pub fn last_sent_to(&self, site: &str, vps: VpsId) -> Option<&Point> {
+        let is_sent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::SentToSite(to) if to == site);
+        self.points_of(vps).iter().rfind(is_sent)
+    }
+
+    /// The site that runs a server of this cluster in its place. The server cannot start here.
+    pub fn taken_over_by(&self, vps: VpsId) -> Option<&ServerAtSite> {
+        self.sites.away.get(&vps).filter(|away| away.returned.is_none())
+    }
+
+    /// Whether a site may still have a server of this cluster, and so takes no copy of it.
+    pub(in crate::decide::compute) fn is_at_site(&self, vps: VpsId, site: &str) -> bool {
+        self.sites.away.get(&vps).is_some_and(|away| away.site == site && away.returned.is_none())
+    }
+
+    /// The finished failbacks of which a site has yet to hear.
+    pub fn returned_from(&self, site: &str) -> Vec<(VpsId, PointId)> {
+        let own = self.sites.away.iter().filter(|(_, away)| away.site == site);
+        own.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
+    }
+
+    pub(in crate::decide::compute) fn apply_site_defined(&mut self, site: &Site) {
+        let new = || SiteState { site: site.clone(), problem: None, allowlist: Vec::new() };
+        self.sites.by_name.entry(site.name.clone()).or_insert_with(new).site = site.clone();
+    }
+
+    pub(in crate::decide::compute) fn change_site(
+        &mut self,
+        name: &str,
+        change: impl FnOnce(&mut SiteState),
+    ) {
+        self.sites.by_name.get_mut(name).map(change);
+    }
+
+    pub(in crate::decide::compute) fn apply_site_removed(&mut self, name: &str) {
+        self.sites.by_name.remove(name);
+        self.sites.servers.retain(|_, own| own.site != name);
+        self.sites.away.retain(|_, away| away.site != name);
+    }
+
+    pub(in crate::decide::compute) fn apply_point_expected(
+        &mut self,
+        SitePointExpected { site, vps, point, place }: &SitePointExpected,
+        at: Timestamp,
+    ) {
+        let new = || SourceServer {
+            site: site.clone(),
+            epoch: Epoch::new(1),
+            expected: None,
+            offered_at: at,
+            returning: None,
+        };
+        let own = self.sites.servers.entry(*vps).or_insert_with(new);
+        (own.expected, own.offered_at) = (Some((*point, place.clone())), at);
+    }
+
+    pub(in crate::decide::compute) fn change_source_server(
+        &mut self,
+        vps: VpsId,
+        change: impl FnOnce(&mut SourceServer),
+    ) {
+        self.sites.servers.get_mut(&vps).map(change);
+    }
+
+    pub(in crate::decide::compute) fn apply_whereabouts(&mut self, set: &WhereaboutsSet, at: Timestamp) {
+        let (id, site) = (set.subject.id, set.site.clone());
+        let returning = if let Whereabouts::Returning(point) = set.whereabouts { Some(point) } else { None };
+        if self.site(&site).is_some_and(|state| state.site.terms().is_some()) {
+            self.change_source_server(id, |own| own.returning = returning);
+        } else if set.whereabouts == Whereabouts::AtSource {
+            self.sites.away.remove(&id);
+        } else {
+            self.sites.away.insert(id, ServerAtSite { site, since: at, returned: returning });
+        }
+    }
+
+    /// Applies the removal of a server. Its engine service refuses its last epoch from now on.
+    pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: VpsId, epoch: Epoch) {
+        self.sites.away.remove(&id);
+        self.change_source_server(id, |own| (own.epoch, own.returning) = (epoch.next(), None));
+    }
+}
+
+impl<'a> Rules<'a> {
+    /// Refuses a caller who does not reach every partition.
+    pub(in crate::decide::compute) fn need_all_partitions(&self) -> Result<(), Refused> {
+        allow(self.rights.reaches_all(), "that concerns all partitions; ask an administrator of all")
+    }
+
+    fn need_to_pair(&self) -> Result<(), Refused> {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        self.rights.need(Privilege::HostMembers)?;
+        self.need_all_partitions()
+    }
+
+    fn site(&self, name: &str) -> Result<&'a Site, Refused> {
+        self.compute
+            .site(name)
+            .map(|state| &state.site)
+            .ok_or_else(|| Refused::NotFound("site", name.to_owned()))
+    }
+
+    /// Finds a cluster that sends its copies here.
+    pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourceTerms), Refused> {
+        let site = self.site(name)?;
+        let advice = "keeps copies of this cluster and sends none; run the command there";
+        Ok((site, site.terms().ok_or_else(|| Refused::invalid("site", name, advice))?))
+    }
+
+    /// Finds a cluster that keeps copies of this one.
+    pub(in crate::decide::compute) fn target_site(&self, name: &str) -> Result<&'a Site, Refused> {
+        let site = self.site(name)?;
+        let advice = "sends its copies here and keeps none; run the command there";
+        Some(site).filter(|site| site.terms().is_none()).ok_or_else(|| Refused::invalid("site", name, advice))
+    }
+
+    /// Checks the name of a site that is new, or is paired again with the same id and direction.
+    fn check_site(&self, name: &str, id: PairingId, is_source: bool) -> Result<Option<&'a Site>, Refused> {
+        self.need_to_pair()?;
+        check_name("name", name)?;
+        let is_other =
+            |site: &&Site| (site.name == name) != (site.id == id && site.terms().is_some() == is_source);
+        if let Some(other) = self.compute.sites().map(|state| &state.site).find(is_other) {
+            return Err(Refused::Exists("site", other.name.clone()));
+        }
+        let before = self.site(name).ok();
+        if before.is_none() {
+            self.need_license()?;
+            if MAX_SITES <= self.compute.sites().count() {
+                return Err(Refused::Full("sites", MAX_SITES));
+            }
+        }
+        Ok(before)
+    }
+
+    pub(in crate::decide::compute) fn invite(&self, new: NewInvitation) -> Decided {
+        let NewInvitation { name, id, key, secret_hash, host, partition, terms: change } = new;
+        let before = self.check_site(&name, id, true)?.and_then(Site::terms);
+        self.survey_of_active_host(host)?;
+        let mut terms = before.cloned().unwrap_or_else(|| SourceTerms {
+            host,
+            partition: SYSTEM.to_owned(),
+            quota_bytes: None,
+            keep_days: DEFAULT_KEEP_DAYS,
+            invitation: None,
+            networks: Vec::new(),
+        });
+        terms.host = host;
+        terms.partition = partition.unwrap_or(terms.partition);
+        self.check_partition(&terms.partition)?;
+        terms.invitation = Some((secret_hash, self.now.clock.after(INVITATION_LASTS)));
+        let role = SiteRole::Source(changed_terms(terms, change)?);
+        Ok(vec![SiteDefined { site: Site { name, id, key, pin: None, role } }.into()])
+    }
+
+    /// Uses an invitation up. The same key may ask again, since it may have missed the answer.
+    pub(in crate::decide::compute) fn record_pairing(
+        &self,
+        name: &str,
+        secret_hash: [u8; 32],
+        pin: [u8; 32],
+    ) -> Decided {
+        let (site, terms) = self.source(name)?;
+        let refuse = |why: &str| {
+            let detail = format!(
+                "this invitation {why}; ask for a new one with `palisade site invite {name}` at the site"
+            );
+            Err(Refused::Conflict("invitation_refused", detail))
+        };
+        match terms.invitation {
+            _ if site.pin == Some(pin) => Ok(Vec::new()),
+            None if site.pin.is_some() => refuse("was used already"),
+            Some((hash, until)) if hash == secret_hash && until < self.now.clock => refuse("has expired"),
+            Some((hash, _)) if hash == secret_hash => {
+                let role = SiteRole::Source(SourceTerms { invitation: None, ..terms.clone() });
+                Ok(vec![SiteDefined { site: Site { pin: Some(pin), role, ..site.clone() } }.into()])
+            }
+            Some(_) | None => refuse("is not valid"),
+        }
+    }
+
+    pub(in crate::decide::compute) fn add_site(
+        &self,
+        name: String,
+        Pairing { id, key, pin, address }: Pairing,
+    ) -> Decided {
+        self.check_site(&name, id, false)?;
+        check_path("address", &address)?;
+        Ok(vec![
+            SiteDefined { site: Site { name, id, key, pin: Some(pin), role: SiteRole::Target(address) } }
+                .into(),
+        ])
+    }
+
+    pub(in crate::decide::compute) fn change_source(&self, name: &str, change: SourceChange) -> Decided {
+        self.need_to_pair()?;
+        let (site, terms) = self.source(name)?;
+        Ok(with_terms(site, changed_terms(terms.clone(), change)?))
+    }
+
+    pub(in crate::decide::compute) fn map_network(
+        &self,
+        name: &str,
+        theirs: &str,
+        own: Option<&str>,
+    ) -> Decided {
+        self.rights.need(Privilege::ReplicationEdit)?;
+        self.need_all_partitions()?;
+        let (site, terms) = self.source(name)?;
+        let mut terms = terms.clone();
+        check_name("network", &theirs.to_ascii_lowercase())?;
+        terms.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
+        if let Some(own) = own {
+            let advice = "is no network that this site's servers can use; `palisade network list` shows them";
+            let own = self
+                .former_network(own, &terms.partition)
+                .ok_or_else(|| Refused::invalid("to", own, advice))?;
+            if MAX_MAPPED_NETWORKS <= terms.networks.len() {
+                return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
+            }
+            terms.networks.push((theirs.to_owned(), own.name.clone()));
+            terms.networks.sort();
+        }
+        Ok(with_terms(site, terms))
+    }
+
+    pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
+        self.need_to_pair()?;
+        let site = self.site(name)?;
+        let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
+        let points = Vec::from_iter(self.compute.points().filter(is_own));
+        if let Some(terms) = site.terms().filter(|_| !points.is_empty() && !with_points) {
+            let role = SiteRole::Source(SourceTerms { invitation: None, ..terms.clone() });
+            return Ok(vec![SiteDefined { site: Site { pin: None, role, ..site.clone() } }.into()]);
+        }
+        let copies_there =
+            |destination: &Destination| matches!(destination, Destination::Site(to, _) if to == name);
+        if self.compute.plans().any(|plan| copies_there(&plan.schedule.destination)) {
+            return Err(Refused::InUse(name.to_owned(), "replication jobs"));
+        }
+        let is_busy = self.compute.open_jobs().any(|job| job.site.as_deref() == Some(name));
+        if is_busy || points.iter().any(|point| self.is_used_by_open_job(point)) {
+            return Err(Refused::InUse(name.to_owned(), "tasks at work"));
+        }
+        let parts = self.compute.servers_of_source(name).filter_map(|(id, own)| own.unfinished_point(id));
+        let mut events = vec![SiteRemoved { site: name.to_owned() }.into()];
+        events.extend(self.mark_for_removal(None, points.into_iter().map(snapshot).chain(parts).collect()));
+        events.extend(self.unsubscribe_lists(name));
+        Ok(events)
+    }
+
+    /// Refuses failover settings for a job that copies to a site.
+    pub(in crate::decide::compute) fn check_failover_to_site(
+        schedule: &Schedule,
+        policy: FailoverPolicy,
+    ) -> Result<(), Refused> {
+        if matches!(schedule.destination, Destination::Site(..)) && policy != FailoverPolicy::default() {
+            let advice = "is for jobs inside the cluster; a site takes over only by a person's word";
+            return Err(Refused::invalid("failover", policy.mode.name(), advice));
+        }
+        Ok(())
+    }
+}
+
+fn changed_terms(mut terms: SourceTerms, change: SourceChange) -> Result<SourceTerms, Refused> {
+    terms.quota_bytes = change.quota_bytes.or(terms.quota_bytes).filter(|bytes| 0 < *bytes);
+    terms.keep_days = change.keep_days.unwrap_or(terms.keep_days);
+    check_range("keep_days", terms.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| terms)
+}
+
+fn with_terms(before: &Site, terms: SourceTerms) -> Vec<log_format::event::Event> {
+    let site = Site { role: SiteRole::Source(terms), ..before.clone() };
+    Vec::from_iter((site != *before).then(|| SiteDefined { site }.into()))
+}

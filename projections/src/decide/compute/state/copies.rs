@@ -1,0 +1,95 @@
+//! What is known of snapshots, of repositories, and of the copies that a server has had.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Problem, Repository};
+use log_format::ids::{PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// The result of the last test boot of a recovery point or backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    /// When the test boot ended.
+    pub at: Timestamp,
+    /// Why the test boot failed; `None`: it passed.
+    pub problem: Option<Problem>,
+}
+
+/// Further details of a recovery point or backup: its order, size and last check.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PointFacts {
+    /// A sequence number that is higher for newer snapshots, even if a clock was wrong.
+    pub order: u64,
+    /// Whether the server answered SIP when the snapshot was taken.
+    pub answered_sip: bool,
+    /// The snapshot's size in bytes, once it has been measured.
+    pub bytes: Option<u64>,
+    /// The result of the snapshot's last test boot.
+    pub check: Option<Check>,
+    /// When a source's recovery point arrived, and the bytes that it counts against the quota.
+    pub arrival: Option<(Timestamp, u64)>,
+}
+
+/// The server from which a server was restored, and whether it ever had schedules and copies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct History {
+    /// The id that the server had before any restore.
+    pub(in crate::decide::compute) original: VpsId,
+    /// The server from whose backup this one was restored, if this one can replace it.
+    pub(in crate::decide::compute) restored_from: Option<VpsId>,
+    pub(in crate::decide::compute) had_job: bool,
+    pub(in crate::decide::compute) had_replica: bool,
+    pub(in crate::decide::compute) had_backup: bool,
+}
+
+impl History {
+    pub(in crate::decide::compute) const fn new(id: VpsId) -> Self {
+        Self { original: id, restored_from: None, had_job: false, had_replica: false, had_backup: false }
+    }
+
+    pub(in crate::decide::compute) fn inherit_protection_from(&mut self, predecessor: Self) {
+        self.had_job |= predecessor.had_job;
+        self.had_replica |= predecessor.had_replica;
+    }
+}
+
+/// A deleted server whose backups remain.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Deleted {
+    /// The server's name when it was deleted.
+    pub(in crate::decide::compute) name: String,
+    /// The names of the schedules that listed the server, until a restored server replaces it
+    /// there.
+    pub(in crate::decide::compute) jobs: Vec<String>,
+    pub(in crate::decide::compute) history: History,
+}
+
+/// A repository, and what the cluster knows of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryState {
+    /// The repository's address and secrets.
+    pub repository: Repository,
+    /// Whether it was opened once. Until then it is made if there is none.
+    pub is_open: bool,
+    /// The backups that are to be removed from it, each with the time at which it expired.
+    pub expired: BTreeMap<PointId, Timestamp>,
+    /// Whether its backups have changed since it was last tidied.
+    pub(in crate::decide::compute) needs_tidying: bool,
+    /// Why it could not be tidied the last time.
+    pub problem: Option<Problem>,
+    /// When the last task that tidied it began.
+    pub tidied_at: Option<Timestamp>,
+    /// When the cluster's state was last backed up there.
+    pub state_at: Option<Timestamp>,
+    /// When the cluster's state is next backed up there, if it is kept there.
+    pub(in crate::decide::compute) state_due_at: Option<Timestamp>,
+}
+
+impl RepositoryState {
+    /// For how long a backup of the cluster's state has been due, if one is.
+    pub fn state_overdue(&self, now: Timestamp) -> Option<Duration> {
+        self.state_due_at.filter(|at| self.repository.keeps_state && *at <= now).map(|at| now.since(at))
+    }
+}

@@ -1,0 +1,51 @@
+//! The state of a host's drain and of its leases.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Absence, LeaseTerms};
+use log_format::ids::{HostId, JobId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// The last drain of a host, or the return of its servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drain {
+    /// Whether the host is being emptied, and takes no new servers. If not, it gets its servers
+    /// back.
+    pub is_draining: bool,
+    /// When a person last asked for that.
+    pub since: Timestamp,
+    /// When the servers move even if they have calls.
+    pub deadline: Timestamp,
+    /// The servers that have left during the drain and have not moved since, with their hosts.
+    pub(in crate::decide::compute) moved: BTreeMap<VpsId, HostId>,
+    /// The move of each server since a person last asked. A move that fails is not repeated.
+    pub(in crate::decide::compute) attempts: BTreeMap<VpsId, JobId>,
+}
+
+impl Drain {
+    pub(super) fn forget_server(&mut self, id: VpsId) {
+        self.moved.remove(&id);
+        self.attempts.remove(&id);
+    }
+}
+
+/// The terms of a host's leases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostLeases {
+    /// What the host promises.
+    pub terms: LeaseTerms,
+    /// Since when the log has these terms.
+    pub since: Timestamp,
+}
+
+impl HostLeases {
+    /// The lease that the host took when Palisade stopped in order; zero if it took none.
+    pub fn long_lease(&self) -> Duration {
+        match self.terms.absence {
+            Some(Absence::Stopped(seconds)) => Duration::from_secs(seconds.into()),
+            Some(Absence::ShutDown) | None => Duration::ZERO,
+        }
+    }
+}

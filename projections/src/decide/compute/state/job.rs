@@ -1,0 +1,428 @@
+//! The state of jobs and of schedule runs, computed from the log.
+
+use std::time::Duration;
+
+use log_format::event::{
+    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PoolRef, Problem, Rate, Sealed, Skip, Source,
+    Step, Subject, Transfer, VpsSpec,
+};
+use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, PointId, RunId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// A step that is done.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepResult {
+    /// The step.
+    pub step: Step,
+    /// When the step ended.
+    pub at: Timestamp,
+    /// The step's result.
+    pub output: Output,
+}
+
+/// Multi-step work on a virtual server or a pool. The next step follows from this state alone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Job {
+    /// The job's id.
+    pub id: JobId,
+    /// The command that started the job.
+    pub command: CommandId,
+    /// The virtual server that the job works on; `None` if the job creates a pool.
+    pub subject: Option<Subject>,
+    /// The server's settings when the job started.
+    pub profile: Option<VpsSpec>,
+    /// The server's epoch (its counter of changes of host) during the job. For a move, it applies
+    /// from the stop step on.
+    pub epoch: Epoch,
+    /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
+    pub at: PoolRef,
+    /// What the job does.
+    pub work: JobKind,
+    /// The SSH keys, variables and SIP accounts of the server that the job creates, encrypted.
+    pub setup: Option<Sealed>,
+    /// The user or component that requested the job.
+    pub by: Actor,
+    /// When the job started.
+    pub started_at: Timestamp,
+    /// The steps from a `JobPlanned` event; `None`: the default steps for this kind of job.
+    pub planned: Option<Vec<Step>>,
+    /// The failure that makes a move roll back to its source host.
+    pub cause: Option<Problem>,
+    /// The steps that are done, in order.
+    pub done: Vec<StepResult>,
+    /// The number of failed attempts at the current step.
+    pub failures: u8,
+    /// Why the last attempt at the current step failed.
+    pub problem: Option<Problem>,
+    /// If a takeover had to assign a new MAC address: the name of the server that uses the old one.
+    pub mac_held_by: Option<String>,
+    /// When the job stops waiting for a moment without a call.
+    pub deadline: Option<Timestamp>,
+    /// The dataset whose repository the job uses.
+    pub repository: Option<String>,
+    /// The site that the job copies to, or that has taken its server over.
+    pub site: Option<String>,
+    /// When and how the job ended; `None`: it is still running.
+    pub end: Option<(Timestamp, JobOutcome)>,
+}
+
+impl Job {
+    /// All steps of the job, in order.
+    pub fn steps(&self) -> &[Step] {
+        self.planned.as_deref().unwrap_or_else(|| default_steps(&self.work, &self.at))
+    }
+
+    /// The job's current step; `None` once the job has ended.
+    pub fn step(&self) -> Option<Step> {
+        self.remaining_steps().next().filter(|_| self.end.is_none())
+    }
+
+    /// Whether `step` comes after the job's current step.
+    pub fn is_before(&self, step: Step) -> bool {
+        self.remaining_steps().skip(1).any(|later| later == step)
+    }
+
+    fn remaining_steps(&self) -> impl Iterator<Item = Step> {
+        self.steps().iter().copied().filter(|step| self.result_of(*step).is_none())
+    }
+
+    /// The record of a step, if that step is done.
+    pub fn result_of(&self, step: Step) -> Option<&StepResult> {
+        self.done.iter().find(|done| done.step == step)
+    }
+
+    /// The output of a step, if that step is done.
+    pub fn output_of(&self, step: Step) -> Option<&Output> {
+        self.result_of(step).map(|done| &done.output)
+    }
+
+    /// Whether the job is a move whose target host already owns the server.
+    pub fn has_switched(&self) -> bool {
+        matches!(self.work, JobKind::Move { .. })
+            && self.planned.is_some()
+            && (self.output_of(Step::MakeVolume).is_some() || self.arrival().is_some())
+    }
+
+    /// The host that performs the current step.
+    pub fn host(&self) -> HostId {
+        use Step::{
+            CheckArrival, CheckHardware, CheckTarget, MakeVolume, Migrate, RecheckTarget, Start, StopAtTarget,
+        };
+        if let (JobKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
+            return from.host;
+        }
+        match (self.work.target(), self.step()) {
+            (
+                Some(to),
+                Some(
+                    CheckTarget | RecheckTarget | MakeVolume | Start | StopAtTarget | CheckHardware | Migrate
+                    | CheckArrival,
+                ),
+            ) => to.host,
+            _ => self.at.host,
+        }
+    }
+
+    /// The id of the virtual server that the job works on.
+    pub fn vps(&self) -> Option<VpsId> {
+        self.subject.as_ref().map(|subject| subject.id)
+    }
+
+    /// The virtual server whose volume or snapshots the job reads.
+    pub fn reads(&self) -> Option<VpsId> {
+        if let JobKind::Clone { original: of } | JobKind::Restore { of, .. } = self.work {
+            Some(of)
+        } else {
+            self.vps()
+        }
+    }
+
+    /// The recovery point or backup from which the job creates a volume.
+    pub const fn source_point(&self) -> Option<PointId> {
+        if let JobKind::Takeover { point, .. }
+        | JobKind::Restore { point, .. }
+        | JobKind::Drill { point }
+        | JobKind::Rollback { point, .. } = self.work
+        {
+            Some(point)
+        } else {
+            None
+        }
+    }
+
+    /// The id of the job's first snapshot.
+    pub const fn point(&self) -> PointId {
+        PointId::new(self.id.get())
+    }
+
+    /// The id of the snapshot that the step [`Step::Snapshot`] takes. A backup in a repository has
+    /// another id than the snapshot that it is read from, which is removed afterwards.
+    pub fn snapshot_point(&self) -> PointId {
+        if self.repository.is_some() { self.last_point() } else { self.point() }
+    }
+
+    /// The id of a move's second snapshot, which proves that incremental transfers work.
+    pub fn second_point(&self) -> PointId {
+        PointId::new(self.id.get().map(|byte| byte ^ 0x55))
+    }
+
+    /// The id of the snapshot that a move takes after it has stopped the server.
+    pub fn last_point(&self) -> PointId {
+        PointId::new(self.id.get().map(|byte| !byte))
+    }
+
+    /// The server id of the temporary copy that a drill test-boots.
+    pub const fn drill_copy_id(&self) -> VpsId {
+        VpsId::new(self.id.get())
+    }
+
+    /// The run of a schedule that started this job, if any.
+    pub const fn run(&self) -> Option<RunId> {
+        if let JobKind::Copy { run, .. } = self.work { Some(run) } else { None }
+    }
+
+    /// Whether the job creates its virtual server: a create, a clone, a restore or an import.
+    pub const fn creates_server(&self) -> bool {
+        matches!(
+            self.work,
+            JobKind::Create { .. } | JobKind::Clone { .. } | JobKind::Restore { .. } | JobKind::Import
+        )
+    }
+
+    /// Whether the job is a move or a takeover, which give the server another host.
+    pub const fn changes_host(&self) -> bool {
+        matches!(self.work, JobKind::Move { .. } | JobKind::Takeover { .. })
+    }
+
+    /// Whether the job has yet to reach the step that stops its server, or that moves it live.
+    pub fn is_before_interruption(&self) -> bool {
+        self.is_before(Step::Stop) || self.is_before(Step::Migrate)
+    }
+
+    /// Whether only this job may start or stop its virtual server now.
+    pub fn controls_start_and_stop(&self) -> bool {
+        let is_before_stop =
+            matches!(self.work, JobKind::Move { .. } | JobKind::Rollback { .. } | JobKind::Restart)
+                && self.is_before_interruption();
+        self.creates_server()
+            || self.work == JobKind::Delete
+            || ((self.has_own_epoch() || self.work == JobKind::Restart) && !is_before_stop)
+    }
+
+    /// Whether the job is waiting for a moment at which its server has no call.
+    pub fn awaits_idle(&self) -> bool {
+        self.step() == Some(Step::AwaitIdle)
+    }
+
+    /// Whether the job is a takeover that has reached its stop. Its server's lease is not renewed
+    /// from then on, so a failed check of the target leaves the server running.
+    pub fn ends_lease(&self) -> bool {
+        matches!(self.work, JobKind::Takeover { .. }) && !self.is_before(Step::Stop)
+    }
+
+    /// Whether the job gives its server another volume. Such a job stops the server in a new epoch,
+    /// so that no late request can start it on the former volume.
+    pub const fn has_own_epoch(&self) -> bool {
+        self.changes_host() || matches!(self.work, JobKind::Rollback { .. })
+    }
+
+    /// Whether the job is a rollback that may have removed its server's volume. Such a job cannot
+    /// be cancelled, since that would leave the server without a volume.
+    pub fn is_replacing_volume(&self) -> bool {
+        matches!(self.step(), Some(Step::ReplaceVolume | Step::RecoverVolume))
+    }
+
+    /// The label under which the job keeps its snapshot.
+    pub fn label(&self) -> Option<&str> {
+        if let JobKind::Snapshot { label } | JobKind::Rollback { label, .. } = &self.work {
+            Some(label)
+        } else {
+            None
+        }
+    }
+
+    /// The name of the image that the job adds.
+    pub fn image_name(&self) -> Option<&str> {
+        if let JobKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
+    }
+
+    /// The id that the job's image gets, if the job adds one.
+    pub const fn added_image_id(&self) -> ImageId {
+        ImageId::new(self.id.get())
+    }
+
+    /// The added image from which the job creates its server.
+    pub const fn source_image(&self) -> Option<ImageId> {
+        if let JobKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
+    }
+
+    /// The job's completed transfers.
+    pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
+        self.done
+            .iter()
+            .filter_map(|done| if let Output::Sent(sent) = &done.output { Some(sent) } else { None })
+    }
+
+    /// How long the job took, or has taken until now.
+    pub fn duration(&self, now: Timestamp) -> Duration {
+        self.end.as_ref().map_or(now, |(at, _)| *at).since(self.started_at)
+    }
+}
+
+/// One run of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Run {
+    /// The run's id.
+    pub id: RunId,
+    /// The command that started the run.
+    pub command: CommandId,
+    /// The scheduled time of the run; `None`: an administrator requested the run.
+    pub slot: Option<Timestamp>,
+    /// How many earlier run times were missed because the cluster had no leader.
+    pub missed: u32,
+    /// Why the run was skipped; `None`: it was not.
+    pub skip: Option<Skip>,
+    /// The schedule's destination and bandwidth limit (Mbit/s) when the run started.
+    pub settings: (Destination, Option<u32>),
+    /// When the run started.
+    pub started_at: Timestamp,
+    /// The virtual servers that have yet to be copied.
+    pub waiting: Vec<VpsId>,
+    /// The run's copy jobs, in order. In a large cluster a job may be dropped from the state before
+    /// its run is.
+    pub jobs: Vec<JobId>,
+    /// The totals over the run's ended jobs.
+    pub tally: Tally,
+    /// When the run ended; `None`: it is still running.
+    pub ended_at: Option<Timestamp>,
+}
+
+/// The totals over the ended copy jobs of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Tally {
+    /// The number of jobs that completed their copy.
+    pub completed: usize,
+    /// The number of jobs that failed.
+    pub failed: usize,
+    /// The number of jobs that were cancelled.
+    pub cancelled: usize,
+    /// The number of jobs whose copy failed its first test boot.
+    pub failed_checks: usize,
+    /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
+    pub rate: Option<Rate>,
+    largest: u64,
+    /// The size of the jobs' backups in a repository.
+    pub uploaded_bytes: u64,
+}
+
+impl Tally {
+    pub(in crate::decide::compute) fn add(&mut self, job: &Job, ending: &JobOutcome) {
+        if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
+            self.uploaded_bytes = self.uploaded_bytes.saturating_add(*bytes);
+        }
+        match ending {
+            JobOutcome::Completed => self.completed += 1,
+            JobOutcome::Failed(_) => self.failed += 1,
+            JobOutcome::Cancelled(_) => self.cancelled += 1,
+        }
+        for Transfer { rate, .. } in job.transfers() {
+            let none = Rate { bytes: 0, millis: 0, busy_millis: 0, limiter: Limiter::TooLittleData };
+            let sum = self.rate.get_or_insert(none);
+            sum.bytes = sum.bytes.saturating_add(rate.bytes);
+            sum.millis = sum.millis.saturating_add(rate.millis);
+            sum.busy_millis = sum.busy_millis.saturating_add(rate.busy_millis);
+            if self.largest <= rate.bytes {
+                (self.largest, sum.limiter) = (rate.bytes, rate.limiter);
+            }
+        }
+    }
+
+    pub(in crate::decide::compute) const fn ended(&self) -> usize {
+        self.completed + self.failed + self.cancelled
+    }
+}
+
+/// The progress or outcome of a schedule's run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunState {
+    /// The run is still copying servers.
+    Running,
+    /// Every server was copied.
+    Completed,
+    /// Only some servers were copied, or a copy failed its test boot.
+    CompletedWithErrors,
+    /// No server was copied, and at least one copy failed.
+    Failed,
+    /// The run's jobs were cancelled.
+    Cancelled,
+    /// The run was skipped.
+    Skipped,
+}
+
+impl RunState {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Completed => "completed",
+            Self::CompletedWithErrors => "completed_with_errors",
+            Self::Failed => "failed",
+            Self::Cancelled => "cancelled",
+            Self::Skipped => "skipped",
+        }
+    }
+}
+
+impl Run {
+    /// The run's progress or outcome.
+    pub const fn state(&self) -> RunState {
+        match self.tally {
+            _ if self.skip.is_some() => RunState::Skipped,
+            _ if self.ended_at.is_none() => RunState::Running,
+            Tally { failed: 0, cancelled: 0, failed_checks: 0, .. } => RunState::Completed,
+            Tally { completed: 1.., .. } => RunState::CompletedWithErrors,
+            Tally { failed: 1.., .. } => RunState::Failed,
+            Tally { .. } => RunState::Cancelled,
+        }
+    }
+
+    /// Whether none of the run's jobs is in progress.
+    pub const fn is_idle(&self) -> bool {
+        self.jobs.len() <= self.tally.ended()
+    }
+
+    pub(super) fn end_if_done(&mut self, at: Timestamp) {
+        if self.ended_at.is_none() && self.waiting.is_empty() && self.is_idle() {
+            self.ended_at = Some(at);
+        }
+    }
+}
+
+/// The steps of a job whose log has no `JobPlanned`. These lists are part of the log's format, and
+/// never change.
+pub(in crate::decide::compute) fn default_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
+    use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
+    match work {
+        JobKind::MakePool { .. } => &[MakePool],
+        JobKind::ChangePool(_) => &[Step::ChangePool],
+        JobKind::Create { .. } | JobKind::Restore { .. } => &[MakeVolume],
+        JobKind::Clone { .. } => &[Snapshot, MakeVolume],
+        JobKind::Delete => &[Stop, Wipe],
+        // A backup into the server's own pool is just a snapshot, so nothing is sent.
+        JobKind::Copy { to, .. } if to == at => &[Snapshot],
+        JobKind::Copy { .. } => &[Snapshot, Send],
+        JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
+        JobKind::Takeover { .. } => &[Stop, MakeVolume],
+        JobKind::Drill { .. } => &[MakeVolume, Try],
+        JobKind::AddImage { .. } => &[Step::Unpack],
+        JobKind::Snapshot { .. } => &[Snapshot],
+        JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
+        JobKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
+        JobKind::Restart => &[Stop],
+        JobKind::Stop { .. } => &[Step::AwaitIdle],
+        JobKind::Import => &[Step::Receive],
+        JobKind::AdoptPool(_) => &[Step::AdoptPool],
+        JobKind::Tidy(_) => &[Step::Tidy],
+    }
+}

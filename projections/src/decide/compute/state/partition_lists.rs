@@ -1,0 +1,143 @@
+//! The lists, unblocks and countries of each partition.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use log_format::event::{
+    AddressList, GeoPolicy, GeoProtection, PartitionCountriesSet, PartitionDelisted, PartitionListed,
+    PartitionUnblocked, Text, UnblockEnded,
+};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+pub(in crate::decide::compute) static NO_LISTS: PartitionLists = PartitionLists {
+    entries: BTreeMap::new(),
+    unblocks: BTreeMap::new(),
+    geo: GeoProtection { is_on: false, policy: GeoPolicy::Deny, countries: Vec::new() },
+};
+
+/// An entry on one of a partition's lists.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionEntry {
+    /// The list.
+    pub list: AddressList,
+    /// When it was made.
+    pub since: Timestamp,
+    /// When it ends; `None`: when a user removes it.
+    pub until: Option<Timestamp>,
+    /// A user's note; may be empty.
+    pub note: Text,
+}
+
+/// The time in which an address's blocks do not apply at a partition's systems.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unblock {
+    /// Its start.
+    pub since: Timestamp,
+    /// Its end at the latest.
+    pub until: Timestamp,
+}
+
+/// What a partition has decided for its systems. What has ended stays until its next change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionLists {
+    pub(in crate::decide::compute) entries: BTreeMap<IpNet, PartitionEntry>,
+    pub(in crate::decide::compute) unblocks: BTreeMap<IpAddr, Unblock>,
+    /// The countries that may reach its systems.
+    pub geo: GeoProtection,
+}
+
+impl PartitionLists {
+    /// The entries of both lists at `now`, in order of their networks.
+    pub fn entries(&self, now: Timestamp) -> impl Iterator<Item = (IpNet, &PartitionEntry)> {
+        let live = self.entries.iter().filter(move |(_, entry)| entry.until.is_none_or(|until| now < until));
+        live.map(|(network, entry)| (*network, entry))
+    }
+
+    /// The entry that decides about an address: that of the smallest network around it.
+    pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &PartitionEntry)> {
+        let around = self.entries(now).filter(|(network, _)| network.contains(&address));
+        around.max_by_key(|(network, _)| network.prefix_len())
+    }
+
+    /// The unblocks at `now`, in order of their addresses.
+    pub fn unblocks(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Unblock)> {
+        let live = self.unblocks.iter().filter(move |(_, unblock)| now < unblock.until);
+        live.map(|(address, unblock)| (*address, *unblock))
+    }
+
+    /// The unblock of one address at `now`.
+    pub fn unblock(&self, address: IpAddr, now: Timestamp) -> Option<Unblock> {
+        self.unblocks.get(&address).copied().filter(|unblock| now < unblock.until)
+    }
+
+    pub(crate) fn allows(&self, address: IpAddr, now: Timestamp) -> bool {
+        self.entry_for(address, now).is_some_and(|(_, entry)| entry.list == AddressList::Allow)
+    }
+}
+
+/// The lists of all partitions that have any.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct AllLists {
+    pub(in crate::decide::compute) by_partition: BTreeMap<String, PartitionLists>,
+    /// The partitions that have unblocked each address; derived from `by_partition`.
+    pub(in crate::decide::compute) by_address: BTreeMap<IpAddr, Vec<String>>,
+}
+
+impl AllLists {
+    /// Changes the lists of a partition, and forgets what has ended in them.
+    fn change(&mut self, partition: &str, at: Timestamp, change: impl FnOnce(&mut PartitionLists)) {
+        let mut lists = self.take(partition);
+        change(&mut lists);
+        lists.entries.retain(|_, entry| entry.until.is_none_or(|until| at < until));
+        lists.unblocks.retain(|_, unblock| at < unblock.until);
+        for address in lists.unblocks.keys() {
+            self.by_address.entry(*address).or_default().push(partition.to_owned());
+        }
+        if lists != NO_LISTS {
+            self.by_partition.insert(partition.to_owned(), lists);
+        }
+    }
+
+    /// Removes the lists of a partition.
+    pub(in crate::decide::compute) fn take(&mut self, partition: &str) -> PartitionLists {
+        let lists = self.by_partition.remove(partition).unwrap_or_default();
+        for address in lists.unblocks.keys() {
+            let mut others = self.by_address.remove(address).unwrap_or_default();
+            others.retain(|other| other != partition);
+            self.by_address.extend((!others.is_empty()).then_some((*address, others)));
+        }
+        lists
+    }
+
+    pub(super) fn apply_listed(&mut self, event: &PartitionListed, at: Timestamp) {
+        let entry =
+            PartitionEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };
+        self.change(&event.partition, at, |lists| _ = lists.entries.insert(event.network, entry));
+    }
+
+    pub(super) fn apply_delisted(&mut self, event: &PartitionDelisted, at: Timestamp) {
+        self.change(&event.partition, at, |lists| _ = lists.entries.remove(&event.network));
+    }
+
+    pub(super) fn apply_unblocked(&mut self, event: &PartitionUnblocked, at: Timestamp) {
+        let unblock = Unblock { since: at, until: event.until };
+        self.change(&event.partition, at, |lists| _ = lists.unblocks.insert(event.source, unblock));
+    }
+
+    pub(super) fn apply_unblock_ended(
+        &mut self,
+        UnblockEnded { source, partition }: &UnblockEnded,
+        at: Timestamp,
+    ) {
+        let all = self.by_address.get(source).cloned().unwrap_or_default();
+        for name in all.iter().filter(|name| partition.as_ref().is_none_or(|meant| meant == *name)) {
+            self.change(name, at, |lists| _ = lists.unblocks.remove(source));
+        }
+    }
+
+    pub(super) fn apply_countries(&mut self, event: &PartitionCountriesSet, at: Timestamp) {
+        self.change(&event.partition, at, |lists| lists.geo.clone_from(&event.geo));
+    }
+}

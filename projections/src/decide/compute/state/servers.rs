@@ -1,0 +1,39 @@
+//! The state of the cluster's images, and of the checks of a server's service.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{Image, ImageOffer, PoolRef};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::SYSTEM;
+
+/// An image of the cluster, with the pools that hold it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddedImage {
+    /// The image's name, its source, and the partitions that may use it.
+    pub image: Image,
+    /// The pools into which the image was unpacked.
+    pub places: BTreeSet<PoolRef>,
+}
+
+impl AddedImage {
+    /// Whether servers of this partition may be made from the image.
+    pub fn is_offered_to(&self, partition: &str) -> bool {
+        match &self.image.offer {
+            ImageOffer::All => true,
+            ImageOffer::Partitions(names) => {
+                partition == SYSTEM || names.iter().any(|name| name == partition)
+            }
+        }
+    }
+}
+
+/// What the log knows of a server's service.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct ServiceFacts {
+    /// The port on which it has answered its host.
+    pub(in crate::decide::compute) sip_port: Option<u16>,
+    /// When the cluster has restarted it for its silence.
+    pub(in crate::decide::compute) restarts: Vec<Timestamp>,
+}

@@ -1,0 +1,53 @@
+//! The state of paired clusters, and of their servers.
+
+use std::collections::BTreeMap;
+
+use ipnet::IpNet;
+use log_format::event::{PoolRef, Problem, Site};
+use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// A site, and what the cluster knows of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SiteState {
+    /// The site's settings.
+    pub site: Site,
+    /// Since when a target does not answer, and why.
+    pub problem: Option<(Timestamp, Problem)>,
+    /// The allowlist of a source.
+    pub allowlist: Vec<IpNet>,
+}
+
+/// A server of another cluster whose recovery points this one keeps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceServer {
+    /// The name of its source.
+    pub site: String,
+    /// The epoch in which it is received, and in which it would be taken over.
+    pub epoch: Epoch,
+    /// The recovery point that is on its way, or of which a part may lie in this pool.
+    pub expected: Option<(PointId, PoolRef)>,
+    /// When that point was offered.
+    pub offered_at: Timestamp,
+    /// The last snapshot for a failback, while the server stays stopped for that.
+    pub returning: Option<PointId>,
+}
+
+/// A server of this cluster that a site has taken over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerAtSite {
+    /// The name of the site.
+    pub site: String,
+    /// Since when this cluster knows it.
+    pub since: Timestamp,
+    /// The last snapshot of a finished failback. The site has yet to remove its server.
+    pub returned: Option<PointId>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Sites {
+    pub(in crate::decide::compute) by_name: BTreeMap<String, SiteState>,
+    pub(in crate::decide::compute) servers: BTreeMap<VpsId, SourceServer>,
+    pub(in crate::decide::compute) away: BTreeMap<VpsId, ServerAtSite>,
+}

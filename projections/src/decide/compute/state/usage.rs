@@ -1,0 +1,148 @@
+//! What each server has used in each month.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use chrono::NaiveDate;
+use log_format::event::{ServerUsage, UsageRecorded};
+use log_format::ids::{HostId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::{Calendar, Day};
+
+/// How long a month stays open after its end, for hosts that are late.
+const CLOSES_AFTER: Duration = Duration::from_secs(2 * 3_600);
+/// The most months that the state keeps. The log has all of them.
+const MAX_MONTHS: usize = 37;
+
+/// A month of UTC, counted from January of the year 0.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Month(pub u32);
+
+impl Month {
+    /// Reads a month such as `2027-01`.
+    pub fn parse(text: &str) -> Option<Self> {
+        Day::parse(&format!("{text}-01")).map(|day| Self(day.month()))
+    }
+
+    /// The month of a moment.
+    pub fn at(now: Timestamp) -> Self {
+        Self(Calendar::UTC.day_of(now).month())
+    }
+
+    /// The month after.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+
+    /// Its first moment.
+    pub fn start(self) -> Timestamp {
+        let date = i32::try_from(self.0 / 12)
+            .ok()
+            .and_then(|year| NaiveDate::from_ymd_opt(year, self.0 % 12 + 1, 1));
+        let days = date.and_then(|date| u64::try_from(date.to_epoch_days()).ok());
+        Timestamp::from_seconds(days.unwrap_or_default() * 86_400)
+    }
+}
+
+impl fmt::Display for Month {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{:04}-{:02}", self.0 / 12, self.0 % 12 + 1)
+    }
+}
+
+/// How far a host's days are in the log.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+struct Progress {
+    /// Its first day that is not whole there.
+    pub(in crate::decide::compute) next_day: u32,
+    /// The day of which some servers are there, and their number.
+    begun: Option<(u32, u32)>,
+    is_removed: bool,
+}
+
+/// The recorded usage, by month, partition and server.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct UsageBook {
+    months: BTreeMap<Month, BTreeMap<(String, VpsId), ServerUsage>>,
+    hosts: BTreeMap<HostId, Progress>,
+    /// The first month for which some host has a day left to record.
+    first_unrecorded: Month,
+}
+
+impl UsageBook {
+    /// The first month that can still change.
+    pub fn first_open(&self, now: Timestamp) -> Month {
+        self.first_unrecorded.max(Month::at(now.before(CLOSES_AFTER)))
+    }
+
+    /// The month for which a day would count if it were recorded now.
+    pub fn month_for(&self, day: Day, now: Timestamp) -> Month {
+        Month(day.month()).max(self.first_open(now))
+    }
+
+    /// The first day of a host that is not whole in the log.
+    pub fn next_day(&self, host: HostId) -> Day {
+        Day(self.hosts.get(&host).map_or(0, |progress| progress.next_day))
+    }
+
+    /// How many servers of a host's day are in the log, while further ones are to come.
+    pub fn servers_recorded(&self, host: HostId, day: Day) -> u32 {
+        let begun = self.hosts.get(&host).and_then(|progress| progress.begun);
+        begun.filter(|(begun, _)| *begun == day.0).map_or(0, |(_, servers)| servers)
+    }
+
+    /// The recorded usage of a month, with these further rows, in order of partition and name.
+    pub fn month_with(&self, month: Month, further: impl Iterator<Item = ServerUsage>) -> Vec<ServerUsage> {
+        let mut rows = self.months.get(&month).cloned().unwrap_or_default();
+        further.for_each(|row| add(&mut rows, row));
+        let mut rows = Vec::from_iter(rows.into_values());
+        rows.sort_by(|one, other| {
+            (&one.subject.partition, &one.subject.name).cmp(&(&other.subject.partition, &other.subject.name))
+        });
+        rows
+    }
+
+    /// Whether the state has dropped this month for its age.
+    pub fn has_forgotten(&self, month: Month) -> bool {
+        MAX_MONTHS <= self.months.len()
+            && self.months.first_key_value().is_some_and(|(first, _)| month < *first)
+    }
+
+    /// From now on a month waits for this host.
+    pub(in crate::decide::compute) fn expect(&mut self, host: HostId) {
+        self.hosts.entry(host).or_default();
+    }
+
+    pub(super) fn forget_host(&mut self, host: HostId) {
+        self.hosts.entry(host).and_modify(|progress| progress.is_removed = true);
+    }
+
+    pub(super) fn apply(&mut self, UsageRecorded { host, day, month, is_last, servers }: &UsageRecorded) {
+        let before = self.servers_recorded(*host, Day(*day));
+        let rows = self.months.entry(Month(*month)).or_default();
+        servers.iter().for_each(|row| add(rows, row.clone()));
+        if MAX_MONTHS < self.months.len() {
+            self.months.pop_first();
+        }
+        let progress = self.hosts.entry(*host).or_default();
+        progress.next_day = day.saturating_add((*is_last).into());
+        progress.begun = (!is_last).then(|| (*day, before.saturating_add(servers.len() as u32)));
+        let awaited = self.hosts.values().filter(|progress| !progress.is_removed);
+        let slowest = awaited.map(|progress| Month(Day(progress.next_day).month())).min();
+        self.first_unrecorded = self.first_unrecorded.max(slowest.unwrap_or_default());
+    }
+}
+
+fn add(rows: &mut BTreeMap<(String, VpsId), ServerUsage>, row: ServerUsage) {
+    let key = (row.subject.partition.clone(), row.subject.id);
+    let sum = match rows.remove(&key) {
+        Some(held) if row.until < held.until => ServerUsage { usage: held.usage.and(row.usage), ..held },
+        Some(held) => ServerUsage { usage: held.usage.and(row.usage), ..row },
+        None => row,
+    };
+    rows.insert(key, sum);
+}
