@@ -1,7 +1,6 @@
 //! Alerts: their kinds, their sentences, and when a trouble that was found becomes one.
 
 mod direct;
-mod kinds;
 mod tracker;
 
 use std::collections::BTreeMap;
@@ -13,16 +12,14 @@ use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::kinds::AlertKind;
 pub use self::tracker::{Changes, Findings, Tracker};
+pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::Vps;
 
 /// The bytes of a hash that make an alert's id.
 const ID_BYTES: usize = 5;
 /// The most characters of each text of an alert.
 const MAX_TEXT_CHARACTERS: usize = 600;
-/// The most bytes of the alerts in one event, well below the limit of a payload.
-const MAX_EVENT_BYTES: usize = 48_000;
 /// The most servers that a sentence names.
 const MAX_NAMED_SERVERS: usize = 12;
 
@@ -147,32 +144,6 @@ fn servers_in_words(servers: &[&Subject]) -> String {
     let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
     let (servers, customers) = (counted(servers.len(), "server"), counted(by_partition.len(), "customer"));
     format!("{at_least}{servers} of {customers}: {}", groups.join(", "))
-}
-
-/// How many of the first alerts fit into one event.
-pub fn fits_an_event(alerts: &[Alert]) -> usize {
-    /// More than the numbers and the lengths of an alert, or of one of its servers, take.
-    const OVERHEAD: usize = 40;
-    let bytes = |alert: &Alert| {
-        let texts = [
-            &alert.id,
-            &alert.kind,
-            &alert.subject.id,
-            &alert.subject.name,
-            &alert.text,
-            &alert.error,
-            &alert.remedy,
-        ];
-        let servers =
-            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.partition.len());
-        2 * OVERHEAD + texts.iter().map(|text| text.len()).chain(servers).sum::<usize>()
-    };
-    let mut sum = 0;
-    let fits = |alert: &&Alert| {
-        sum += bytes(alert);
-        sum <= MAX_EVENT_BYTES
-    };
-    alerts.iter().take_while(fits).count()
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::precedence::{HeldBlock, HeldPorts};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Maximum blocked addresses of the cluster: as many as a kernel set holds without slowing down, by
@@ -391,6 +390,26 @@ impl<T: Canonical> Canonical for BlockTable<T> {
         by_address.put(out);
         evicted.put(out);
     }
+}
+
+/// Blocks of an address's ports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct HeldPorts {
+    /// The strongest live block of the port in question.
+    pub asked: Option<HeldBlock>,
+    /// Number of other ports with live blocks.
+    pub others: usize,
+}
+
+/// A live block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HeldBlock {
+    /// The blocked network.
+    pub network: IpNet,
+    /// Its sanction.
+    pub sanction: Sanction,
+    /// Its end.
+    pub until: Timestamp,
 }
 
 #[cfg(test)]

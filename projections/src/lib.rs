@@ -22,6 +22,7 @@
 //! - a command takes effect once, however often it is submitted.
 
 mod address;
+mod alert_kinds;
 pub mod alerts;
 pub mod audit;
 pub mod backtest;
@@ -36,11 +37,13 @@ pub mod license;
 pub mod lists;
 pub mod mail_secret;
 pub mod mail_text;
+mod moment;
 mod networks;
 pub mod plan;
 pub mod projection;
 mod ranked;
 pub mod read;
+mod samples;
 pub mod spans;
 pub mod times;
 pub mod url;

@@ -125,7 +125,7 @@ fn seconds_of(digits: &[u8]) -> Result<i32, NotATime> {
 mod tests {
     use super::*;
     use crate::decide::Calendar;
-    use crate::read::moment;
+    use crate::moment::moment;
 
     #[test]
     fn every_printed_time_covers_its_instant() {

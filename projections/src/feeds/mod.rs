@@ -7,6 +7,7 @@
 //! Feeds alone do not decide about an address: allowances and all rules of this cluster come first
 //! (`decide::precedence`).
 
+pub mod fuzzing;
 mod named;
 pub mod provider;
 mod union;

@@ -4,7 +4,7 @@ use log_format::time::Timestamp;
 use thiserror::Error;
 
 use super::{BEGIN, END, fingerprint};
-use crate::read::moment;
+use crate::moment::moment;
 
 /// A rejection that concerns the licence.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

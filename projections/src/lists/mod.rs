@@ -28,8 +28,6 @@ mod ufw;
 mod verdict;
 mod words;
 
-pub mod fuzzing;
-
 use log_format::event::AddressList;
 use thiserror::Error;
 

@@ -1,19 +1,18 @@
 //! One mail of each kind with invented data, for previews and for testing a mail server.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
-    Event, Evidence, Narrowing, NoteKind, NoteObserved, Person, Rule, Sanction, Scope, Subject, SubjectKind,
-    Text, TotpRemoved,
+    Event, Evidence, Narrowing, Person, Rule, Sanction, Scope, Subject, SubjectKind, Text, TotpRemoved,
 };
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
 use crate::alerts::{About, AlertKind};
+use crate::samples::{ATTACKER, VICTIM, attack_from, fraud};
 
 /// The names of the examples.
 pub const EXAMPLES: [&str; 15] = [
@@ -34,8 +33,6 @@ pub const EXAMPLES: [&str; 15] = [
     "alert-ended",
 ];
 
-const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
-const VICTIM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
 const HOUR: Duration = Duration::from_secs(3_600);
 
 impl Writer<'_> {
@@ -97,47 +94,6 @@ impl Writer<'_> {
 
 fn attack(attack: AttackKind, rule: Rule, sanction: Sanction) -> Event {
     attack_from(ATTACKER, attack, rule, sanction).into()
-}
-
-pub(crate) fn attack_from(
-    source: IpAddr,
-    attack: AttackKind,
-    rule: Rule,
-    sanction: Sanction,
-) -> AttackObserved {
-    AttackObserved {
-        source,
-        source_port: 5060,
-        victim: VICTIM,
-        victim_port: 5060,
-        attack,
-        rule,
-        evidence: Evidence::Proven,
-        sanction,
-        user_agent: Text::new(if attack == AttackKind::Tftp { b"" } else { b"friendly-scanner" }),
-        known_user_agent: true,
-        count: 10,
-        scope: Scope::Address,
-        account: Text::default(),
-        line: Text::default(),
-        country: Country::read("AU"),
-    }
-}
-
-pub(crate) fn fraud() -> NoteObserved {
-    NoteObserved {
-        kind: NoteKind::RuleObserved,
-        source: ATTACKER,
-        source_port: 5060,
-        victim: VICTIM,
-        victim_port: 5060,
-        attack: AttackKind::Invite,
-        rule: Some(Rule::AccountFraud),
-        account: Text::new(b"1001@pbx.example.net"),
-        user_agent: Text::default(),
-        count: 10,
-        line: Text::default(),
-    }
 }
 
 pub(super) fn guessing() -> AttackObserved {

@@ -20,8 +20,6 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 pub use examples::EXAMPLES;
-#[cfg(test)]
-pub(crate) use examples::{attack_from, fraud};
 pub use layout::RenderedMail;
 pub use summary::DayOfAttacks;
 

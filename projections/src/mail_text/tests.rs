@@ -3,6 +3,7 @@
 use log_format::event::{AttackKind, AttackObserved, Evidence, Rule, Sanction};
 
 use super::*;
+use crate::samples::{attack_from, fraud};
 
 const NOW: Timestamp = Timestamp::from_seconds(1_695_114_564);
 

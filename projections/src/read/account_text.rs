@@ -5,7 +5,8 @@ use log_format::event::{
 };
 
 use super::event_text::counted;
-use super::protection::sentence::{moment, quoted};
+use super::protection::sentence::quoted;
+use crate::moment::moment;
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &AccountEvent) -> String {

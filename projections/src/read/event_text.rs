@@ -17,11 +17,10 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::HostsView;
-use super::protection::sentence::{
-    describe_attack, moment, quoted, times, who, why_guessing_is_not_blocked, words,
-};
+use super::protection::sentence::{describe_attack, quoted, times, who, why_guessing_is_not_blocked, words};
 use crate::address::shown;
 use crate::incidents::is_unblocked_guessing;
+use crate::moment::moment;
 
 impl HostsView {
     /// Describes an event for readers who are new to the product.

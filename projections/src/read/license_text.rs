@@ -3,7 +3,8 @@
 use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
 
 use super::event_text::{counted, did};
-use super::protection::sentence::{moment, quoted};
+use super::protection::sentence::quoted;
+use crate::moment::moment;
 
 pub(super) fn describe(event: &LicenseEvent) -> String {
     let shown = |text: &str| quoted(&Text::new(text.as_bytes()));

@@ -24,6 +24,7 @@ use log_format::ids::{BlockId, Level, LogIndex, Position};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use crate::moment::moment;
 pub use cluster::hosts::{HostRow, HostsView, MAX_TESTED_SYSTEMS, SystemTest};
 pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
@@ -45,7 +46,6 @@ pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
 pub use protection::order::BlockKey;
 pub use protection::partition::{Cause, Outcome, PartitionBlock, PartitionView, Ruling as PartitionRuling};
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
-pub use protection::sentence::moment;
 pub use protection::settings::{LastChange, SettingsView};
 pub use protection::standing::{StandingKind, StandingQuery, StandingRow};
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summary, SummaryView};

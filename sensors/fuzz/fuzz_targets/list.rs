@@ -2,4 +2,4 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| projections::lists::fuzzing::list(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| projections::feeds::fuzzing::list(bytes));

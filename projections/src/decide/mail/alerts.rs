@@ -10,7 +10,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alerts::{AlertKind, fits_an_event};
+use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::{Model, Refused};
 
 /// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.

@@ -49,7 +49,7 @@ fn a_stolen_account_is_mailed_during_a_flood_once_an_hour_and_24_times_a_day() {
     (0..20).for_each(|number| world.attack(number, Sanction::Block));
     world.notify(|set| set.each_attack = false);
     let fraud = |world: &mut World, victim| {
-        world.run(1, CommandBody::Observe(NoteObserved { victim, ..crate::mail_text::fraud() }.into()));
+        world.run(1, CommandBody::Observe(NoteObserved { victim, ..crate::samples::fraud() }.into()));
         world
             .mails()
             .filter(|mail| matches!(mail.topic, Topic::Abuse { kind: Abuse::AccountFraud, .. }))
@@ -421,7 +421,7 @@ impl World {
     }
 
     fn attack(&mut self, number: u32, sanction: Sanction) {
-        let attack = crate::mail_text::attack_from(
+        let attack = crate::samples::attack_from(
             source(number),
             AttackKind::Register,
             Rule::BadRegistrations,

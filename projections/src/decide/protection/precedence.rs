@@ -16,6 +16,7 @@ use log_format::event::Sanction;
 use log_format::time::Timestamp;
 
 use crate::address::NeverBlocked;
+pub use crate::block_table::{HeldBlock, HeldPorts};
 use crate::decide::Verdict;
 
 /// A step of the order.
@@ -99,26 +100,6 @@ pub enum Border {
     Closed(IpNet),
     /// Its country is blocked, but the host knows the address as a phone or a carrier.
     Exempt,
-}
-
-/// Blocks of an address's ports.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct HeldPorts {
-    /// The strongest live block of the port in question.
-    pub asked: Option<HeldBlock>,
-    /// Number of other ports with live blocks.
-    pub others: usize,
-}
-
-/// A live block.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HeldBlock {
-    /// The blocked network.
-    pub network: IpNet,
-    /// Its sanction.
-    pub sanction: Sanction,
-    /// Its end.
-    pub until: Timestamp,
 }
 
 /// Why a step does not decide.

@@ -10,10 +10,11 @@ use log_format::time::Timestamp;
 
 use super::denylist::{DenylistRow, Reason};
 use super::explain::LocalFacts;
-use super::sentence::{describe_attack, moment};
+use super::sentence::describe_attack;
 use crate::address::{canonical, shown};
 use crate::decide::precedence::verdict;
 use crate::decide::{PartitionLists, Systems, Verdict};
+use crate::moment::moment;
 use crate::read::ReadModels;
 
 /// What becomes of an address's packets to the systems of a partition.

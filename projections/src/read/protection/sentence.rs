@@ -13,6 +13,7 @@ use crate::address::NeverBlocked;
 use crate::decide::precedence::{Border, Step};
 use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
+use crate::moment::moment;
 
 impl Explanation<'_> {
     /// The explanation as text.
@@ -365,23 +366,9 @@ pub(in crate::read) fn quoted(text: &Text) -> String {
     format!("\"{}\"", text.visible().replace('"', "'"))
 }
 
-/// A time to the second, which is precise enough for an explanation.
-pub fn moment(at: Timestamp) -> String {
-    let text = at.to_string();
-    let (date, time) = text.split_once('T').unwrap_or((&text, ""));
-    let time = time.split(['.', 'Z']).next().unwrap_or_default();
-    format!("{date} {time} UTC")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn times_are_shown_to_the_second() {
-        let at = Timestamp::parse("2026-01-02T03:04:05.678901Z").unwrap();
-        assert_eq!(moment(at), "2026-01-02 03:04:05 UTC");
-    }
 
     #[test]
     fn every_rule_has_a_description() {

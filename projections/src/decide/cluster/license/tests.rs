@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
+use log_format::codec::{decode_state, encode_state};
 use log_format::event::{HostRole, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, JoinTokenId, Origin, OriginSequence, Salt};
 
 use super::*;
 use crate::decide::{Caller, Command, CommandBody, Decision, Model, decide};
+use crate::digest::CanonicalHasher;
 use crate::license::tests::{DAY, authority, sample};
-use crate::projection::{Checkpoint, Projection as _};
 
 #[test]
 fn a_newer_file_replaces_the_licence_and_the_same_one_changes_nothing() {
@@ -119,11 +120,12 @@ fn a_removal_ends_the_limit_and_the_trust_in_the_authority() {
 #[test]
 fn a_checkpoint_keeps_the_licence() {
     let cluster = Cluster::licensed();
-    let restored: Model = Checkpoint::of(&cluster.model).unwrap().open(&mut |_| None).unwrap();
+    let restored: Model = decode_state(&encode_state(&cluster.model).unwrap()).unwrap();
     assert_eq!(restored.license.current(), cluster.model.license.current());
     let mut without = restored.clone();
     without.license = Licensing::default();
-    assert_ne!(without.state_hash(), restored.state_hash());
+    let hash = |model: &Model| CanonicalHasher::of(|out| model.digest_into(out));
+    assert_ne!(hash(&without), hash(&restored));
 }
 
 fn day(number: u64) -> Timestamp {

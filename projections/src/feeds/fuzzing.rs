@@ -2,8 +2,8 @@
 
 use log_format::event::AddressList;
 
-use super::{Wanted, read};
 use crate::feeds;
+use crate::lists::{Wanted, read};
 
 /// Reads bytes for both lists and as a feed.
 ///

@@ -1,9 +1,11 @@
-//! The table of the kinds of alerts.
+//! The table of the kinds of alerts, and how many alerts one event holds.
 
 use std::time::Duration;
 
 use log_format::event::{Alert, Severity};
 
+/// The most bytes of the alerts in one event, well below the limit of a payload.
+const MAX_EVENT_BYTES: usize = 48_000;
 /// The patience for a matter of set-up, which is a setting of the host.
 const SET_UP: Option<u64> = None;
 
@@ -109,4 +111,30 @@ impl AlertKind {
     pub fn rank(alert: &Alert) -> (Severity, usize) {
         (alert.severity, Self::of(alert).map_or(usize::MAX, |kind| kind as usize))
     }
+}
+
+/// How many of the first alerts fit into one event.
+pub fn fits_an_event(alerts: &[Alert]) -> usize {
+    /// More than the numbers and the lengths of an alert, or of one of its servers, take.
+    const OVERHEAD: usize = 40;
+    let bytes = |alert: &Alert| {
+        let texts = [
+            &alert.id,
+            &alert.kind,
+            &alert.subject.id,
+            &alert.subject.name,
+            &alert.text,
+            &alert.error,
+            &alert.remedy,
+        ];
+        let servers =
+            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.partition.len());
+        2 * OVERHEAD + texts.iter().map(|text| text.len()).chain(servers).sum::<usize>()
+    };
+    let mut sum = 0;
+    let fits = |alert: &&Alert| {
+        sum += bytes(alert);
+        sum <= MAX_EVENT_BYTES
+    };
+    alerts.iter().take_while(fits).count()
 }
