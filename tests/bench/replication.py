@@ -122,23 +122,41 @@ class Hosts(Cluster):
     def last_task(self) -> Any:
         return self.ask(1, "GET", "/vps-tasks")[1]["items"][0]
 
-    def forget(self, server: str) -> None:
-        """Removes the job and all copies of a server."""
+    def copy_after_move(self) -> None:
+        """Runs the job to its end. It copies a moved server by itself, and meanwhile refuses a second run."""
+
+        def start():
+            status, answer = self.ask(1, "POST", "/schedules/copy/runs")
+            if status >= 400 and answer["code"] != "run_at_work":
+                fail(f"the job does not run: {answer['detail']}")
+            return answer.get("run")
+
+        path = f"/schedules/copy/runs/{until('the job accepts a run', start, WAIT)}"
+        until("the run has ended", lambda: self.ask(1, "GET", path)[1]["run"]["state"] != "running", WAIT)
+        if not self.ask(1, "GET", path)[1]["run"]["completed"]:
+            fail("the run has not copied the server")
+
+    def snapshots(self) -> set[Path]:
+        return {path for host in self.folders for path in self.pool(host).glob("palisade/points/*")}
+
+    def forget(self, server: str, kept: set[Path]) -> None:
+        """Removes the job and all copies of a server. The snapshots `kept` stay, such as that of its image."""
         self.palisade("replication remove copy")
         for point in self.ask(1, "GET", f"/vps/{server}/points")[1]["items"]:
             self.ask(1, "DELETE", f"/points/{point['id']}")
-        until("the copies are gone", lambda: not any(any(self.pool(n).glob("palisade/points/*")) for n in self.folders), WAIT)
+        until("the copies are gone", lambda: self.snapshots() <= kept, WAIT)
 
 
 def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
     """One full copy, which is then removed."""
+    kept = hosts.snapshots()
     hosts.palisade(f"replication add copy --vps {server} --to h2 --every 24h --no-measure")
     hosts.settle()
     started, busy = time.monotonic(), busy_seconds()
     hosts.palisade("replication run copy")
     command, busy = time.monotonic() - started, busy_seconds() - busy
     task = hosts.last_task()
-    hosts.forget(server)
+    hosts.forget(server, kept)
     return {"task": task["duration_ms"] / 1000, "command": command, "busy": busy, "bytes": task["rate"]["bytes"]}
 
 
@@ -206,8 +224,9 @@ def take_over(hosts: Hosts, rounds: int) -> dict[str, float]:
     for _ in range(rounds):
         hosts.palisade("vps stop pbx")
         takeovers.append(timed(lambda: (hosts.palisade("vps takeover pbx --to h2"), first_answer())))
+        hosts.copy_after_move()
         hosts.palisade("vps failback pbx")
-        hosts.palisade("replication run copy")
+        hosts.copy_after_move()
     return {"idle_incremental_bytes": idle, "takeover_seconds": median(takeovers)}
 
 
