@@ -18,7 +18,6 @@ mod auth;
 mod authorize;
 mod connections;
 mod console;
-mod csv;
 mod dto;
 mod entity_tag;
 mod error;
@@ -48,6 +47,7 @@ mod tls;
 mod visibility;
 mod write;
 
+use api_types::csv;
 pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};

@@ -17,6 +17,7 @@ pub mod access;
 mod audit_format;
 pub mod cluster;
 pub mod compute;
+pub mod csv;
 pub mod protection;
 pub mod token_text;
 

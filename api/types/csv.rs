@@ -5,7 +5,7 @@
 const GUARDED: [char; 5] = ['=', '+', '-', '@', '\''];
 
 /// Adds an untrusted text as a cell.
-pub(crate) fn push_text(text: &str, out: &mut String) {
+pub fn push_text(text: &str, out: &mut String) {
     out.push('"');
     if text.trim_start().starts_with(GUARDED) {
         out.push('\'');
