@@ -1,1 +1,73 @@
 //! Requests and answers about virtual servers and customers.
+
+mod customer;
+mod dataset;
+mod failover;
+mod figures;
+mod filter;
+mod holding;
+mod host_servers;
+mod image;
+mod network;
+mod partition_protection;
+mod point;
+mod problem;
+mod quota;
+mod schedule;
+mod service;
+mod site;
+mod storage;
+mod task;
+mod usage;
+mod vps;
+mod vps_changes;
+
+use serde::{Deserialize, Deserializer};
+
+pub use self::customer::*;
+pub use self::dataset::*;
+pub use self::failover::*;
+pub use self::figures::*;
+pub use self::filter::*;
+pub use self::holding::*;
+pub use self::host_servers::*;
+pub use self::image::*;
+pub use self::network::*;
+pub use self::partition_protection::*;
+pub use self::point::*;
+pub use self::problem::*;
+pub use self::quota::*;
+pub use self::schedule::*;
+pub use self::service::*;
+pub use self::site::*;
+pub use self::storage::*;
+pub use self::task::*;
+pub use self::usage::*;
+pub use self::vps::*;
+pub use self::vps_changes::*;
+
+/// Formats a duration in its two largest units, such as `2 h 5 min`.
+pub fn seconds_in_words(seconds: u64) -> String {
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
+    let mut left = seconds;
+    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
+        |(length, unit)| {
+            let count = left / length;
+            left %= length;
+            (count, unit)
+        },
+    );
+    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
+    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
+}
+
+/// Reads a member for which null has a meaning: `Some(None)`, while a missing one is `None`.
+fn given_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Option<Option<T>>, D::Error> {
+    Option::deserialize(from).map(Some)
+}
+
+const fn is_false(flag: &bool) -> bool {
+    !*flag
+}

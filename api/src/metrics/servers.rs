@@ -1,16 +1,17 @@
 //! The metrics of this host's servers and of its machine. An unknown value has no series.
 
+use api_types::compute::{HostLoad, ServerState, Service, ServiceState, TrunkState, VpsFigures};
 use log_format::time::Timestamp;
 
 use super::{Exposition, Kind, escaped};
 use crate::app::App;
-use crate::dto::compute::{ComputeView, HostLoad, Service, VpsFigures};
+use crate::dto::compute::ComputeView;
 use crate::ports::ServerHealth;
 
 /// What is known of one server.
 struct Server<'a> {
     labels: String,
-    state: &'static str,
+    state: ServerState,
     is_wanted: bool,
     memory_limit: u64,
     health: Option<&'a ServerHealth>,
@@ -34,7 +35,7 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_wanted", "Whether a server is to run.", |of| Some(of.is_wanted.into())),
     ("palisade_vps_answering", "Whether a server answers; no series if that is unknown.", |of| {
         let state = &of.service()?.state;
-        (state != "unknown").then(|| (state == "answering").into())
+        (*state != ServiceState::Unknown).then(|| (*state == ServiceState::Answering).into())
     }),
     ("palisade_vps_phones", "The phones that are registered at a server.", |of| {
         of.service()?.phones.map(f64::from)
@@ -48,7 +49,8 @@ const GAUGES: &[Gauge] = &[
     }),
     ("palisade_vps_unregistered_trunks", "Its trunks that are refused or get no answer.", |of| {
         let trunks = &of.service()?.trunks;
-        (!trunks.is_empty()).then(|| trunks.iter().filter(|trunk| trunk.state != "registered").count() as f64)
+        (!trunks.is_empty())
+            .then(|| trunks.iter().filter(|trunk| trunk.state != TrunkState::Registered).count() as f64)
     }),
     ("palisade_vps_endings", "How often a server has ended by itself since it was last stopped.", |of| {
         let health = of.health.filter(|health| health.condition.is_some())?;

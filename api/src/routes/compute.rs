@@ -37,72 +37,24 @@ mod websocket;
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use api_types::compute::VpsTaskStarted;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
-#[cfg(test)]
-use schemars::SchemaGenerator;
-use serde::{Deserialize, Deserializer};
+
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
 use crate::app::App;
-use crate::dto::compute::{ComputeView, VpsTaskStarted};
+use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 use crate::write::IdempotentWrite;
-
-/// The request bodies whose schemas are derived for the OpenAPI document.
-#[cfg(test)]
-pub(crate) const COMPUTE_BODIES: &[fn(&mut SchemaGenerator) -> schemars::Schema] = &[
-    SchemaGenerator::subschema_for::<vps::PostVps>,
-    SchemaGenerator::subschema_for::<vps::PatchVps>,
-    SchemaGenerator::subschema_for::<vps::PutMac>,
-    SchemaGenerator::subschema_for::<root_password::PutPassword>,
-    SchemaGenerator::subschema_for::<vps::PostStop>,
-    SchemaGenerator::subschema_for::<vps::PostClone>,
-    SchemaGenerator::subschema_for::<addresses::PostVpsAddress>,
-    SchemaGenerator::subschema_for::<addresses::PutVpsAddress>,
-    SchemaGenerator::subschema_for::<snapshots::PostSnapshot>,
-    SchemaGenerator::subschema_for::<snapshots::PostRollback>,
-    SchemaGenerator::subschema_for::<images::PostImage>,
-    SchemaGenerator::subschema_for::<images::PatchImage>,
-    SchemaGenerator::subschema_for::<switch::PostTarget>,
-    SchemaGenerator::subschema_for::<switch::PostTakeover>,
-    SchemaGenerator::subschema_for::<switch::PostMove>,
-    SchemaGenerator::subschema_for::<idle::PostWhenIdle>,
-    SchemaGenerator::subschema_for::<host_servers::PostDrain>,
-    SchemaGenerator::subschema_for::<host_servers::PostHostTakeover>,
-    SchemaGenerator::subschema_for::<storage::PostPool>,
-    SchemaGenerator::subschema_for::<storage::PatchPool>,
-    SchemaGenerator::subschema_for::<quotas::PatchPartition>,
-    SchemaGenerator::subschema_for::<new_customer::PostPartition>,
-    SchemaGenerator::subschema_for::<customers::PostSuspension>,
-    SchemaGenerator::subschema_for::<partition_protection::PutPartitionCountries>,
-    SchemaGenerator::subschema_for::<partition_protection::PostPartitionUnblock>,
-    SchemaGenerator::subschema_for::<partition_protection::PostPartitionEntries>,
-    SchemaGenerator::subschema_for::<partition_protection::PostPartitionRemoval>,
-    SchemaGenerator::subschema_for::<quotas::PutCapacity>,
-    SchemaGenerator::subschema_for::<networks::PostNetwork>,
-    SchemaGenerator::subschema_for::<networks::PatchNetwork>,
-    SchemaGenerator::subschema_for::<schedules::PostMeasure>,
-    SchemaGenerator::subschema_for::<backups::PostDataset>,
-    SchemaGenerator::subschema_for::<backups::PostRestore>,
-    SchemaGenerator::subschema_for::<repositories::PatchDataset>,
-    SchemaGenerator::subschema_for::<adoption::PostAdoption>,
-    SchemaGenerator::subschema_for::<adoption::PostHolding>,
-    SchemaGenerator::subschema_for::<sites::PostSiteInvitation>,
-    SchemaGenerator::subschema_for::<sites::PostSite>,
-    SchemaGenerator::subschema_for::<sites::PatchSite>,
-    SchemaGenerator::subschema_for::<sites::PutSiteNetwork>,
-    SchemaGenerator::subschema_for::<sites::servers::PostSiteServers>,
-    SchemaGenerator::subschema_for::<sites::servers::PostSiteTakeover>,
-    SchemaGenerator::subschema_for::<super::alerts::PutSilence>,
-];
 
 /// The minimum length of an id prefix that identifies a task, a run or a recovery point.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
@@ -185,13 +137,6 @@ fn is_name(text: &str) -> bool {
 fn need_all_partitions(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all partitions; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
-}
-
-/// Reads a member for which null has a meaning: `Some(None)`, while a missing one is `None`.
-fn given_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-    from: D,
-) -> Result<Option<Option<T>>, D::Error> {
-    Option::deserialize(from).map(Some)
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.

@@ -1,5 +1,6 @@
 //! The names of telephone systems.
 
+use api_types::compute::ServiceState;
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{EndpointNamed, EndpointUnnamed, Privilege};
@@ -57,7 +58,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let row = |(network, endpoint): (IpNet, _)| {
             let mut row = Endpoint::new((network, endpoint));
             let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
-            let best = seen.max_by_key(|service| (service.state == "answering", service.phones));
+            let best = seen.max_by_key(|service| (service.state == ServiceState::Answering, service.phones));
             let is_shown = is_present && views.compute.sender_of(network.addr()).is_none();
             row.service = is_shown.then(|| best.cloned().unwrap_or_default());
             row

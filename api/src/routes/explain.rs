@@ -14,7 +14,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use crate::app::App;
 use crate::dto::block::Surroundings;
-use crate::dto::compute::PartitionAddress;
+use crate::dto::compute::partition_address;
 use crate::dto::explanation::{Explained, Naming};
 use crate::error::ApiError;
 use crate::offline;
@@ -47,7 +47,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let settings = views.settings.current();
         let deciding = views.partitions_deciding(address, now).filter(|name| rights.reaches(name));
         let ruled = deciding.take(MAX_PARTITIONS_SHOWN).map(|name| {
-            PartitionAddress::new(
+            partition_address(
                 name,
                 &PartitionView::new(views, name, now).ruling(address, &here),
                 here.country,

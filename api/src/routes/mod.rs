@@ -63,7 +63,7 @@ use warp::Filter;
 use warp::reply::Response;
 
 #[cfg(test)]
-pub(crate) use self::compute::COMPUTE_BODIES;
+pub(crate) use self::alerts::PutSilence;
 use self::dispatch::dispatch;
 #[cfg(test)]
 pub(crate) use self::route::Audit;

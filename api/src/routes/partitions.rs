@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use api_types::compute::Partition;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -24,8 +24,14 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         views.compute.servers().for_each(|vps| *servers.entry(&vps.profile.partition).or_default() += 1);
         let own = views.accounts.partitions().filter(|name| rights.reaches(name));
         let items = own.map(|name| {
-            let (users, state) = (views.accounts.member_count(name), ComputeView::new(views, now).partition_state(name));
-            json!({ "name": name, "users": users, "servers": servers.get(name).unwrap_or(&0), "state": state })
+            let (users, state) =
+                (views.accounts.member_count(name), ComputeView::new(views, now).partition_state(name));
+            Partition {
+                name: name.to_owned(),
+                users,
+                servers: servers.get(name).copied().unwrap_or(0),
+                state,
+            }
         });
         List::whole(items.collect(), views.applied(), now)
     }))

@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::host::Host;
-use crate::dto::compute::{TransferRate, VpsWithUsage};
+use crate::dto::compute::{VpsWithUsage, transfer_rate};
 use crate::ports::{Engines, GuestSession, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
@@ -294,7 +294,7 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
 #[test]
 fn a_small_run_that_ends_at_once_has_no_warning() {
     let warning =
-        |bytes, millis, limiter| TransferRate::from(Rate { bytes, millis, busy_millis: 0, limiter }).warning;
+        |bytes, millis, limiter| transfer_rate(Rate { bytes, millis, busy_millis: 0, limiter }).warning;
     assert_eq!(warning(164_270, 90, Limiter::TooLittleData), None);
     assert_eq!(warning(164_270, 130, Limiter::Limit), None);
     assert_eq!(warning(164_270, 421_000, Limiter::Target).unwrap(), "Replication transfer rate low.");
@@ -353,6 +353,6 @@ async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
 
     (answer["colour"], answer["host"]["rack"], answer["state"]) = (json!("red"), json!(7), json!("frozen"));
     answer.as_object_mut().unwrap().retain(|name, _| name != "backup_jobs" && name != "load");
-    (expected.vps.state, expected.vps.backup_jobs, expected.load) = ("frozen".to_owned(), Vec::new(), None);
+    (expected.vps.state, expected.vps.backup_jobs, expected.load) = ("frozen".into(), Vec::new(), None);
     assert_eq!(read(&answer), expected);
 }

@@ -3,34 +3,16 @@
 
 use std::time::Duration;
 
+use api_types::Time;
+use api_types::compute::{FailoverState, VpsFailover, seconds_in_words};
 use log_format::event::{Absence, JobKind, JobOutcome, Problem, Step};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::decide::{FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, Vps};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
-use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, Time, escape_for_display, seconds_in_words};
-
-/// The automatic failover of a server whose host is down.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsFailover {
-    /// `waiting`: it begins once the server's lease has ended. `held`: it needs a person.
-    #[cfg_attr(test, schemars(extend("enum" = ["waiting", "held"])))]
-    pub state: String,
-    /// Why it is held.
-    #[cfg_attr(test, schemars(extend("enum" = [
-        "no_lease", "many_hosts", "repeated", "no_target", "too_old", "no_room"
-    ])))]
-    pub reason: Option<String>,
-    /// The state in one sentence.
-    pub detail: String,
-    /// When the server's lease ends at the earliest. Null if it has none.
-    pub not_before: Option<Time>,
-}
+use super::{ComputeView, escape_for_display};
 
 impl<'a> ComputeView<'a> {
     pub(super) fn failover(self, vps: &Vps) -> Option<VpsFailover> {
@@ -44,8 +26,8 @@ impl<'a> ComputeView<'a> {
             Err(hold) => escape_for_display(&self.hold_in_words(vps, hold)),
         };
         Some(VpsFailover {
-            state: if outcome.is_ok() { "waiting" } else { "held" }.to_owned(),
-            reason: outcome.err().map(|hold| hold.name().to_owned()),
+            state: if outcome.is_ok() { FailoverState::Waiting } else { FailoverState::Held },
+            reason: outcome.err().map(|hold| hold.name().into()),
             detail,
             not_before: self.failover_time(vps).map(Time::from),
         })

@@ -1,36 +1,16 @@
 //! API responses about what a server's filter has met, each with the command that allows it.
 
+use api_types::compute::FilteredPackets;
 use log_format::event::{AddressFilter, Filtered};
 use projections::decide;
-use serde::{Deserialize, Serialize};
 
 use super::ComputeView;
-
-/// A kind of packet that a virtual server has sent in the last hour, and may not send.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct FilteredPackets {
-    #[cfg_attr(test, schemars(extend("enum" = [
-        "mac", "address", "dhcp_answer", "router_advertisement", "other_protocol", "peer_port", "console_port",
-        "closed_network"
-    ])))]
-    pub kind: String,
-    /// The address or the port, for the kinds that have one.
-    pub value: Option<String>,
-    /// Whether such packets are dropped. A filter that only observes lets most of them pass.
-    pub dropped: bool,
-    /// A description of the packets.
-    pub what: String,
-    /// The command with which the provider allows them, if there is one.
-    pub remedy: Option<String>,
-}
 
 impl ComputeView<'_> {
     pub(crate) fn filtered_packets(self, vps: &decide::Vps) -> Vec<FilteredPackets> {
         let drops = vps.profile.address_filter() != AddressFilter::Observe;
         let shown = |packet: Filtered| FilteredPackets {
-            kind: packet.name().to_owned(),
+            kind: packet.name().into(),
             value: packet.value(),
             dropped: drops || matches!(packet, Filtered::PeerPort(_)),
             what: describe(packet),

@@ -1,53 +1,10 @@
 //! API responses about the IP networks of virtual servers.
 
+use api_types::compute::{MissingBridge, VpsNetwork};
 use log_format::event;
 use projections::decide::Vps;
-use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, hosts_for_servers};
-
-/// An IP range from which virtual servers get their addresses.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsNetwork {
-    pub name: String,
-    pub partition: String,
-    pub range: String,
-    pub bridge: String,
-    /// Whether each host creates the network's bridge and acts as its gateway. Null until all hosts
-    /// have reported on the bridge.
-    pub own: Option<bool>,
-    /// The hosts that lack the network's bridge, and so cannot run its servers.
-    pub bridge_missing: Vec<MissingBridge>,
-    pub gateway: String,
-    pub decoys: bool,
-    /// The name servers of the network's guests. Without any, guests get those of their host.
-    pub dns: Vec<String>,
-    /// Whether guests reach other networks under their host's address.
-    pub nat: bool,
-    /// The VLAN of the network's ports on their bridge.
-    pub vlan: Option<u16>,
-    /// The addresses that the cluster gives to servers, as FIRST-LAST. Null: all of the range.
-    pub give: Option<String>,
-    /// The other partitions whose servers may reach the network. All may reach one of system.
-    pub open_to: Vec<String>,
-    /// Whether the network's servers may reach the console and the API of the hosts.
-    pub reaches_console: bool,
-    /// The partitions whose users may put their servers on it, or only `all`.
-    pub offered_to: Vec<String>,
-    pub servers: usize,
-    pub next_free_address: Option<String>,
-}
-
-/// A host that lacks a network's bridge.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct MissingBridge {
-    pub host: HostName,
-    pub detail: String,
-}
+use super::{ComputeView, hosts_for_servers};
 
 impl ComputeView<'_> {
     /// A network of the provider as a customer sees it: without what would tell of neighbours.

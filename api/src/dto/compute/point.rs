@@ -1,80 +1,10 @@
 //! API responses about recovery points and backups, and warnings about servers that lack them.
 
+use api_types::compute::{CheckState, Point, PointCheck, VpsBackup, VpsExposure, VpsName};
 use log_format::event::{self, SnapshotPurpose};
 use projections::decide::{CLOCK_TOLERANCE, ProtectionGap, Vps};
-use serde::{Deserialize, Serialize};
 
-use super::{ComputeView, HostName, Time, VpsName, VpsProblem, escape_for_display};
-
-/// A recovery point or a backup.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Point {
-    pub id: String,
-    pub vps: VpsName,
-    pub vps_exists: bool,
-    /// The id of the original server, if this point's server was restored from a backup; otherwise
-    /// the server's own id.
-    pub original_vps_id: String,
-    #[cfg_attr(test, schemars(extend("enum" = event::EngineKind::ALL.map(event::EngineKind::name))))]
-    pub engine: String,
-    /// Why the snapshot is kept. `base`: the source host needs it for the next incremental copy.
-    /// `diverged`: it has the data that the former host wrote after the recovery point of a
-    /// takeover. `snapshot`: a user or a rollback has taken it. `sent_to_site`: a site has got
-    /// it, and it is the base of the next copy there. `from_site`: a source has sent it.
-    #[cfg_attr(test, schemars(extend("enum" = ["replica", "backup", "base", "diverged", "snapshot", "sent_to_site", "from_site"])))]
-    pub kind: String,
-    /// The name of the replication job or the backup dataset that keeps this point, the label of
-    /// a snapshot, or the name of the other cluster.
-    pub keeper: Option<String>,
-    /// The dataset whose restic repository holds this backup. Its pool only restores it.
-    pub repository: Option<String>,
-    pub host: HostName,
-    pub pool: String,
-    pub taken_at: Time,
-    pub age_seconds: u64,
-    /// Whether the age is unknown: `taken_at` lies in the future, because a host's clock was ahead.
-    pub age_unknown: bool,
-    /// The size of the snapshot, including data shared with other snapshots. Null if not measured.
-    pub size_bytes: Option<u64>,
-    /// The result of the last test boot of this snapshot, without a network.
-    pub check: Option<PointCheck>,
-}
-
-/// The result of the last test boot of a recovery point or backup, without a network.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct PointCheck {
-    #[cfg_attr(test, schemars(extend("enum" = ["running", "passed", "failed"])))]
-    pub state: String,
-    /// When the last test boot ended.
-    pub at: Option<Time>,
-    pub problem: Option<VpsProblem>,
-}
-
-/// A warning that a server is not fully covered by replication or backups, with the reason.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsExposure {
-    #[cfg_attr(test, schemars(extend("enum" = [
-        "no_job", "on_target", "no_recovery_point", "no_backup", "no_bridge", "check_failed"
-    ])))]
-    pub code: String,
-    pub detail: String,
-}
-
-/// A server's newest backup, and the newest check of any of its backups.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct VpsBackup {
-    pub taken_at: Time,
-    pub checked_at: Option<Time>,
-    pub passed: Option<bool>,
-}
+use super::{ComputeView, escape_for_display, vps_problem};
 
 impl<'a> ComputeView<'a> {
     /// A server's backups, the oldest first.
@@ -101,8 +31,8 @@ impl<'a> ComputeView<'a> {
             vps: VpsName::new(point.vps, &self.compute.subject_of(point).name),
             vps_exists: self.compute.vps(point.vps).is_some(),
             original_vps_id: self.compute.original_of(point.vps).to_string(),
-            engine: point.profile.engine.name().to_owned(),
-            kind: point.keeper.name().to_owned(),
+            engine: point.profile.engine.name().into(),
+            kind: point.keeper.name().into(),
             keeper,
             repository: self.compute.repository_of(point).cloned(),
             host: self.host(point.place.host),
@@ -127,16 +57,16 @@ impl<'a> ComputeView<'a> {
             _ if self.compute.is_being_checked(point.id)
                 && !matches!(point.keeper, SnapshotPurpose::Base(_)) =>
             {
-                "running"
+                CheckState::Running
             }
-            Some(check) if check.problem.is_some() => "failed",
-            Some(_) => "passed",
+            Some(check) if check.problem.is_some() => CheckState::Failed,
+            Some(_) => CheckState::Passed,
             None => return None,
         };
         Some(PointCheck {
-            state: state.to_owned(),
+            state,
             at: last.map(|check| check.at.into()),
-            problem: last.and_then(|check| check.problem.as_ref()).map(VpsProblem::from),
+            problem: last.and_then(|check| check.problem.as_ref()).map(vps_problem),
         })
     }
 
@@ -153,7 +83,7 @@ impl<'a> ComputeView<'a> {
 
     pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
         let gap = self.compute.protection_gap(vps)?;
-        Some(VpsExposure { code: gap.name().to_owned(), detail: self.gap_in_words(&gap) })
+        Some(VpsExposure { code: gap.name().into(), detail: self.gap_in_words(&gap) })
     }
 
     pub(crate) fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {

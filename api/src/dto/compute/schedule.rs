@@ -2,183 +2,18 @@
 
 use std::time::Duration;
 
+use api_types::Time;
+use api_types::compute::{
+    Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, VpsName,
+};
 use log_format::event::{self, Destination, JobKind, Selection, SnapshotPurpose};
 use log_format::time::Timestamp;
 use projections::decide::{self, Job, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
-use serde::{Deserialize, Serialize};
 
-use super::{
-    ComputeView, HostName, Time, TransferRate, VpsName, VpsProblem, VpsTask, escape_for_display, site_of,
-};
+use super::{ComputeView, escape_for_display, site_of, transfer_rate, vps_problem};
 
 /// How far into the future a job's upcoming runs are listed.
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
-
-/// A replication job or a backup job.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Schedule {
-    pub name: String,
-    #[cfg_attr(test, schemars(extend("enum" = ["replication", "backup"])))]
-    pub kind: String,
-    pub to: Option<HostName>,
-    /// The site that a replication job copies to, in place of a host.
-    pub to_site: Option<String>,
-    pub keep: Option<u16>,
-    /// How a server is taken over when its host is down: by the cluster, by a person, or by a
-    /// person with force, since it runs without a lease. Null for a backup job, and for a job
-    /// to a site.
-    #[cfg_attr(test, schemars(extend("enum" = event::FailoverMode::ALL.map(event::FailoverMode::name))))]
-    pub failover: Option<String>,
-    /// The age of a recovery point above which a failover needs a person, if one is set.
-    pub max_age_seconds: Option<u32>,
-    /// The age that applies: the set one, or else two cycles and an hour. Null if `failover` is.
-    pub effective_max_age_seconds: Option<u64>,
-    pub dataset: Option<String>,
-    #[cfg_attr(test, schemars(extend("enum" = ["all", "partition", "listed"])))]
-    pub selection: String,
-    pub partition: Option<String>,
-    pub vps: Vec<VpsName>,
-    pub enabled: bool,
-    pub every_minutes: u16,
-    /// The time of day of the job's first run, as HH:MM. Set only for intervals of two hours or
-    /// more.
-    pub at: Option<String>,
-    pub time_zone: String,
-    pub limit_mbps: Option<u32>,
-    pub next_run_at: Option<Time>,
-    /// The runs due in the next 24 hours. Empty if the job's interval is under 30 minutes.
-    pub next_24_hours: Vec<Slot>,
-    pub usual_duration_ms: Option<u64>,
-    pub slow_link: bool,
-    /// Whether the last two runs were skipped because an earlier run had not finished.
-    pub cycle_too_short: bool,
-    /// Whether the job has no server to copy.
-    pub without_servers: bool,
-    pub last_run: Option<Run>,
-}
-
-/// A time at which a job will run.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Slot {
-    pub at: Time,
-    /// The names of other jobs that are expected to run at the same time.
-    pub overlaps: Vec<String>,
-}
-
-/// One run of a replication job or a backup job.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Run {
-    pub id: String,
-    #[cfg_attr(test, schemars(extend("enum" = [
-        "running", "completed", "completed_with_errors", "failed", "cancelled", "skipped"
-    ])))]
-    pub state: String,
-    /// The time for which the run was scheduled. Null if the run was started manually.
-    pub scheduled_at: Option<Time>,
-    pub missed: u32,
-    #[cfg_attr(test, schemars(extend("enum" = ["previous_still_running", "too_late"])))]
-    pub skipped_because: Option<String>,
-    pub started_at: Time,
-    pub ended_at: Option<Time>,
-    pub duration_ms: u64,
-    pub bytes: u64,
-    pub rate: Option<TransferRate>,
-    /// The number of virtual servers that were copied successfully.
-    pub completed: usize,
-    /// The number of virtual servers whose copy failed.
-    pub failed: usize,
-    /// The number of virtual servers that still wait to be copied.
-    pub waiting: usize,
-    /// The number of this run's backups whose test boot is in progress.
-    pub checking: usize,
-    /// The number of this run's recovery points or backups that failed their first test boot.
-    pub failed_checks: usize,
-}
-
-/// A run of a job, with the copy task of each server that the caller may see.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct RunWithTasks {
-    pub run: Run,
-    pub tasks: Vec<VpsTask>,
-}
-
-/// The response to a request that starts a run of a job.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct RunStarted {
-    pub log_index: u64,
-    pub run: Option<String>,
-}
-
-/// The measured transfer rate between two hosts, and an estimate for the first full copy.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct LinkMeasured {
-    pub from: HostName,
-    /// For a site: its name, and an empty id.
-    pub to: HostName,
-    pub to_site: Option<String>,
-    pub rate: TransferRate,
-    pub first_copy_bytes: Option<u64>,
-    pub first_copy_seconds: Option<u64>,
-}
-
-/// A storage pool for backups, with the number of backups to keep of each server.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Dataset {
-    pub name: String,
-    pub host: HostName,
-    pub pool: String,
-    pub keep_last: u16,
-    pub keep_daily: u16,
-    pub keep_weekly: u16,
-    pub keep_monthly: u16,
-    /// Whether each new backup is checked by a test boot without a network.
-    pub check: bool,
-    pub backups: usize,
-    /// Set if the backups are in a restic repository. The pool then only restores and checks them.
-    pub repository: Option<DatasetRepository>,
-}
-
-/// The restic repository of a dataset.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct DatasetRepository {
-    pub location: String,
-    /// Whether the repository was opened once. No job can use it before.
-    pub open: bool,
-    /// Whether the cluster's users, settings, lists and jobs are backed up there too.
-    pub with_state: bool,
-    pub state_backed_up_at: Option<Time>,
-    /// Why the repository could not be tidied the last time.
-    pub problem: Option<VpsProblem>,
-}
-
-/// The response to a request that adds or changes a dataset.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct DatasetWritten {
-    pub log_index: u64,
-    /// The task that opens the repository and lists its backups. If it fails, a new dataset is
-    /// removed again.
-    pub task: Option<String>,
-    /// The repository's password, if the request gave none. The API shows it only here.
-    pub password: Option<String>,
-}
 
 impl ComputeView<'_> {
     /// A job, with those of its servers that are in the caller's partitions.
@@ -192,11 +27,11 @@ impl ComputeView<'_> {
             }
         };
         let (selection, partition) = match &schedule.selection {
-            Selection::All => ("all", None),
+            Selection::All => (SelectionKind::All, None),
             Selection::Partition(partition) => {
-                ("partition", rights.reaches(partition).then(|| partition.clone()))
+                (SelectionKind::Partition, rights.reaches(partition).then(|| partition.clone()))
             }
-            Selection::Listed(_) => ("listed", None),
+            Selection::Listed(_) => (SelectionKind::Listed, None),
         };
         let mut servers: Vec<_> = self.compute.servers().filter(|vps| plan.selects(vps)).collect();
         servers.retain(|vps| rights.reaches(&vps.profile.partition));
@@ -210,15 +45,15 @@ impl ComputeView<'_> {
         let fails_over = matches!(schedule.destination, Destination::Host(..));
         Schedule {
             name: schedule.name.clone(),
-            kind: if plan.is_replication() { "replication" } else { "backup" }.to_owned(),
+            kind: if plan.is_replication() { ScheduleKind::Replication } else { ScheduleKind::Backup },
             to: to.map(|host| self.host(host)),
             to_site: site_of(plan).cloned(),
             keep,
-            failover: fails_over.then(|| plan.failover.mode.name().to_owned()),
+            failover: fails_over.then(|| plan.failover.mode.name().into()),
             max_age_seconds: plan.failover.max_age_seconds,
             effective_max_age_seconds: fails_over.then(|| plan.max_age().as_secs()),
             dataset,
-            selection: selection.to_owned(),
+            selection,
             partition,
             vps: servers.iter().map(|vps| VpsName::new(vps.id, &vps.profile.name)).collect(),
             enabled: schedule.is_enabled,
@@ -290,15 +125,15 @@ impl ComputeView<'_> {
         let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
         Run {
             id: run.id.to_string(),
-            state: run.state().name().to_owned(),
+            state: run.state().name().into(),
             scheduled_at: run.slot.map(Time::from),
             missed: run.missed,
-            skipped_because: run.skip.map(|skip| skip.name().to_owned()),
+            skipped_because: run.skip.map(|skip| skip.name().into()),
             started_at: run.started_at.into(),
             ended_at: run.ended_at.map(Time::from),
             duration_ms: millis(self.run_duration(run)),
             bytes,
-            rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(TransferRate::from),
+            rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(transfer_rate),
             completed: run.tally.completed,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
@@ -324,7 +159,7 @@ impl ComputeView<'_> {
                 open: state.is_open,
                 with_state: state.repository.keeps_state,
                 state_backed_up_at: state.state_at.map(Time::from),
-                problem: state.problem.as_ref().map(VpsProblem::from),
+                problem: state.problem.as_ref().map(vps_problem),
             }),
         }
     }

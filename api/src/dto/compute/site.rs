@@ -1,175 +1,30 @@
 //! API responses about sites: other clusters that keep copies of this one, or send theirs here.
 
+use api_types::Time;
+use api_types::compute::{
+    self as dto, CheckState, PairingState, Site, SiteNetwork, SitePoint, SitePoints, SiteServer,
+    TakeoverChange, VpsName,
+};
 use log_format::event::{self, Destination, SiteRole, SourceTerms};
 use log_format::ids::VpsId;
 use projections::decide::{ScheduleState, SiteState, Vps};
-use serde::{Deserialize, Serialize};
 
-use super::{
-    ComputeView, HostName, HostTasksStarted, PointCheck, Time, VpsName, VpsProblem, escape_for_display,
-};
+use super::{ComputeView, escape_for_display, vps_problem};
 use crate::ports::{PointAtSite, SiteInventory};
 
-/// Another cluster with which this one is paired.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Site {
-    pub name: String,
-    /// A `target` keeps copies of this cluster. A `source` sends its copies here.
-    #[cfg_attr(test, schemars(extend("enum" = ["target", "source"])))]
-    pub role: String,
-    /// A target is `connected` or `unreachable`. A source is `unpaired` if its invitation has
-    /// expired, or if it was removed and its recovery points have stayed.
-    #[cfg_attr(test, schemars(extend("enum" = ["connected", "unreachable", "invited", "paired", "unpaired"])))]
-    pub state: String,
-    /// Why a target does not answer.
-    pub problem: Option<VpsProblem>,
-    pub problem_since: Option<Time>,
-    /// The host and port at which a target listens.
-    pub address: Option<String>,
-    /// The replication jobs that copy to a target.
-    pub jobs: Vec<String>,
-    /// The host that receives the copies of a source.
-    pub host: Option<HostName>,
-    /// The partition that owns the copies of a source.
-    pub partition: Option<String>,
-    /// For how many days the first recovery point of each day stays, whatever the source asks.
-    pub keep_days: Option<u16>,
-    /// The end of a source's unused invitation.
-    pub invited_until: Option<Time>,
-    /// The quota of a source. The list of a target's points has the quota there.
-    pub quota_bytes: Option<u64>,
-    /// The bytes that count against the quota of a source. Null for a target.
-    pub used_bytes: Option<u64>,
-    pub newest_point_at: Option<Time>,
-    /// The networks of a source that its servers use, or that are mapped.
-    pub networks: Vec<SiteNetwork>,
-    pub servers: Vec<SiteServer>,
-}
-
-/// A network of a source.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SiteNetwork {
-    pub network: String,
-    /// The network that stands for it here. While it is null, its servers cannot be taken over.
-    pub to: Option<String>,
-}
-
-/// A server that is copied to a target, or from a source.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SiteServer {
-    /// The server's id in this cluster.
-    pub id: String,
-    /// The server's name at the source.
-    pub name: String,
-    pub newest_point_at: Option<Time>,
-    /// The number of its recovery points here. Null for a target.
-    pub points: Option<usize>,
-    /// Whether the site has taken the server over.
-    pub taken_over: bool,
-    /// The name that a source's server has here while it is taken over.
-    pub running_as: Option<String>,
-    /// The drill of its newest recovery point that had one. Null for a target.
-    pub check: Option<PointCheck>,
-}
-
-/// The recovery points that a site keeps of its source, the newest first.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SitePoints {
-    pub quota_bytes: Option<u64>,
-    /// The bytes that count against the quota.
-    pub used_bytes: u64,
-    pub items: Vec<SitePoint>,
-    /// The number of recovery points on all pages.
-    pub total: usize,
-}
-
-/// A recovery point that a site keeps of its source.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SitePoint {
-    pub id: String,
-    /// The name of the other cluster.
-    pub site: String,
-    pub vps: VpsName,
-    pub taken_at: Time,
-    pub age_seconds: u64,
-    /// Before this time the source cannot displace the point.
-    pub held_until: Time,
-    /// The state of the point's last drill.
-    #[cfg_attr(test, schemars(extend("enum" = ["running", "passed", "failed"])))]
-    pub check: Option<String>,
-}
-
-/// A new invitation. The API shows its text only here.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SiteInvitation {
-    pub log_index: u64,
-    pub invitation: String,
-    pub valid_until: Option<Time>,
-}
-
-/// The response to the end of a pairing.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SiteRemoval {
-    pub log_index: u64,
-    /// The number of a source's recovery points that stay. While there are any, it is listed.
-    pub points_kept: usize,
-}
-
-/// The tasks of a drill, a takeover or a failback, and the servers that got none.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct SiteTasksStarted {
-    #[serde(flatten)]
-    pub started: HostTasksStarted,
-    /// The servers that a takeover has given another name, MAC address or IP address.
-    pub changes: Vec<TakeoverChange>,
-    /// How many networks of the source's allowlist a takeover has put on this one for 30 days.
-    pub allowed: usize,
-    /// Why some of them are not on this allowlist.
-    pub allowlist_problem: Option<String>,
-}
-
-/// What a server had at its source, and does not have here.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct TakeoverChange {
-    pub vps: VpsName,
-    pub former_name: Option<String>,
-    pub former_mac: Option<String>,
-    pub former_addresses: Vec<String>,
-}
-
-impl TakeoverChange {
-    /// Compares a server with its settings at the source; `None` if it has kept them all.
-    pub(crate) fn between(theirs: &event::VpsSpec, vps: &Vps) -> Option<Self> {
-        let own = &vps.profile;
-        let lost_mac = |card: &&event::Nic| own.nics.iter().all(|kept| kept.mac != card.mac);
-        let lost = theirs.addresses().filter(|old| !own.has_address(old.address));
-        let unchanged = Self { vps: VpsName::new(vps.id, &own.name), ..Self::default() };
-        let change = Self {
-            former_name: (theirs.name != own.name).then(|| theirs.name.clone()),
-            former_mac: theirs.nics.iter().find(lost_mac).map(|card| card.mac.to_string()),
-            former_addresses: lost.map(|old| old.address.to_string()).collect(),
-            vps: unchanged.vps.clone(),
-        };
-        (change != unchanged).then_some(change)
-    }
+/// Compares a server with its settings at the source; `None` if it has kept them all.
+pub(crate) fn takeover_change(theirs: &event::VpsSpec, vps: &Vps) -> Option<TakeoverChange> {
+    let own = &vps.profile;
+    let lost_mac = |card: &&event::Nic| own.nics.iter().all(|kept| kept.mac != card.mac);
+    let lost = theirs.addresses().filter(|old| !own.has_address(old.address));
+    let unchanged = TakeoverChange { vps: VpsName::new(vps.id, &own.name), ..TakeoverChange::default() };
+    let change = TakeoverChange {
+        former_name: (theirs.name != own.name).then(|| theirs.name.clone()),
+        former_mac: theirs.nics.iter().find(lost_mac).map(|card| card.mac.to_string()),
+        former_addresses: lost.map(|old| old.address.to_string()).collect(),
+        vps: unchanged.vps.clone(),
+    };
+    (change != unchanged).then_some(change)
 }
 
 /// The site to which a job copies.
@@ -204,9 +59,9 @@ impl<'a> ComputeView<'a> {
         });
         Site {
             name: name.clone(),
-            role: "target".to_owned(),
-            state: if state.problem.is_some() { "unreachable" } else { "connected" }.to_owned(),
-            problem: state.problem.as_ref().map(|(_, problem)| problem.into()),
+            role: dto::SiteRole::Target,
+            state: if state.problem.is_some() { PairingState::Unreachable } else { PairingState::Connected },
+            problem: state.problem.as_ref().map(|(_, problem)| vps_problem(problem)),
             problem_since: state.problem.as_ref().map(|(since, _)| Time::from(*since)),
             address: Some(escape_for_display(address)),
             jobs: plans().map(|plan| plan.schedule.name.clone()).collect(),
@@ -219,15 +74,15 @@ impl<'a> ComputeView<'a> {
     fn source(self, site: &event::Site, terms: &SourceTerms) -> Site {
         let invited_until = terms.invitation.map(|(_, until)| until).filter(|until| self.now <= *until);
         let state = match (site.pin, invited_until) {
-            (Some(_), _) => "paired",
-            (None, Some(_)) => "invited",
-            (None, None) => "unpaired",
+            (Some(_), _) => PairingState::Paired,
+            (None, Some(_)) => PairingState::Invited,
+            (None, None) => PairingState::Unpaired,
         };
         let newest = || self.newest_points_of(&site.name);
         Site {
             name: site.name.clone(),
-            role: "source".to_owned(),
-            state: state.to_owned(),
+            role: dto::SiteRole::Source,
+            state,
             host: Some(self.host(terms.host)),
             partition: Some(terms.partition.clone()),
             keep_days: Some(terms.keep_days),
@@ -311,7 +166,9 @@ impl<'a> ComputeView<'a> {
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: point.held_until.into(),
-            check: point.has_passed.map(|has_passed| if has_passed { "passed" } else { "failed" }.to_owned()),
+            check: point
+                .has_passed
+                .map(|has_passed| if has_passed { CheckState::Passed } else { CheckState::Failed }),
         });
         SitePoints { quota_bytes, used_bytes, items: items.collect(), total: points.len() }
     }

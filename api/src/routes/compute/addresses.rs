@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
+use api_types::compute::{PostVpsAddress, PutVpsAddress};
 use http::StatusCode;
 use log_format::event::Privilege;
 use projections::decide::ComputeCommand;
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::parse_field;
@@ -22,33 +22,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::VpsEdit),
 ];
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostVpsAddress {
-    /// The network's name. Defaults to the network of `address`, or else of the primary address.
-    network: Option<String>,
-    /// The IP address to add. Defaults to the network's next free address.
-    address: Option<String>,
-    /// The MAC address, if the new IP address needs a new network card.
-    mac: Option<String>,
-}
-
 async fn add_address(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PostVpsAddress { network, address, mac } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     call.submit_compute(StatusCode::OK, ComputeCommand::AddAddress(vps, request)).await
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutVpsAddress {
-    /// The network's name. Defaults to the network of the new address, or else of the old address.
-    network: Option<String>,
-    /// The new address; by default the next free one.
-    address: Option<String>,
 }
 
 async fn change_address(mut call: Call) -> Result<Response, ApiError> {

@@ -1,5 +1,8 @@
 //! Routes that take in a pool which another cluster has used, with its servers and their copies.
 
+use api_types::compute::{
+    self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
+};
 use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress};
 use http::StatusCode;
 use log_format::event::{
@@ -16,7 +19,7 @@ use warp::reply::Response;
 use super::archives::card_for;
 use super::entering::api_error;
 use super::{is_name, named_or_local_host, need_all_partitions, start_task};
-use crate::dto::compute::{self as dto, ComputeView, HoldingAdopted, HoldingNetwork, PoolAdoption};
+use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -35,18 +38,6 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const ASSUMED_MEMORY: u64 = 512 << 20;
 /// The name of an adopted pool, and the start of the names that are made up.
 const ADOPTED: &str = "adopted";
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostAdoption {
-    /// The pool's folder, loop file or ZFS dataset.
-    path: String,
-    /// The host that has the pool. Defaults to the host that handles the request.
-    host: Option<String>,
-    /// The name that the pool gets. Defaults to `adopted`, with a number if that is taken.
-    name: Option<String>,
-}
 
 async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostAdoption { path, host, name } = call.json().await?;
@@ -203,12 +194,12 @@ impl<'a> Found<'a> {
         networks.dedup();
         dto::Holding {
             id: self.held.vps.to_string(),
-            name: dto::escape_for_display(&format!("{:.64}", spec.name)),
+            name: escape_for_display(&format!("{:.64}", spec.name)),
             described: self.manifest().is_some() || self.spec_in_log().is_some(),
             known: self.is_known(),
             has_volume: self.has_volume(),
             new_copies: self.new_copies().count(),
-            engine: spec.engine.name().to_owned(),
+            engine: spec.engine.name().into(),
             memory_bytes: spec.memory_bytes,
             networks,
         }
@@ -228,25 +219,6 @@ impl<'a> Found<'a> {
         copies.sort_by_key(|copy| copy.taken_at);
         copies
     }
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostHolding {
-    /// The host that has the pool. Defaults to the host that handles the request.
-    host: Option<String>,
-    /// The server's name. Defaults to the one in the list of holdings, as does its memory.
-    name: Option<String>,
-    memory_bytes: Option<u64>,
-    /// The server's network. Defaults to the one that it had.
-    network: Option<String>,
-    /// Whether the server gets no network card.
-    #[serde(default)]
-    isolated: bool,
-    /// Whether the server is started.
-    #[serde(default)]
-    start: bool,
 }
 
 async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
@@ -281,7 +253,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
             part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
     }
     let listed = count_listed(&app.ports.reads.views().compute, &place, &copies);
-    let name = dto::escape_for_display(&spec.name);
+    let name = escape_for_display(&spec.name);
     respond::json(
         StatusCode::OK,
         &HoldingAdopted { log_index: index.get(), name, server: is_new_server, ..listed },

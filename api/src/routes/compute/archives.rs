@@ -4,6 +4,7 @@
 
 mod head;
 
+use api_types::compute::VpsTaskStarted;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Fence, Manifest, RepositorySession};
@@ -22,7 +23,6 @@ use super::entering::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::vps::parse_nic_request;
 use super::{find_host, find_point, start_task};
-use crate::dto::compute::VpsTaskStarted;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::route::Route;

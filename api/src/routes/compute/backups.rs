@@ -1,8 +1,8 @@
 //! Routes for datasets and their backups, and for restoring, checking and removing recovery points.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
 use log_format::event::{Dataset, Point, PoolRef, Privilege, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
@@ -14,7 +14,7 @@ use super::repositories::{self, NewRepository};
 use super::vps::parse_nic_request;
 use super::{find_point, named_or_local_host, paginate};
 use crate::app::App;
-use crate::dto::compute::{ComputeView, DatasetWritten};
+use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -50,32 +50,6 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
             .map(|dataset| ComputeView::new(views, now).dataset(dataset));
         List::whole(items.collect(), views.applied(), now)
     }))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostDataset {
-    name: String,
-    host: Option<String>,
-    pool: Option<String>,
-    keep_last: Option<u16>,
-    keep_daily: Option<u16>,
-    keep_weekly: Option<u16>,
-    keep_monthly: Option<u16>,
-    /// Whether each new backup is checked by a test boot without a network.
-    #[serde(default)]
-    check: bool,
-    /// A restic repository that holds the backups: a full path, `s3:…`, `sftp:…` or `rest:…`. It is
-    /// made if there is none. The dataset's pool then only restores and checks them.
-    restic: Option<String>,
-    /// The repository's password. Without it a new one is made, which the response shows once.
-    password: Option<String>,
-    /// Variables for restic, such as AWS_ACCESS_KEY_ID.
-    variables: Option<BTreeMap<String, String>>,
-    /// Whether the cluster's users, settings, lists and jobs are backed up in the repository too.
-    #[serde(default)]
-    with_state: bool,
 }
 
 /// The name of a host's first pool; empty if it has none, which the rules then say.
@@ -169,22 +143,6 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
 async fn point_from_path(call: &mut Call) -> Result<PointId, ApiError> {
     call.catch_up_with_log().await;
     find_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("point"))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostRestore {
-    name: Option<String>,
-    network: Option<String>,
-    address: Option<String>,
-    /// Whether to restore the server without a network card.
-    #[serde(default)]
-    isolated: bool,
-    /// Whether the point's own server gets this data in place of its present data, which is kept as
-    /// a snapshot. No new server is made.
-    #[serde(default)]
-    replace: bool,
 }
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {

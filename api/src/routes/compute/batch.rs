@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use api_types::compute::{HostTasksStarted, SkippedVps};
 use http::StatusCode;
 use log_format::ids::{JobId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand};
 
 use super::request_missing_bridge_reports;
 use crate::app::App;
-use crate::dto::compute::{ComputeView, HostTasksStarted, SkippedVps};
+use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::write::IdempotentWrite;
 

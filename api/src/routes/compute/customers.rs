@@ -1,5 +1,6 @@
 //! Routes that suspend, resume and remove a customer.
 
+use api_types::compute::{PartitionChanged, PostSuspension};
 use http::StatusCode;
 use log_format::event::{PartitionRemoved, Privilege};
 use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Vps, VpsState, plain_name};
@@ -8,7 +9,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::is_settled;
-use crate::dto::compute::{ComputeView, PartitionChanged};
+use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::respond;
@@ -26,15 +27,6 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::PartitionEdit)
         .waits(),
 ];
-
-#[derive(Default, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostSuspension {
-    /// One line for the provider's own people.
-    #[serde(default)]
-    reason: String,
-}
 
 async fn suspend(mut call: Call) -> Result<Response, ApiError> {
     let PostSuspension { reason } = call.optional_json().await?;
@@ -73,7 +65,7 @@ async fn change(call: Call, command: PartitionCommand) -> Result<Response, ApiEr
     };
     let changed = PartitionChanged {
         log_index: index.get(),
-        state: ComputeView::new(&views, views.last_accepted_at()).partition_state(&name).to_owned(),
+        state: ComputeView::new(&views, views.last_accepted_at()).partition_state(&name),
         running: names(&|state| state == VpsState::Running),
         pending: names(&|state| !matches!(state, VpsState::Running | VpsState::Stopped)),
     };

@@ -1,5 +1,6 @@
 //! Routes that show the history of a virtual server and the load of a host.
 
+use api_types::compute::VpsHistory;
 use log_format::event::Privilege;
 use projections::decide::Refused;
 use serde::Deserialize;
@@ -7,7 +8,6 @@ use warp::reply::Response;
 
 use super::phones::answering_hosts;
 use super::{find_host, find_vps};
-use crate::dto::compute::VpsHistory;
 use crate::error::ApiError;
 use crate::ports::HistoryStep;
 use crate::routes::call::Call;

@@ -2,15 +2,15 @@
 
 use std::cmp::Reverse;
 
+use api_types::compute::{PostHostDrain, PostHostTakeover};
 use http::StatusCode;
 use log_format::event::{JobKind, Privilege, Step};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Vps};
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::batch::{Batch, Next};
-use super::idle::{PostWhenIdle, command_for, fetch_calls};
+use super::idle::{command_for, fetch_calls, idle_deadline};
 use super::switch::takeover_target;
 use super::{find_host, quoted, request_missing_bridge_reports};
 use crate::dto::compute::{ComputeView, has_left};
@@ -45,40 +45,16 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-#[derive(Deserialize, Default)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostHostDrain"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostDrain {
-    /// The seconds after which a server moves even if it has calls, up to 86400. Defaults to 1800.
-    deadline_seconds: Option<u32>,
-}
-
 async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
-    let PostDrain { deadline_seconds } = call.optional_json().await?;
+    let PostHostDrain { deadline_seconds } = call.optional_json().await?;
     request_missing_bridge_reports(&call.app).await;
     let command = command(host, deadline_seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS));
     call.submit(CommandBody::compute(command)).await?;
     let (reads, now) = (&call.app.ports.reads, call.app.ports.reads.now());
     let shown = ComputeView::new(&reads.views(), now).host_servers(host, call.rights()?);
     respond::json(StatusCode::ACCEPTED, &shown)
-}
-
-#[derive(Deserialize, Default)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostHostTakeover"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostHostTakeover {
-    /// The host that takes all servers over. By default each goes to the host with its newest
-    /// recovery point, and one with room comes first.
-    to: Option<String>,
-    /// Confirms that the host is powered off, so the takeovers do not wait for it. Needs the
-    /// privilege vps.takeover.force.
-    #[serde(default)]
-    force: bool,
-    /// A note for the audit log.
-    #[serde(default)]
-    reason: String,
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
@@ -125,7 +101,7 @@ const fn is_forced(job: &Job) -> bool {
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
-    let deadline = call.optional_json::<PostWhenIdle>().await?.deadline()?;
+    let deadline = idle_deadline(call.optional_json().await?)?;
     let is_chosen = |vps: &Vps| has_left(vps, host);
     start_for_each(call, is_chosen, |shown, vps| {
         let is_on_its_way = |job: &&Job| {

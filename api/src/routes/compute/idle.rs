@@ -3,37 +3,24 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api_types::compute::PostWhenIdle;
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job};
-use serde::Deserialize;
 
 use super::phones::fetch_health;
 use crate::app::App;
 use crate::error::ApiError;
 use crate::ports::HostHealth;
 
-#[derive(Deserialize, Default)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostWhenIdle {
-    /// Whether a server stops only at a moment without a call, or at the deadline.
-    #[serde(default)]
-    pub(super) when_idle: bool,
-    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
-    pub(super) deadline_seconds: Option<u32>,
-}
-
-impl PostWhenIdle {
-    /// The seconds for which the work may wait; `None`: it does not wait.
-    pub(super) fn deadline(self) -> Result<Option<u32>, ApiError> {
-        match (self.when_idle, self.deadline_seconds) {
-            (true, seconds) => Ok(Some(seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS))),
-            (false, None) => Ok(None),
-            (false, Some(seconds)) => Err(ApiError::invalid_field(
-                "deadline_seconds",
-                format!("{seconds} limits a wait that is not asked for; add \"when_idle\": true"),
-            )),
-        }
+/// The seconds for which the work may wait; `None`: it does not wait.
+pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError> {
+    match (form.when_idle, form.deadline_seconds) {
+        (true, seconds) => Ok(Some(seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS))),
+        (false, None) => Ok(None),
+        (false, Some(seconds)) => Err(ApiError::invalid_field(
+            "deadline_seconds",
+            format!("{seconds} limits a wait that is not asked for; add \"when_idle\": true"),
+        )),
     }
 }
 

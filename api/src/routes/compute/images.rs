@@ -1,10 +1,10 @@
 //! Routes that list, add, offer and remove the images from which servers are made.
 
+use api_types::compute::{PatchImage, PostImage};
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
 use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, plain_name};
 use projections::read::ReadModels;
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{named_or_local_host, paginate, requested_page};
@@ -50,26 +50,6 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostImage {
-    /// Up to 31 of a-z, 0-9 and hyphens.
-    name: String,
-    /// A full path on the host, with :TAG if it holds several images, or docker://… . A path
-    /// that ends in .iso is an installer for virtual machines.
-    source: String,
-    /// The host that reads the image. Defaults to the host that handles the request.
-    host: Option<String>,
-    pool: Option<String>,
-    /// Whether every partition may make servers from the image.
-    #[serde(default)]
-    offered_to_all: bool,
-    /// The partitions beside system that may make servers from the image.
-    #[serde(default)]
-    offered_to: Vec<String>,
-}
-
 fn parse_offer(is_for_all: bool, partitions: Vec<String>) -> Result<ImageOffer, ApiError> {
     match (is_for_all, partitions.is_empty()) {
         (true, true) => Ok(ImageOffer::All),
@@ -85,15 +65,6 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
     let (host, offer) =
         (named_or_local_host(&call.app, host.as_deref())?, parse_offer(offered_to_all, offered_to)?);
     call.submit_task(ComputeCommand::AddImage(NewImage { name, source, host, pool, offer })).await
-}
-
-/// The partitions that may use an image from now on, in place of those before.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchImage {
-    offered_to_all: Option<bool>,
-    offered_to: Option<Vec<String>>,
 }
 
 async fn offer_image(mut call: Call) -> Result<Response, ApiError> {

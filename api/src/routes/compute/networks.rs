@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api_types::compute::{PatchVpsNetwork, PostVpsNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
@@ -9,7 +10,6 @@ use log_format::event::{AddressSpan, NetworkPolicy, NetworkServices, Privilege, 
 use projections::decide::{
     CommandBody, ComputeCommand, NetworkChange, NetworkOffer, PolicyChange, SYSTEM, plain_name, quoted,
 };
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{paginate, parse_field, request_bridge_reports, requested_page};
@@ -47,41 +47,6 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             false => shown.offered_network(network, rights),
         })
     }))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsNetwork"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostNetwork {
-    name: String,
-    range: String,
-    bridge: Option<String>,
-    gateway: Option<String>,
-    partition: Option<String>,
-    #[serde(default)]
-    decoys: bool,
-    /// Up to three name servers for the network's guests. Without any, guests get those of their
-    /// host.
-    #[serde(default)]
-    dns: Vec<String>,
-    /// Whether guests reach other networks under their host's address. Only for a network whose
-    /// bridge the hosts create.
-    #[serde(default)]
-    nat: bool,
-    /// The VLAN of the network's ports, from 1 to 4094. The bridge must filter by VLAN.
-    vlan: Option<u16>,
-    /// The addresses that the cluster gives to servers, such as 192.0.2.20-192.0.2.99.
-    give: Option<String>,
-    /// The other partitions whose servers may reach the network.
-    #[serde(default)]
-    open_to: Vec<String>,
-    /// Whether the network's servers may reach the console and the API of the hosts.
-    #[serde(default)]
-    reaches_console: bool,
-    /// The partitions whose users may put their servers on this network of the provider, or only
-    /// `all`.
-    #[serde(default)]
-    offered_to: Vec<String>,
 }
 
 /// Reads the addresses that a network gives; an empty text means all.
@@ -129,7 +94,7 @@ fn parse_offer(typed: Vec<String>) -> ImageOffer {
 }
 
 async fn add_network(mut call: Call) -> Result<Response, ApiError> {
-    let PostNetwork {
+    let PostVpsNetwork {
         name,
         range,
         bridge,
@@ -175,30 +140,9 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     Ok(added)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PatchVpsNetwork"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchNetwork {
-    decoys: Option<bool>,
-    /// Up to three name servers for the network's guests. Without any, guests get those of their
-    /// host.
-    dns: Option<Vec<String>>,
-    /// Whether guests reach other networks under their host's address. Only for a network whose
-    /// bridge the hosts create.
-    nat: Option<bool>,
-    /// The addresses that the cluster gives to servers. An empty text means all of the range.
-    give: Option<String>,
-    /// All other partitions whose servers may reach the network.
-    open_to: Option<Vec<String>>,
-    /// Whether the network's servers may reach the console and the API of the hosts.
-    reaches_console: Option<bool>,
-    /// The partitions whose users may put their servers on this network of the provider, or only
-    /// `all`.
-    offered_to: Option<Vec<String>>,
-}
-
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
-    let PatchNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to } = call.json().await?;
+    let PatchVpsNetwork { decoys, dns, nat, give, open_to, reaches_console, offered_to } =
+        call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
     let policy = PolicyChange { give, open_to: open_to.map(partition_names), reaches_console };
     let change = NetworkChange {

@@ -6,6 +6,9 @@
 
 use std::sync::Arc;
 
+use api_types::compute::{
+    FirstUser, PartitionAdded, PostFirstServer, PostFirstUser, PostPartition, VpsCreated,
+};
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
@@ -18,15 +21,14 @@ use projections::decide::{
     plain_email, plain_name,
 };
 use projections::read::ReadModels;
-use serde::Deserialize;
 use warp::reply::Response;
 
-use super::quotas::PatchPartition;
+use super::quotas::parse_quotas;
 use super::schedules::DEFAULT_RECOVERY_POINTS_KEPT;
 use super::setup::{new_accounts, seal_setup};
 use super::{LONGEST_NAME, await_task, find_host, start_task};
 use crate::app::App;
-use crate::dto::compute::{ComputeView, FirstUser, PartitionAdded, VpsCreated};
+use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
 use crate::proofs;
@@ -41,48 +43,6 @@ pub(in crate::routes) const ROUTES: &[Route] =
 
 /// The minutes between the runs of a new customer's replication job and backup job.
 const CYCLES: [u16; 2] = [60, 1_440];
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostPartition {
-    /// Lower-case letters, digits and hyphens. Blanks become hyphens.
-    name: String,
-    quota: Option<PatchPartition>,
-    admin: Option<PostFirstUser>,
-    server: Option<PostFirstServer>,
-}
-
-/// The customer's first user, who gets the role partition-admin and a link that sets a password.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-struct PostFirstUser {
-    email: String,
-    #[serde(default)]
-    first_name: String,
-    #[serde(default)]
-    last_name: String,
-}
-
-/// The customer's first server.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-struct PostFirstServer {
-    /// Such as asterisk.
-    template: String,
-    /// Defaults to the partition's name with -pbx.
-    name: Option<String>,
-    /// May be left out if there is only one. A network of the provider is then offered to the
-    /// partition.
-    network: Option<String>,
-    host: Option<String>,
-    memory_bytes: Option<u64>,
-    /// Whether the partition gets an hourly replication job and a daily backup job, unless other
-    /// jobs copy the server already. Defaults to true.
-    jobs: Option<bool>,
-}
 
 /// The commands of one request.
 struct Steps {
@@ -105,7 +65,7 @@ impl Steps {
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostPartition { name, quota, admin, server } = call.json().await?;
-    let quotas = quota.map(PatchPartition::read).transpose()?.unwrap_or_default();
+    let quotas = quota.map(parse_quotas).transpose()?.unwrap_or_default();
     let steps = Steps { app: call.app.clone(), write: call.write()?, partition: plain_name(&name) };
     let created = || CommandBody::account(PartitionCreated { partition: steps.partition.clone() });
     let mut index = steps.write.submit(&steps.app.ports, created()).await?;
@@ -189,7 +149,7 @@ async fn add_server(call: &mut Call, steps: &Steps, form: PostFirstServer) -> Re
     let is_repeated = steps.app.ports.reads.views().compute.jobs().any(|job| job.command == write.id);
     let sealed = seal_setup(call, &setup).await?;
     let started = start_task(&steps.app, &write, ComputeCommand::create(new, Vec::new(), sealed)).await?;
-    Ok(VpsCreated::new(started, if is_repeated { Vec::new() } else { setup.accounts }))
+    Ok(vps_created(started, if is_repeated { Vec::new() } else { setup.accounts }))
 }
 
 /// Removes what the request has made. A partition that has got a server meanwhile stays.

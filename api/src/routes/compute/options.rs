@@ -1,5 +1,6 @@
 //! Reads the options of a virtual server from the members of a request.
 
+use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, Cpus, ServiceCheck, Swap, VpsOption,
 };
@@ -17,26 +18,30 @@ pub(super) struct TypedOptions {
     pub(super) swap_bytes: Option<Option<u64>>,
     pub(super) io_mbps: Option<u32>,
     pub(super) bandwidth_mbps: Option<u32>,
-    pub(super) address_filter: Option<String>,
+    pub(super) address_filter: Option<dto::AddressFilter>,
     pub(super) allowed_addresses: Option<Vec<String>>,
     pub(super) check: Option<String>,
     pub(super) restart_when_silent: Option<bool>,
     pub(super) priority: Option<u32>,
-    pub(super) firmware: Option<String>,
+    pub(super) firmware: Option<Firmware>,
 }
 
 impl TypedOptions {
     pub(super) fn parse(self) -> Result<Vec<VpsOption>, ApiError> {
-        let filter =
-            |typed: String| parse_choice("address_filter", &typed, &AddressFilter::ALL, AddressFilter::name);
+        let filter = |typed: dto::AddressFilter| {
+            parse_choice("address_filter", typed.as_str(), &AddressFilter::ALL, AddressFilter::name)
+        };
         let allowed = |typed: Vec<String>| -> Result<_, ApiError> {
             Ok(AllowedAddresses(
                 typed.iter().map(|one| parse_allowed_address(one)).collect::<Result<_, _>>()?,
             ))
         };
-        let firmware = |typed: String| {
-            parse_choice("firmware", &typed, &[false, true], |is_uefi| if is_uefi { "uefi" } else { "bios" })
-        };
+        let firmware =
+            |typed: Firmware| {
+                parse_choice("firmware", typed.as_str(), &[false, true], |is_uefi| {
+                    if is_uefi { "uefi" } else { "bios" }
+                })
+            };
         let options = [
             self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
             self.time_zone.map(VpsOption::TimeZone),

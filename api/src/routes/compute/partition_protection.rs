@@ -1,15 +1,17 @@
 //! Routes for the protection of one partition's systems: its blocks, unblocks, lists and countries.
 
+use api_types::compute::{
+    PostPartitionEntries, PostPartitionRemoval, PostPartitionUnblock, PutPartitionCountries,
+};
 use http::StatusCode;
 use log_format::event::{AddressList, GeoPolicy, GeoProtection, Privilege, Text};
 use projections::decide::{ComputeCommand, PartitionCommand, Refused, SYSTEM, plain_name, quoted};
 use projections::read::{PartitionView, ReadModels};
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
-    ComputeView, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
+    ComputeView, partition_address, partition_block, partition_countries, partition_list_entry,
 };
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -76,7 +78,7 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
     let (page, now) = (requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let blocks = PartitionView::new(views, &partition, now).blocks();
-        let show = |block| PartitionBlock::new(&block, context.country_of(block.row.address));
+        let show = |block| partition_block(&block, context.country_of(block.row.address));
         paginate(ComputeView::new(views, now), blocks, page, show)
     }))
 }
@@ -91,15 +93,7 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let here = local_facts(&call.app, address);
     let rule =
         |views: &ReadModels| PartitionView::new(views, &partition, context.now()).ruling(address, &here);
-    context.json(&PartitionAddress::new(&partition, &context.view(rule), here.country))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostPartitionUnblock {
-    /// 1 to 200. Those that are not blocked are left out, unless none is.
-    addresses: Vec<String>,
+    context.json(&partition_address(&partition, &context.view(rule), here.country))
 }
 
 async fn unblock(mut call: Call) -> Result<Response, ApiError> {
@@ -121,20 +115,8 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     let (list, page, now) = (list_of(&call)?, requested_page(&call)?, context.now());
     context.json(&context.view(|views| {
         let entries = views.compute.lists_of(&partition).entries(now).filter(|(_, entry)| entry.list == list);
-        paginate(ComputeView::new(views, now), entries.collect(), page, PartitionListEntry::new)
+        paginate(ComputeView::new(views, now), entries.collect(), page, partition_list_entry)
     }))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostPartitionEntries {
-    /// 1 to 200 addresses or networks. Each leaves the other list.
-    networks: Vec<String>,
-    /// For how long; without it, until a user removes them.
-    seconds: Option<u64>,
-    #[serde(default)]
-    note: String,
 }
 
 fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
@@ -160,14 +142,6 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::CREATED, ComputeCommand::Partition(partition, listed)).await
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostPartitionRemoval {
-    /// 1 to 200 entries of the list.
-    networks: Vec<String>,
-}
-
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     let (partition, list) = (begin_write(&mut call).await?, list_of(&call)?);
     let PostPartitionRemoval { networks } = call.json().await?;
@@ -178,29 +152,19 @@ async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
 async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
     let (context, partition) = begin_read(&mut call).await?;
     context.json(&context.view(|views| {
-        PartitionCountries::new(
+        partition_countries(
             &views.compute.lists_of(&partition).geo,
             views.settings.current().geo_database.is_some(),
         )
     }))
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutPartitionCountries {
-    /// off; allow: only these countries; deny: all but these.
-    policy: String,
-    /// Up to 64, with two letters each.
-    #[serde(default)]
-    countries: Vec<String>,
-}
-
 async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
     let partition = begin_write(&mut call).await?;
     let PutPartitionCountries { policy, countries } = call.json().await?;
     let policies = [None, Some(GeoPolicy::Allow), Some(GeoPolicy::Deny)];
-    let policy = parse_choice("policy", &policy, &policies, |policy| policy.map_or("off", GeoPolicy::name))?;
+    let policy =
+        parse_choice("policy", policy.as_str(), &policies, |policy| policy.map_or("off", GeoPolicy::name))?;
     let parse = |code: &String| {
         let country = projections::read_country(&code.trim().to_ascii_uppercase());
         country.ok_or_else(|| {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api_types::compute::{Phone, PhoneList};
 use futures_util::future::join_all;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
@@ -13,7 +14,6 @@ use warp::reply::Response;
 
 use super::{find_vps, requested_page};
 use crate::app::App;
-use crate::dto::compute::{Phone, PhoneList};
 use crate::dto::list_entry::parse_network;
 use crate::dto::page;
 use crate::error::ApiError;

@@ -1,12 +1,11 @@
 //! Routes that show and set the quotas of a partition, and the capacity of the hosts.
 
+use api_types::compute::{PatchPartition, PutCapacity};
 use http::StatusCode;
 use log_format::event::{Privilege, Resource};
 use projections::decide::{ComputeCommand, Refused, plain_name};
-use serde::Deserialize;
 use warp::reply::Response;
 
-use super::given_or_null;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -36,54 +35,28 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     context.json(&shown.ok_or(Refused::NotFound("partition", name))?)
 }
 
-/// New quotas of a partition. Null gives one its default, and those that are left out stay.
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchPartition {
-    #[serde(default, deserialize_with = "given_or_null")]
-    servers: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    memory_bytes: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    cpus: Option<Option<f64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    disk_bytes: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    addresses: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    users: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    roles: Option<Option<u64>>,
-}
-
-impl PatchPartition {
-    /// The quotas that are given.
-    pub(super) fn read(self) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
-        let Self { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } = self;
-        if let Some(Some(cpus)) =
-            cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus)))
-        {
-            let advice =
-                format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
-            return Err(ApiError::invalid_field("cpus", advice));
-        }
-        let quotas = [
-            (Resource::Servers, servers),
-            (Resource::Memory, memory_bytes),
-            (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
-            (Resource::Disk, disk_bytes),
-            (Resource::Addresses, addresses),
-            (Resource::Users, users),
-            (Resource::Roles, roles),
-        ];
-        let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
-        Ok(given.collect())
+/// The quotas that are given.
+pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
+    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } = form;
+    if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
+        let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
+        return Err(ApiError::invalid_field("cpus", advice));
     }
+    let quotas = [
+        (Resource::Servers, servers),
+        (Resource::Memory, memory_bytes),
+        (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
+        (Resource::Disk, disk_bytes),
+        (Resource::Addresses, addresses),
+        (Resource::Users, users),
+        (Resource::Roles, roles),
+    ];
+    let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
+    Ok(given.collect())
 }
 
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let quotas = call.json::<PatchPartition>().await?.read()?;
+    let quotas = parse_quotas(call.json().await?)?;
     let command = ComputeCommand::SetQuotas(plain_name(call.path_value("partition")), quotas);
     call.submit_compute(StatusCode::OK, command).await
 }
@@ -92,14 +65,6 @@ async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| ComputeView::new(views, now).capacity()))
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutCapacity {
-    /// The memory that a host's servers may have together, in percent of the host's own.
-    memory_percent: u32,
 }
 
 async fn set_overbooking(mut call: Call) -> Result<Response, ApiError> {

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use api_types::compute::{DatasetWritten, PatchDataset};
 use engine_protocol::{Password, RepositorySecrets};
 use http::StatusCode;
 use log_format::event::{Dataset, PoolRef, Privilege, Repository, Retention, Sealed};
 use projections::decide::{ComputeCommand, Refused, RemoteCommand, check_repository_location, quoted};
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::backups::first_pool;
@@ -15,7 +15,6 @@ use super::entering::api_error;
 use super::{find_host, need_all_partitions, start_task};
 use crate::app::App;
 use crate::auth;
-use crate::dto::compute::DatasetWritten;
 use crate::error::{ApiError, Code};
 use crate::ports::REPOSITORY_SECRETS;
 use crate::routes::call::Call;
@@ -65,46 +64,18 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     respond::json(StatusCode::CREATED, &answer)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchDataset {
-    /// The host that tidies the repository, and restores and checks its backups.
-    host: Option<String>,
-    pool: Option<String>,
-    keep_last: Option<u16>,
-    keep_daily: Option<u16>,
-    keep_weekly: Option<u16>,
-    keep_monthly: Option<u16>,
-    /// Whether each new backup is checked by a test boot without a network.
-    check: Option<bool>,
-    /// The password with which the cluster opens the repository. The repository must accept it.
-    password: Option<String>,
-    /// All variables for restic, such as AWS_ACCESS_KEY_ID. They replace the former ones.
-    variables: Option<BTreeMap<String, String>>,
-    /// Whether the cluster's users, settings, lists and jobs are backed up there too.
-    with_state: Option<bool>,
-}
-
-impl PatchDataset {
-    fn apply(&self, app: &App, before: Dataset) -> Result<Dataset, ApiError> {
-        let host = self.host.as_deref().map(|typed| find_host(app, "host", typed)).transpose()?;
-        let host = host.unwrap_or(before.place.host);
-        let usual_pool = if host == before.place.host { before.place.pool } else { first_pool(app, host) };
-        let retention = Retention {
-            last: self.keep_last.unwrap_or(before.retention.last),
-            daily: self.keep_daily.unwrap_or(before.retention.daily),
-            weekly: self.keep_weekly.unwrap_or(before.retention.weekly),
-            monthly: self.keep_monthly.unwrap_or(before.retention.monthly),
-        };
-        let place = PoolRef { host, pool: self.pool.clone().unwrap_or(usual_pool) };
-        Ok(Dataset {
-            name: before.name,
-            place,
-            retention,
-            is_checked: self.check.unwrap_or(before.is_checked),
-        })
-    }
+fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Dataset, ApiError> {
+    let host = form.host.as_deref().map(|typed| find_host(app, "host", typed)).transpose()?;
+    let host = host.unwrap_or(before.place.host);
+    let usual_pool = if host == before.place.host { before.place.pool } else { first_pool(app, host) };
+    let retention = Retention {
+        last: form.keep_last.unwrap_or(before.retention.last),
+        daily: form.keep_daily.unwrap_or(before.retention.daily),
+        weekly: form.keep_weekly.unwrap_or(before.retention.weekly),
+        monthly: form.keep_monthly.unwrap_or(before.retention.monthly),
+    };
+    let place = PoolRef { host, pool: form.pool.clone().unwrap_or(usual_pool) };
+    Ok(Dataset { name: before.name, place, retention, is_checked: form.check.unwrap_or(before.is_checked) })
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -119,7 +90,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         let state = compute.repository(&name).ok_or(Refused::Conflict("no_repository", detail))?;
         (dataset.clone(), state.repository.clone())
     };
-    let dataset = form.apply(&app, before)?;
+    let dataset = changed_dataset(&form, &app, before)?;
     repository.keeps_state = form.with_state.unwrap_or(repository.keeps_state);
     let password = form.password.map(checked_password).transpose()?;
     let secrets = match (password, form.variables.map(checked_variables).transpose()?) {

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use api_types::compute::PutVpsRootPassword;
 use engine_protocol::Password;
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use http::StatusCode;
 use log_format::event::{EngineKind, GuestAccess, Privilege};
-use serde::Deserialize;
 use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
@@ -26,17 +26,9 @@ const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf '
 /// How long that may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PutVpsRootPassword"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutPassword {
-    /// One line of 8 to 256 bytes.
-    root_password: String,
-}
-
 async fn set_password(mut call: Call) -> Result<Response, ApiError> {
     call.vps().await?;
-    let PutPassword { root_password } = call.secret_json().await?;
+    let PutVpsRootPassword { root_password } = call.secret_json().await?;
     check_root_password(&root_password)?;
     let visit = ServerAccess::of_server(&mut call).await?;
     let (vps, line) = (visit.vps(), format!("{root_password}\n"));

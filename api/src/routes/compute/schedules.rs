@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use api_types::cluster::HostName;
+use api_types::compute::{
+    LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, RunStarted, RunWithTasks,
+};
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
@@ -11,16 +15,15 @@ use projections::decide::{
     plain_name,
 };
 use projections::read::ReadModels;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_vps, given_or_null, paginate, parse_choice, quoted,
-    requested_page,
+    fetch_task_progress, find_by_prefix, find_host, find_vps, paginate, parse_choice, quoted, requested_page,
 };
 use crate::app::App;
-use crate::dto::compute::{ComputeView, HostName, LinkMeasured, RunStarted, RunWithTasks};
+use crate::dto::compute::{ComputeView, transfer_rate};
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -107,91 +110,65 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-/// The request body that adds or changes a job. In a change, omitted fields keep their values.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ScheduleBody {
-    name: Option<String>,
-    to: Option<String>,
-    to_site: Option<String>,
-    dataset: Option<String>,
-    keep: Option<u16>,
-    vps: Option<Vec<String>>,
-    partition: Option<String>,
-    enabled: Option<bool>,
-    every_minutes: Option<u16>,
-    at: Option<String>,
-    time_zone: Option<String>,
-    limit_mbps: Option<u32>,
-    failover: Option<String>,
-    #[serde(default, deserialize_with = "given_or_null")]
-    max_age_seconds: Option<Option<u32>>,
+/// The job's new failover settings; `None` if they stay as they are. An unchanged job needs no
+/// command that hosts of older versions lack.
+fn changed_failover(
+    form: &PostSchedule,
+    to: &Destination,
+    before: FailoverPolicy,
+) -> Result<Option<FailoverPolicy>, ApiError> {
+    let given = [
+        ("failover", form.failover.is_some()),
+        ("max_age_seconds", form.max_age_seconds.flatten().is_some()),
+    ];
+    let refusal = match to {
+        Destination::Host(..) => None,
+        Destination::Dataset(_) => Some("a backup job takes no server over; leave it out"),
+        Destination::Site(..) => Some("a site takes over only by `palisade site takeover`; leave it out"),
+    };
+    if let Some((advice, (field, _))) = refusal.zip(given.iter().find(|(_, is_given)| *is_given)) {
+        return Err(ApiError::invalid_field(field, advice));
+    }
+    let parse = |typed| parse_choice("failover", typed, &FailoverMode::ALL, FailoverMode::name);
+    let policy = FailoverPolicy {
+        mode: form.failover.as_ref().map(|mode| mode.as_str()).map(parse).transpose()?.unwrap_or(before.mode),
+        max_age_seconds: form.max_age_seconds.unwrap_or(before.max_age_seconds),
+    };
+    Ok((policy != before).then_some(policy))
 }
 
-impl ScheduleBody {
-    /// The job's new failover settings; `None` if they stay as they are. An unchanged job needs no
-    /// command that hosts of older versions lack.
-    fn changed_failover(
-        &self,
-        to: &Destination,
-        before: FailoverPolicy,
-    ) -> Result<Option<FailoverPolicy>, ApiError> {
-        let given = [
-            ("failover", self.failover.is_some()),
-            ("max_age_seconds", self.max_age_seconds.flatten().is_some()),
-        ];
-        let refusal = match to {
-            Destination::Host(..) => None,
-            Destination::Dataset(_) => Some("a backup job takes no server over; leave it out"),
-            Destination::Site(..) => Some("a site takes over only by `palisade site takeover`; leave it out"),
-        };
-        if let Some((advice, (field, _))) = refusal.zip(given.iter().find(|(_, is_given)| *is_given)) {
-            return Err(ApiError::invalid_field(field, advice));
+fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
+    schedule.selection =
+        parse_server_selection(call, form.vps, form.partition)?.unwrap_or(schedule.selection);
+    schedule.is_enabled = form.enabled.unwrap_or(schedule.is_enabled);
+    schedule.cycle_minutes = form.every_minutes.unwrap_or(schedule.cycle_minutes);
+    schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
+    schedule.limit_mbps = form.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
+    match (&mut schedule.destination, form.keep) {
+        (Destination::Host(_, keep) | Destination::Site(_, keep), Some(new)) => *keep = new,
+        (Destination::Dataset(_), Some(_)) => {
+            return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
         }
-        let parse = |typed| parse_choice("failover", typed, &FailoverMode::ALL, FailoverMode::name);
-        let policy = FailoverPolicy {
-            mode: self.failover.as_deref().map(parse).transpose()?.unwrap_or(before.mode),
-            max_age_seconds: self.max_age_seconds.unwrap_or(before.max_age_seconds),
-        };
-        Ok((policy != before).then_some(policy))
+        (_, None) => {}
     }
-
-    fn apply(self, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
-        schedule.selection =
-            parse_server_selection(call, self.vps, self.partition)?.unwrap_or(schedule.selection);
-        schedule.is_enabled = self.enabled.unwrap_or(schedule.is_enabled);
-        schedule.cycle_minutes = self.every_minutes.unwrap_or(schedule.cycle_minutes);
-        schedule.time_zone = self.time_zone.unwrap_or(schedule.time_zone);
-        schedule.limit_mbps =
-            self.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
-        match (&mut schedule.destination, self.keep) {
-            (Destination::Host(_, keep) | Destination::Site(_, keep), Some(new)) => *keep = new,
-            (Destination::Dataset(_), Some(_)) => {
-                return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
-            }
-            (_, None) => {}
+    if let Some(typed) = form.at {
+        if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
+            let reason = "a start time needs a cycle of two hours or more";
+            return Err(
+                ApiError::invalid_field("at", reason).with("rejection", "initial_replication_not_allowed")
+            );
         }
-        if let Some(typed) = self.at {
-            if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
-                let reason = "a start time needs a cycle of two hours or more";
-                return Err(ApiError::invalid_field("at", reason)
-                    .with("rejection", "initial_replication_not_allowed"));
-            }
-            let advice = || {
-                ApiError::invalid_field(
-                    "at",
-                    format!("{} is not a time of day such as 23:15", quoted(&typed)),
-                )
-            };
-            let (hour, minute) =
-                typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2).ok_or_else(advice)?;
-            let below = |text: &str, limit: u16| {
-                text.parse::<u16>().ok().filter(|number| *number < limit).ok_or_else(advice)
-            };
-            schedule.start_minute = below(hour, 24)? * 60 + below(minute, 60)?;
-        }
-        Ok(schedule)
+        let advice = || {
+            ApiError::invalid_field("at", format!("{} is not a time of day such as 23:15", quoted(&typed)))
+        };
+        let (hour, minute) =
+            typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2).ok_or_else(advice)?;
+        let below = |text: &str, limit: u16| {
+            text.parse::<u16>().ok().filter(|number| *number < limit).ok_or_else(advice)
+        };
+        schedule.start_minute = below(hour, 24)? * 60 + below(minute, 60)?;
     }
+    Ok(schedule)
 }
 
 /// Parses which servers a job copies. An empty `vps` list means all servers.
@@ -217,7 +194,7 @@ fn parse_server_selection(
 }
 
 async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
-    let mut form: ScheduleBody = call.json().await?;
+    let mut form: PostSchedule = call.json().await?;
     call.catch_up_with_log().await;
     let destination = match (form.to.take(), form.to_site.take(), form.dataset.take()) {
         (Some(host), None, None) => {
@@ -248,8 +225,8 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
         limit_mbps: None,
     };
     let is_timed = form.at.is_some() && cluster_supports_first_run_time(&call);
-    let failover = form.changed_failover(&schedule.destination, FailoverPolicy::default())?;
-    let schedule = form.apply(&call, schedule)?;
+    let failover = changed_failover(&form, &schedule.destination, FailoverPolicy::default())?;
+    let schedule = changed_schedule(form, &call, schedule)?;
     let command = if let Some(failover) = failover {
         ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: is_timed, failover }
     } else if is_timed {
@@ -261,11 +238,11 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
-    let form: ScheduleBody = call.json().await?;
+    let PatchSchedule(form) = call.json().await?;
     call.catch_up_with_log().await;
     let (before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
-    let failover = form.changed_failover(&before.destination, policy)?;
+    let failover = changed_failover(&form, &before.destination, policy)?;
     let fixed =
         [("name", &form.name), ("to", &form.to), ("to_site", &form.to_site), ("dataset", &form.dataset)];
     if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
@@ -274,7 +251,7 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     // The console sends the start time with every change. An unchanged time must not postpone the
     // next run.
     let old_start = before.start_minute;
-    let schedule = form.apply(&call, before)?;
+    let schedule = changed_schedule(form, &call, before)?;
     let is_timed = schedule.start_minute != old_start && cluster_supports_first_run_time(&call);
     let command = if let Some(failover) = failover {
         ComputeCommand::DefineReplication { schedule, is_new: false, awaits_start_time: is_timed, failover }
@@ -310,23 +287,11 @@ async fn run_now(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostLinkMeasure"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostMeasure {
-    /// The host that would keep the copies.
-    to: Option<String>,
-    /// The site that would keep them, in place of a host.
-    to_site: Option<String>,
-    vps: Option<Vec<String>>,
-    partition: Option<String>,
-}
-
 /// Measures the transfer rate from the host that has most of the selected servers to the target,
 /// and estimates the size and duration of their first full copy. The link to a site is measured
 /// from the host that handles the request.
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostMeasure { to, to_site, vps, partition } = call.json().await?;
+    let PostLinkMeasure { to, to_site, vps, partition } = call.json().await?;
     call.confirm_caller().await?;
     let (app, selection) =
         (call.app.clone(), parse_server_selection(&call, vps, partition)?.unwrap_or(Selection::All));
@@ -371,7 +336,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         from: shown.host(from),
         to: to.map_or_else(site, |host| shown.host(host)),
         to_site,
-        rate: measured.into(),
+        rate: transfer_rate(measured),
         first_copy_bytes: bytes,
         first_copy_seconds: seconds,
     };

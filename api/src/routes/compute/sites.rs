@@ -3,6 +3,9 @@
 
 pub(in crate::routes) mod servers;
 
+use api_types::compute::{
+    PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, SiteInvitation, SiteRemoval,
+};
 use http::StatusCode;
 use log_format::event::{Privilege, Problem, Site};
 use projections::decide::{
@@ -15,7 +18,7 @@ use warp::reply::Response;
 
 use super::entering::api_error;
 use super::{LONGEST_NAME, is_name, named_or_local_host, need_all_partitions, requested_page};
-use crate::dto::compute::{ComputeView, SiteInvitation, SiteRemoval};
+use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -116,26 +119,6 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     }
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostSiteInvitation {
-    /// The other cluster's name in this one. A source of that name is invited again: its former key
-    /// stops working, and its recovery points stay.
-    name: String,
-    /// The most bytes that its copies may take. 0, like the default, means no quota.
-    quota_bytes: Option<u64>,
-    /// For how many days the first recovery point of each day stays. Defaults to 7.
-    keep_days: Option<u16>,
-    /// The partition that owns the copies. Defaults to system.
-    partition: Option<String>,
-    /// The HOST:PORT at which the source reaches the host. Defaults to its cluster address.
-    address: Option<String>,
-    /// The host that receives the copies. Defaults to the one that has received them so far, or
-    /// else to the one that handles the request.
-    host: Option<String>,
-}
-
 async fn invite(mut call: Call) -> Result<Response, ApiError> {
     // A repeated request makes another secret, so it must be a command of its own.
     let PostSiteInvitation { name, quota_bytes, keep_days, partition, address, host } =
@@ -163,32 +146,12 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::CREATED, &answer)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostSite {
-    /// The site's name in this cluster. A site of that name is paired again.
-    name: String,
-    /// The invitation that the site has made. It works once.
-    invitation: String,
-}
-
 async fn add_site(mut call: Call) -> Result<Response, ApiError> {
     let PostSite { name, invitation } = call.secret_json().await?;
     let (before, app) = (check_pairing(&mut call, &name, false).await?, call.app.clone());
     let pairing = app.ports.engines.pair(invitation.trim().to_owned(), before.map(|site| site.id));
     let command = RemoteCommand::AddSite(name, pairing.await.map_err(site_error)?);
     call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command)).await
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchSite {
-    /// The most bytes that the source's copies may take. 0 means no quota.
-    quota_bytes: Option<u64>,
-    /// For how many days the first recovery point of each day stays.
-    keep_days: Option<u16>,
 }
 
 async fn change_source(mut call: Call) -> Result<Response, ApiError> {
@@ -213,14 +176,6 @@ async fn remove_site(call: Call) -> Result<Response, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let kept = compute.servers_of_source(&name).flat_map(|(id, _)| compute.points_from_site(id));
     respond::json(StatusCode::OK, &SiteRemoval { log_index: index.get(), points_kept: kept.count() })
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutSiteNetwork {
-    /// The network of this cluster that stands for the source's network.
-    to: String,
 }
 
 async fn map_network(mut call: Call) -> Result<Response, ApiError> {

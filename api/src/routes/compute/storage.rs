@@ -1,6 +1,7 @@
 //! Routes that list the hosts' capabilities, pools and server templates, and make, grow and
 //! remove a pool.
 
+use api_types::compute::{PatchPool, PostPool};
 use futures_util::future::join_all;
 use log_format::event::{PoolChange, PoolRef, PoolSite, Privilege, StoreKind};
 use log_format::ids::HostId;
@@ -46,24 +47,10 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostPool {
-    host: Option<String>,
-    name: Option<String>,
-    #[cfg_attr(test, schemars(extend("enum" = StoreKind::ALL.map(StoreKind::name))))]
-    kind: Option<String>,
-    /// Create the pool in a new loop file of this size, in bytes.
-    loop_bytes: Option<u64>,
-    /// Create the pool in this empty folder, or below this ZFS dataset.
-    path: Option<String>,
-}
-
 async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostPool { host, name, kind, loop_bytes, path } = call.json().await?;
     let kind = kind.map_or(Ok(StoreKind::Btrfs), |typed| {
-        parse_choice("kind", &typed, &StoreKind::ALL, StoreKind::name)
+        parse_choice("kind", typed.as_str(), &StoreKind::ALL, StoreKind::name)
     })?;
     let site = match (loop_bytes, path) {
         (None, None) => PoolSite::Default,
@@ -83,16 +70,6 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
         site,
     })
     .await
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchPool {
-    /// The pool's host, by name or id. Defaults to the host that handles the request.
-    host: Option<String>,
-    /// The new size of the pool's loop file, in bytes.
-    loop_bytes: u64,
 }
 
 async fn grow_pool(mut call: Call) -> Result<Response, ApiError> {

@@ -1,12 +1,12 @@
 //! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
+use api_types::compute::{PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle};
 use log_format::event::Privilege;
 use log_format::ids::{HostId, PointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Vps};
-use serde::Deserialize;
 use warp::reply::Response;
 
-use super::idle::{PostWhenIdle, command_for};
+use super::idle::{command_for, idle_deadline};
 use super::{find_host, find_point, find_vps, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
@@ -35,27 +35,11 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsMove"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostMove {
-    /// The target host, by name or id.
-    to: String,
-    /// Whether a virtual machine runs on while it moves, so that its calls go on.
-    #[serde(default)]
-    live: bool,
-    /// Whether the server stops only at a moment without a call, or at the deadline.
-    #[serde(default)]
-    when_idle: bool,
-    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
-    deadline_seconds: Option<u32>,
-}
-
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostMove { to, live, when_idle, deadline_seconds } = call.json().await?;
+    let PostVpsMove { to, live, when_idle, deadline_seconds } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    let deadline = PostWhenIdle { when_idle, deadline_seconds }.deadline()?;
+    let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
     let command = match (live, deadline) {
         (false, _) => command_for(vps, IdleWork::Move(Some(to)), deadline),
         (true, None) => ComputeCommand::MoveLive(vps, to),
@@ -68,30 +52,13 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let deadline = call.optional_json::<PostWhenIdle>().await?.deadline()?;
+    let deadline = idle_deadline(call.optional_json().await?)?;
     call.submit_task(command_for(vps, IdleWork::Move(None), deadline)).await
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTakeover"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostTakeover {
-    /// The host with the recovery point. Defaults to the host with the newest one, and one with
-    /// room comes first.
-    to: Option<String>,
-    /// The id of the recovery point to start from. Defaults to the newest.
-    point: Option<String>,
-    /// Confirms that the server's current host is powered off, so the takeover does not wait for
-    /// it. Needs the privilege vps.takeover.force.
-    #[serde(default)]
-    source_is_off: bool,
-    #[serde(default)]
-    reason: String,
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostTakeover { to, point, source_is_off, reason } = call.json().await?;
+    let PostVpsTakeover { to, point, source_is_off, reason } = call.json().await?;
     let to = to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?;
     let point =
         point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
@@ -123,17 +90,9 @@ pub(super) fn takeover_target(
     Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.place.host)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsTarget"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostTarget {
-    /// The host with the recovery point, by name or id.
-    to: String,
-}
-
 async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostTarget { to } = call.json().await?;
+    let PostVpsTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
     call.submit_task(ComputeCommand::Drill(vps, to)).await
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api_types::compute::MonthUsage;
 use futures_util::future::join_all;
 use log_format::event::{Privilege, ServerUsage};
 use log_format::ids::HostId;
@@ -11,7 +12,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use crate::app::App;
-use crate::dto::compute::{ComputeView, MonthUsage};
+use crate::dto::compute::{ComputeView, with_rows};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::respond;
@@ -81,8 +82,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .filter(|vps| rights.reaches(&vps.profile.partition))
             .map(|vps| vps.place.host);
         let complete = closed || hosts.all(|host| open.contains_key(&host));
-        Ok(MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() }
-            .with_rows(&rows))
+        Ok(with_rows(
+            MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() },
+            &rows,
+        ))
     })?;
     match format.as_deref() {
         Some("csv") => Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", shown.to_csv()))),

@@ -1,7 +1,10 @@
 //! Routes that create, show, change, start, stop, clone and delete a virtual server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use api_types::compute::{
+    self as dto, PatchVps, PostVps, PostVpsClone, PostVpsStop, PostWhenIdle, PutVpsMac, VpsProtection,
+};
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
@@ -14,16 +17,13 @@ use projections::decide::{
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::idle::{PostWhenIdle, command_for};
+use super::idle::{command_for, idle_deadline};
 use super::images::find_source;
 use super::options::TypedOptions;
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{
-    find_host, find_vps, given_or_null, named_or_local_host, paginate, parse_choice, parse_field,
-    requested_page,
-};
-use crate::dto::compute::{ComputeView, VpsCreated};
+use super::{find_host, find_vps, named_or_local_host, paginate, parse_choice, parse_field, requested_page};
+use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
@@ -101,85 +101,6 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
     context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostVps {
-    /// The server's name: up to 31 characters of a-z, 0-9 and hyphens.
-    name: String,
-    /// The name of the template to create the server from. Defaults to busybox.
-    template: Option<String>,
-    /// The name of an added image. With storage.edit also a path on the server's host, with :TAG if
-    /// it holds several images, or docker://… .
-    image: Option<String>,
-    /// The name of an added ISO, for a virtual machine with an empty disk of disk_bytes. With
-    /// storage.edit also a path on the server's host that ends in .iso.
-    iso: Option<String>,
-    /// The root password, 8 to 256 bytes. A container from an image needs this or an SSH key.
-    root_password: Option<String>,
-    /// Public keys with which root may sign in, each one line of authorized_keys.
-    #[serde(default)]
-    ssh_keys: Vec<String>,
-    /// Variables of the container's first process, each as NAME=value.
-    #[serde(default)]
-    env: Vec<String>,
-    /// What cloud-init gets in a virtual machine, such as a text that begins with #cloud-config.
-    #[serde(default)]
-    user_data: String,
-    /// How a virtual machine boots. Defaults to bios.
-    #[cfg_attr(test, schemars(extend("enum" = ["bios", "uefi"])))]
-    firmware: Option<String>,
-    /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
-    time_zone: Option<String>,
-    partition: Option<String>,
-    /// The host that runs the server, by name or id. Defaults to the host that handles the request
-    /// while that has memory and room to spare, and else to the host with the most.
-    host: Option<String>,
-    pool: Option<String>,
-    #[cfg_attr(test, schemars(extend("enum" = EngineKind::ALL.map(EngineKind::name))))]
-    engine: Option<String>,
-    memory_bytes: Option<u64>,
-    /// The CPU limit as a number of processors, from 0.01; a whole number for qemu. 0 means no
-    /// limit.
-    cpus: Option<f64>,
-    /// The most that a container's files may take; 0 means as much as its pool can spare. For a
-    /// virtual machine, the size to which its disk grows at its next start.
-    disk_bytes: Option<u64>,
-    /// The most processes and threads of a container. 0 means the default, 4096.
-    processes: Option<u32>,
-    /// The swap that a container may use. Null means the default, half of its memory.
-    #[serde(default, deserialize_with = "given_or_null")]
-    swap_bytes: Option<Option<u64>>,
-    /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
-    io_mbps: Option<u32>,
-    /// The most megabits a second that each card sends, and that it receives. 0 means no limit.
-    bandwidth_mbps: Option<u32>,
-    /// What happens to packets that the server sends with an address that is not its own.
-    /// Defaults to on.
-    #[cfg_attr(test, schemars(extend("enum" = ["observe", "on", "off"])))]
-    address_filter: Option<String>,
-    /// All further IP addresses, ranges and MAC addresses with which the server may send.
-    allowed_addresses: Option<Vec<String>>,
-    /// How the host checks the service: auto (with OPTIONS, once the server has spoken SIP), off,
-    /// sip, sip:PORT, or command:LINE, which needs the privilege vps.enter.
-    check: Option<String>,
-    /// Whether the server is restarted when it stays silent, three times a day at most.
-    restart_when_silent: Option<bool>,
-    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000: a higher one
-    /// comes first. Only the provider may raise it.
-    priority: Option<u32>,
-    grace_seconds: Option<u32>,
-    #[serde(default)]
-    allow_emulation: bool,
-    /// The name of the server's network. May be omitted if there is only one network.
-    network: Option<String>,
-    /// The server's IP address. Defaults to the network's next free address.
-    address: Option<String>,
-    mac: Option<String>,
-    /// Whether to start the server once it is created. Defaults to true.
-    start: Option<bool>,
-}
-
 pub(super) fn parse_nic_request(
     network: Option<String>,
     address: Option<&str>,
@@ -194,9 +115,11 @@ fn parse_mac(typed: &str) -> Result<Mac, ApiError> {
     parse_field("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
 }
 
-fn parse_backup_exclusion(typed: Option<&str>) -> Result<Option<BackupExclusion>, ApiError> {
+fn parse_backup_exclusion(typed: Option<dto::BackupExclusion>) -> Result<Option<BackupExclusion>, ApiError> {
     typed
-        .map(|typed| parse_choice("exclude_from_backup", typed, &BackupExclusion::ALL, BackupExclusion::name))
+        .map(|typed| {
+            parse_choice("exclude_from_backup", typed.as_str(), &BackupExclusion::ALL, BackupExclusion::name)
+        })
         .transpose()
 }
 
@@ -230,7 +153,7 @@ async fn chosen_source(
 
 async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     let form: PostVps = call.json().await?;
-    let engine = form.engine.or_else(|| form.iso.as_ref().map(|_| EngineKind::Qemu.name().to_owned()));
+    let engine = form.engine.or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
     let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
     let options = TypedOptions {
         cpus: form.cpus,
@@ -256,7 +179,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         host: form.host.as_deref().map(|typed| find_host(&call.app, "host", typed)).transpose()?,
         pool: form.pool,
         engine: engine
-            .map(|typed| parse_choice("engine", &typed, &EngineKind::ALL, EngineKind::name))
+            .map(|typed| parse_choice("engine", typed.as_str(), &EngineKind::ALL, EngineKind::name))
             .transpose()?,
         memory_bytes: form.memory_bytes,
         grace_seconds: form.grace_seconds,
@@ -275,81 +198,18 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
     }
     let started =
         call.start_task(ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup)).await?;
-    super::accepted(&started.clone(), &VpsCreated::new(started, setup.accounts))
+    super::accepted(&started.clone(), &vps_created(started, setup.accounts))
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PatchVps {
-    name: Option<String>,
-    /// The partition that gets the server, with its snapshots and backups. Only for the provider.
-    partition: Option<String>,
-    memory_bytes: Option<u64>,
-    /// The CPU limit as a number of processors; 0 means no limit. It applies to a container at
-    /// once, and to a virtual machine at its next start.
-    cpus: Option<f64>,
-    /// The most that a container's files may take; 0 means as much as its pool can spare. For a
-    /// virtual machine, the size to which its disk grows at its next start.
-    disk_bytes: Option<u64>,
-    /// The most processes and threads of a container. 0 means the default, 4096.
-    processes: Option<u32>,
-    /// The swap that a container may use. Null means the default, half of its memory.
-    #[serde(default, deserialize_with = "given_or_null")]
-    swap_bytes: Option<Option<u64>>,
-    /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
-    io_mbps: Option<u32>,
-    /// The most megabits a second that each card sends, and that it receives. 0 means no limit.
-    bandwidth_mbps: Option<u32>,
-    /// What happens to packets that the server sends with an address that is not its own.
-    #[cfg_attr(test, schemars(extend("enum" = ["observe", "on", "off"])))]
-    address_filter: Option<String>,
-    /// All further IP addresses, ranges and MAC addresses with which the server may send.
-    allowed_addresses: Option<Vec<String>>,
-    /// How the host checks the service: auto (with OPTIONS, once the server has spoken SIP), off,
-    /// sip, sip:PORT, or command:LINE, which needs the privilege vps.enter.
-    check: Option<String>,
-    /// Whether the server is restarted when it stays silent, three times a day at most.
-    restart_when_silent: Option<bool>,
-    /// The server's place in a failover, a drain and a boot of its host, 0 to 1000: a higher one
-    /// comes first. Only the provider may raise it.
-    priority: Option<u32>,
-    /// How a virtual machine boots from its next start on.
-    #[cfg_attr(test, schemars(extend("enum" = ["bios", "uefi"])))]
-    firmware: Option<String>,
-    grace_seconds: Option<u32>,
-    #[cfg_attr(test, schemars(extend(
-        "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
-    )))]
-    exclude_from_backup: Option<String>,
-    /// A container's time zone, such as Europe/Berlin. An empty text leaves the zone to the guest.
-    time_zone: Option<String>,
-    protection: Option<Protection>,
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "VpsProtection"))]
-#[serde(deny_unknown_fields)]
-struct Protection {
-    #[cfg_attr(test, schemars(extend(
-        "additionalProperties" = { "type": "string", "enum": RuleMode::ALL.map(RuleMode::name) }
-    )))]
-    #[serde(default)]
-    rules: BTreeMap<String, String>,
-    bad_registrations_per_minute: Option<u32>,
-}
-
-impl Protection {
-    fn read(self) -> Result<OwnRules, ApiError> {
-        let mode = |(rule, mode): (String, String)| {
-            Ok((
-                parse_choice("rules", &rule, &Rule::ALL, Rule::name)?,
-                parse_choice("rules", &mode, &RuleMode::ALL, RuleMode::name)?,
-            ))
-        };
-        let modes = self.rules.into_iter().map(mode).collect::<Result<_, ApiError>>()?;
-        Ok(OwnRules { modes, bad_registrations_per_minute: self.bad_registrations_per_minute })
-    }
+fn parse_own_rules(form: VpsProtection) -> Result<OwnRules, ApiError> {
+    let mode = |(rule, mode): (String, dto::RuleMode)| {
+        Ok((
+            parse_choice("rules", &rule, &Rule::ALL, Rule::name)?,
+            parse_choice("rules", mode.as_str(), &RuleMode::ALL, RuleMode::name)?,
+        ))
+    };
+    let modes = form.rules.into_iter().map(mode).collect::<Result<_, ApiError>>()?;
+    Ok(OwnRules { modes, bad_registrations_per_minute: form.bad_registrations_per_minute })
 }
 
 async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
@@ -359,8 +219,8 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         name: form.name,
         memory_bytes: form.memory_bytes,
         grace_seconds: form.grace_seconds,
-        exclusion: parse_backup_exclusion(form.exclude_from_backup.as_deref())?,
-        rules: form.protection.map(Protection::read).transpose()?,
+        exclusion: parse_backup_exclusion(form.exclude_from_backup)?,
+        rules: form.protection.map(parse_own_rules).transpose()?,
         ..VpsChange::default()
     };
     let options = TypedOptions {
@@ -394,19 +254,9 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::OK, moved).await
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PutVpsMac"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PutMac {
-    mac: String,
-    /// Whether to change the MAC address of a running container at once, not at its next start.
-    #[serde(default)]
-    live: bool,
-}
-
 async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PutMac { mac, live } = call.json().await?;
+    let PutVpsMac { mac, live } = call.json().await?;
     let change = VpsChange { mac: Some(parse_mac(&mac)?), is_live: live, ..VpsChange::default() };
     call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
 }
@@ -426,23 +276,10 @@ async fn start_vps(mut call: Call) -> Result<Response, ApiError> {
     call.submit_power(vps, ComputeCommand::Start(vps)).await
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsStop"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostStop {
-    /// Seconds to wait before the server is killed, 0 to 600. Defaults to the server's own setting.
-    grace_seconds: Option<u32>,
-    /// Whether the server stops only at a moment without a call, or at the deadline.
-    #[serde(default)]
-    when_idle: bool,
-    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
-    deadline_seconds: Option<u32>,
-}
-
 async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let PostStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
-    let deadline = PostWhenIdle { when_idle, deadline_seconds }.deadline()?;
+    let PostVpsStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
+    let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
     if deadline.is_none() {
         return call.submit_power(vps, ComputeCommand::Stop(vps, grace_seconds)).await;
     }
@@ -453,36 +290,18 @@ async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
     }
 }
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PostVpsClone"))]
-#[serde(deny_unknown_fields)]
-pub(super) struct PostClone {
-    name: String,
-    network: Option<String>,
-    address: Option<String>,
-    mac: Option<String>,
-    /// The name of a replication job to add the clone to.
-    replicate: Option<String>,
-    #[cfg_attr(test, schemars(extend(
-        "enum" = BackupExclusion::ALL.map(BackupExclusion::name)
-    )))]
-    exclude_from_backup: Option<String>,
-    /// Whether the clone starts once it is made. Defaults to true.
-    start: Option<bool>,
-}
-
 async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     let original = call.vps().await?;
-    let PostClone { name, network, address, mac, replicate, exclude_from_backup, start } =
+    let PostVpsClone { name, network, address, mac, replicate, exclude_from_backup, start } =
         call.json().await?;
     let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
-    let exclusion = parse_backup_exclusion(exclude_from_backup.as_deref())?.unwrap_or_default();
+    let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
     let clone = NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true) };
     call.submit_task(ComputeCommand::create_clone(clone)).await
 }
 
 async fn restart_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
-    let deadline = call.optional_json::<PostWhenIdle>().await?.deadline()?;
+    let deadline = idle_deadline(call.optional_json().await?)?;
     call.submit_task(command_for(vps, IdleWork::Restart, deadline)).await
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::compute::{VpsEndings, escape_for_display};
+use api::compute::{ServiceState, VpsEndings, escape_for_display};
 use api::ports::{HostHealth, ServerCondition, ServerHealth};
 use config::Config;
 use engine_protocol::{Ask, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals};
@@ -225,9 +225,11 @@ impl ServiceMonitor {
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
-            true if check.is_some() => "silent",
-            false if is_in_service && watched.watch.has_answered_lately(now.monotonic) => "answering",
-            _ => "unknown",
+            true if check.is_some() => ServiceState::Silent,
+            false if is_in_service && watched.watch.has_answered_lately(now.monotonic) => {
+                ServiceState::Answering
+            }
+            _ => ServiceState::Unknown,
         };
         let (service, endings) =
             (blocks.service(state, &summary), own.and_then(|own| endings(own, now.wall)));
@@ -258,9 +260,9 @@ impl ServiceMonitor {
                 continue;
             }
             let state = match (summary.unanswered_since, summary.served) {
-                (Some(since), _) if SYSTEM_SILENT_AFTER <= now.since(since) => "silent",
-                (_, Some((at, _))) if now.since(at) < SYSTEM_ANSWER_LASTS => "answering",
-                _ => "unknown",
+                (Some(since), _) if SYSTEM_SILENT_AFTER <= now.since(since) => ServiceState::Silent,
+                (_, Some((at, _))) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
+                _ => ServiceState::Unknown,
             };
             let service = blocks.service(state, &summary);
             let id =

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::PoisonError;
 
-use api::compute::{Phone, PhoneList, Service, Trunk, VpsName};
+use api::compute::{self as dto, Phone, PhoneList, Service, ServiceState, Trunk, VpsName};
 use api::ports::PhoneQuery;
 use ipnet::IpNet;
 use log_format::event::{EnforcementMode, RuleMode};
@@ -43,24 +43,19 @@ impl Blocks<'_> {
     }
 
     /// What a system serves, in the form of the API.
-    pub(super) fn service(self, state: &str, summary: &Summary) -> Service {
+    pub(super) fn service(self, state: ServiceState, summary: &Summary) -> Service {
         let blocked = summary.sources.iter().filter(|source| self.drops(**source));
         let blocked = BTreeSet::from_iter(blocked.map(SocketAddr::ip)).len();
         let trunk = |trunk: &sensors::service::Trunk| {
             let (state, status) = match trunk.state {
-                TrunkState::Registered => ("registered", None),
-                TrunkState::Refused(status) => ("refused", Some(status)),
-                TrunkState::Unanswered => ("unanswered", None),
+                TrunkState::Registered => (dto::TrunkState::Registered, None),
+                TrunkState::Refused(status) => (dto::TrunkState::Refused, Some(status)),
+                TrunkState::Unanswered => (dto::TrunkState::Unanswered, None),
             };
-            Trunk {
-                registrar: trunk.registrar.visible(),
-                state: state.to_owned(),
-                status,
-                since: trunk.since.into(),
-            }
+            Trunk { registrar: trunk.registrar.visible(), state, status, since: trunk.since.into() }
         };
         Service {
-            state: state.to_owned(),
+            state,
             phones: summary.phones,
             calls: summary.calls,
             addresses: summary.addresses,

@@ -1,6 +1,6 @@
 //! The troubles that only this host can see, as alerts: those of its servers, pools and phones.
 
-use api::compute::Service;
+use api::compute::{Service, ServiceState, TrunkState};
 use api::ports::{ServerCondition, ServerHealth};
 use engine_protocol::{Pause, PoolFault};
 use log_format::event::{Alert, PoolRef, ServiceCheck};
@@ -113,7 +113,7 @@ pub(super) fn of_system(
     log: &Alerts,
     findings: &mut Findings,
 ) {
-    let is_silent = service.state == "silent";
+    let is_silent = service.state == ServiceState::Silent;
     if is_silent {
         let text = format!("{} does not answer its phones", about.name());
         findings.found.push(about.alert(AlertKind::SystemSilent, &text, "look at that system's machine"));
@@ -154,7 +154,8 @@ fn of_phones(system: System<'_>, log: &Alerts, findings: &mut Findings) {
             findings.add(about.alert(AlertKind::PhonesGone, &text, &remedy), is_out || 0 < blocked);
         }
     }
-    let failing = service.trunks.iter().filter(|trunk| trunk.state != "registered").take(MAX_NAMED_TRUNKS);
+    let failing =
+        service.trunks.iter().filter(|trunk| trunk.state != TrunkState::Registered).take(MAX_NAMED_TRUNKS);
     let failing = Vec::from_iter(failing.map(|trunk| match trunk.status {
         Some(status) => format!("{} refuses it with {status}", trunk.registrar),
         None => format!("{} does not answer", trunk.registrar),

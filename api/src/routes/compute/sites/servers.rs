@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, JobKind, Point, Privilege, Text};
@@ -9,12 +10,11 @@ use log_format::ids::VpsId;
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
 };
-use serde::Deserialize;
 use warp::reply::Response;
 
 use super::{find_site, site_error};
 use crate::app::App;
-use crate::dto::compute::{ComputeView, SiteTasksStarted, TakeoverChange};
+use crate::dto::compute::{ComputeView, takeover_change};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::compute::batch::{Batch, Next};
@@ -32,36 +32,6 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 /// How long the allowlist of a source applies here after a takeover: 30 days.
 const ALLOWED_SECONDS: u64 = 30 * 86_400;
 
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct PostSiteServers {
-    /// The servers, by their ids here or their names at the source.
-    #[serde(default)]
-    vps: Vec<String>,
-    /// Whether all servers are meant.
-    #[serde(default)]
-    all: bool,
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(in crate::routes) struct PostSiteTakeover {
-    /// The servers, by their ids here or their names at the source.
-    #[serde(default)]
-    vps: Vec<String>,
-    /// Whether all servers are meant.
-    #[serde(default)]
-    all: bool,
-    /// Confirms that the servers do not run at the source. It must be true, and needs the privilege
-    /// vps.takeover.force.
-    #[serde(default)]
-    source_is_off: bool,
-    /// For one server: the id of the recovery point to start from. Defaults to the newest.
-    point: Option<String>,
-}
-
 /// The servers that a request names, each with its name.
 struct Chosen {
     servers: Vec<(String, VpsId)>,
@@ -69,43 +39,38 @@ struct Chosen {
     is_single: bool,
 }
 
-impl PostSiteServers {
-    /// Chooses among the servers in `known`. Of several with one name, the last one is meant.
-    /// `lack` says what is wrong with another name.
-    fn choose(&self, known: Vec<(String, VpsId)>, lack: &str) -> Result<Chosen, ApiError> {
-        if self.all != self.vps.is_empty() {
-            return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
-        }
-        let find = |typed: &String| {
-            let found = known.iter().rfind(|(name, id)| name == typed || VpsId::parse(typed) == Some(*id));
-            let missing = || Refused::Conflict("not_at_site", format!("{} {lack}", quoted(typed)));
-            found.cloned().ok_or_else(missing)
-        };
-        let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));
-        let named = if self.all { &names } else { &self.vps };
-        let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
-        servers.sort();
-        servers.dedup();
-        Ok(Chosen { servers, is_single: self.vps.len() == 1 })
+/// Chooses among the servers in `known`. Of several with one name, the last one is meant.
+/// `lack` says what is wrong with another name.
+fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, lack: &str) -> Result<Chosen, ApiError> {
+    if form.all != form.vps.is_empty() {
+        return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
     }
+    let find = |typed: &String| {
+        let found = known.iter().rfind(|(name, id)| name == typed || VpsId::parse(typed) == Some(*id));
+        let missing = || Refused::Conflict("not_at_site", format!("{} {lack}", quoted(typed)));
+        found.cloned().ok_or_else(missing)
+    };
+    let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));
+    let named = if form.all { &names } else { &form.vps };
+    let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
+    servers.sort();
+    servers.dedup();
+    Ok(Chosen { servers, is_single: form.vps.len() == 1 })
+}
 
-    /// Chooses among the servers of which this cluster keeps recovery points for a source.
-    fn of_source(&self, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
-        let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
-        if find_site(&views, call.rights()?, site)?.site.terms().is_none() {
-            let detail = format!("{site} keeps the copies of this cluster; run `palisade site {verb}` there");
-            return Err(Refused::Conflict("wrong_side", detail).into());
-        }
-        // A server that was deleted and made again at the source has its name twice.
-        let mut newest =
-            Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
-        newest.sort_by_key(|point| point.taken_at);
-        let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
-        self.choose(
-            known.collect(),
-            &format!("has no recovery point here; see `palisade site points {site}`"),
-        )
+/// Chooses among the servers of which this cluster keeps recovery points for a source.
+fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
+    let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
+    if find_site(&views, call.rights()?, site)?.site.terms().is_none() {
+        let detail = format!("{site} keeps the copies of this cluster; run `palisade site {verb}` there");
+        return Err(Refused::Conflict("wrong_side", detail).into());
     }
+    // A server that was deleted and made again at the source has its name twice.
+    let mut newest =
+        Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
+    newest.sort_by_key(|point| point.taken_at);
+    let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
+    choose(form, known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
 }
 
 async fn start_for_each(
@@ -134,7 +99,7 @@ fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: R
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
     call.catch_up_with_log().await;
-    let (chosen, sender) = (form.of_source(&call, "drill")?, (call.app.clone(), call.write()?));
+    let (chosen, sender) = (choose_of_source(&form, &call, "drill")?, (call.app.clone(), call.write()?));
     let started = start_for_each(sender, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
@@ -147,7 +112,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let PostSiteTakeover { vps, all, source_is_off, point } = call.json().await?;
     call.catch_up_with_log().await;
     call.rights()?.need(Privilege::VpsTakeoverForce)?;
-    let chosen = PostSiteServers { vps, all }.of_source(&call, "takeover")?;
+    let chosen = choose_of_source(&PostSiteServers { vps, all }, &call, "takeover")?;
     if !source_is_off {
         let advice = "confirm that the servers do not run at the source, or else each runs twice";
         return Err(ApiError::invalid_field("source_is_off", advice));
@@ -180,7 +145,7 @@ fn changes(compute: &Compute, chosen: &Chosen) -> Vec<TakeoverChange> {
         });
         let (_, from) = restored.max()?;
         let point: &Point = compute.points_from_site(id).find(|point| point.id == from)?;
-        TakeoverChange::between(&compute.spec_at_source(point), compute.vps(id)?)
+        takeover_change(&compute.spec_at_source(point), compute.vps(id)?)
     };
     chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()
 }
@@ -234,7 +199,8 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let is_there = |id| compute.taken_over_by(id).is_some_and(|away| away.site == site);
         let known =
             compute.servers().filter(|vps| is_there(vps.id)).map(|vps| (vps.profile.name.clone(), vps.id));
-        form.choose(
+        choose(
+            &form,
             known.collect(),
             &format!("is no server that {site} has taken over; see `palisade site list`"),
         )?

@@ -1,12 +1,13 @@
-//! API responses with measurements: the history of a server, and the load of a host.
+//! Measurements: the history of a server, and the load of a host.
 
 use serde::{Deserialize, Serialize};
 
-use super::{Time, VpsName};
+use super::VpsName;
+use crate::Time;
 
 /// The history of a virtual server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsHistory {
     pub step_seconds: u32,
@@ -18,7 +19,7 @@ pub struct VpsHistory {
 
 /// What a server used and served in one minute or hour. A figure is null where it is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct VpsFigures {
     /// The beginning of the minute or hour.
@@ -38,7 +39,7 @@ pub struct VpsFigures {
 
 /// What a host's machine is doing. A figure is null where it is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct HostLoad {
     pub processors: Option<u32>,
@@ -57,7 +58,7 @@ pub struct HostLoad {
 
 /// One of the busiest processes of a host.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct HostProcess {
     /// Its PID on the host.

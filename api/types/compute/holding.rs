@@ -1,12 +1,13 @@
-//! API responses about a pool that another cluster has used, and about the servers in it.
+//! A pool that another cluster has used, and the servers in it.
 
 use serde::{Deserialize, Serialize};
 
-use super::HostName;
+use super::{EngineKind, is_false};
+use crate::cluster::HostName;
 
 /// The response to the adoption of a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct PoolAdoption {
     pub log_index: u64,
@@ -18,7 +19,7 @@ pub struct PoolAdoption {
 
 /// The data of one server in a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Holding {
     /// The server's id.
@@ -33,14 +34,14 @@ pub struct Holding {
     pub has_volume: bool,
     /// The number of its snapshots and backups that the cluster does not list.
     pub new_copies: usize,
-    pub engine: String,
+    pub engine: EngineKind,
     pub memory_bytes: u64,
     pub networks: Vec<HoldingNetwork>,
 }
 
 /// A network in which a server had an address.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct HoldingNetwork {
     pub name: String,
@@ -53,7 +54,7 @@ pub struct HoldingNetwork {
 
 /// What the cluster has made of a server's data in a pool.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct HoldingAdopted {
     pub log_index: u64,
@@ -68,4 +69,41 @@ pub struct HoldingAdopted {
     pub dataset: Option<String>,
     /// The id of the newest of these backups.
     pub newest_backup: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostAdoption {
+    /// The pool's folder, loop file or ZFS dataset.
+    pub path: String,
+    /// The host that has the pool. Defaults to the host that handles the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The name that the pool gets. Defaults to `adopted`, with a number if that is taken.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostHolding {
+    /// The host that has the pool. Defaults to the host that handles the request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The server's name. Defaults to the one in the list of holdings, as does its memory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<u64>,
+    /// The server's network. Defaults to the one that it had.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network: Option<String>,
+    /// Whether the server gets no network card.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub isolated: bool,
+    /// Whether the server is started.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub start: bool,
 }

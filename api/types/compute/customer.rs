@@ -1,0 +1,143 @@
+//! A partition as a customer: its state, and what goes with it.
+
+use serde::{Deserialize, Serialize};
+
+use super::{PatchPartition, VpsCreated};
+
+/// A partition in the list of all.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Partition {
+    pub name: String,
+    /// Users who name it.
+    pub users: usize,
+    pub servers: usize,
+    #[cfg_attr(feature = "schemas", schemars(extend("enum" = ["active", "suspended", "removing"])))]
+    pub state: PartitionState,
+}
+
+/// What goes when a partition is removed with its contents.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PartitionContents {
+    pub servers: Vec<String>,
+    /// The number of snapshots, recovery points and backups.
+    pub copies: usize,
+    /// The replication and backup jobs that select the partition.
+    pub jobs: Vec<String>,
+    pub networks: Vec<String>,
+    /// Users of further partitions stay, and lose this one.
+    pub users: Vec<String>,
+    pub roles: Vec<String>,
+    /// The API tokens that are narrowed to it.
+    pub tokens: Vec<String>,
+}
+
+/// A partition after a change of its state.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PartitionChanged {
+    pub log_index: u64,
+
+    pub state: PartitionState,
+    /// Its servers that run.
+    pub running: Vec<String>,
+    /// Its servers that have not reached their wanted state, or have failed to.
+    pub pending: Vec<String>,
+}
+
+/// A new customer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PartitionAdded {
+    pub log_index: u64,
+    /// The partition's name as it is stored.
+    pub name: String,
+    pub admin: Option<FirstUser>,
+    pub server: Option<VpsCreated>,
+    /// The jobs that copy its servers.
+    pub jobs: Vec<String>,
+    /// What could not be set up, and how to do that later.
+    pub notes: Vec<String>,
+}
+
+/// The first user of a new customer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct FirstUser {
+    pub email: String,
+    /// The console's path at which the user sets a password, for 24 hours. A repeated request does
+    /// not get it again.
+    pub link: Option<String>,
+    /// Whether the link is mailed to the user.
+    pub mailed: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostSuspension {
+    /// One line for the provider's own people.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostPartition {
+    /// Lower-case letters, digits and hyphens. Blanks become hyphens.
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quota: Option<PatchPartition>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admin: Option<PostFirstUser>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server: Option<PostFirstServer>,
+}
+
+/// The customer's first user, who gets the role partition-admin and a link that sets a password.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostFirstUser {
+    pub email: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub first_name: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub last_name: String,
+}
+
+/// The customer's first server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostFirstServer {
+    /// Such as asterisk.
+    pub template: String,
+    /// Defaults to the partition's name with -pbx.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// May be left out if there is only one. A network of the provider is then offered to the
+    /// partition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<u64>,
+    /// Whether the partition gets an hourly replication job and a daily backup job, unless other
+    /// jobs copy the server already. Defaults to true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub jobs: Option<bool>,
+}
+
+words! {
+    /// The state of a partition.
+    PartitionState { Active = "active", Suspended = "suspended", Removing = "removing", Removed = "removed" }
+}

@@ -1,0 +1,87 @@
+//! A server's change of host: failover, takeover, move and drill.
+
+use serde::{Deserialize, Serialize};
+
+use super::is_false;
+use crate::Time;
+
+/// The automatic failover of a server whose host is down.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsFailover {
+    /// `waiting`: it begins once the server's lease has ended. `held`: it needs a person.
+    pub state: FailoverState,
+    /// Why it is held.
+    pub reason: Option<HoldReason>,
+    /// The state in one sentence.
+    pub detail: String,
+    /// When the server's lease ends at the earliest. Null if it has none.
+    pub not_before: Option<Time>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostVpsMove {
+    /// The target host, by name or id.
+    pub to: String,
+    /// Whether a virtual machine runs on while it moves, so that its calls go on.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub live: bool,
+    /// Whether the server stops only at a moment without a call, or at the deadline.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub when_idle: bool,
+    /// With when_idle: the longest wait in seconds, up to 86400. Defaults to 1800.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deadline_seconds: Option<u32>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostVpsTakeover {
+    /// The host with the recovery point. Defaults to the host with the newest one, and one with
+    /// room comes first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// The id of the recovery point to start from. Defaults to the newest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub point: Option<String>,
+    /// Confirms that the server's current host is powered off, so the takeover does not wait for
+    /// it. Needs the privilege vps.takeover.force.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub source_is_off: bool,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostVpsTarget {
+    /// The host with the recovery point, by name or id.
+    pub to: String,
+}
+
+words! {
+    /// Whether a failover begins by itself.
+    FailoverState { Waiting = "waiting", Held = "held" }
+}
+
+words! {
+    /// Why a failover needs a person.
+    HoldReason {
+        NoLease = "no_lease",
+        ManyHosts = "many_hosts",
+        Repeated = "repeated",
+        NoTarget = "no_target",
+        TooOld = "too_old",
+        NoRoom = "no_room",
+    }
+}
+
+words! {
+    /// Who takes a server over when its host is down.
+    FailoverMode { Manual = "manual", Automatic = "automatic", Forced = "forced" }
+}

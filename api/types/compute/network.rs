@@ -1,0 +1,118 @@
+//! The IP networks of virtual servers.
+
+use serde::{Deserialize, Serialize};
+
+use super::is_false;
+use crate::cluster::HostName;
+
+/// An IP range from which virtual servers get their addresses.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsNetwork {
+    pub name: String,
+    pub partition: String,
+    pub range: String,
+    pub bridge: String,
+    /// Whether each host creates the network's bridge and acts as its gateway. Null until all hosts
+    /// have reported on the bridge.
+    pub own: Option<bool>,
+    /// The hosts that lack the network's bridge, and so cannot run its servers.
+    pub bridge_missing: Vec<MissingBridge>,
+    pub gateway: String,
+    pub decoys: bool,
+    /// The name servers of the network's guests. Without any, guests get those of their host.
+    pub dns: Vec<String>,
+    /// Whether guests reach other networks under their host's address.
+    pub nat: bool,
+    /// The VLAN of the network's ports on their bridge.
+    pub vlan: Option<u16>,
+    /// The addresses that the cluster gives to servers, as FIRST-LAST. Null: all of the range.
+    pub give: Option<String>,
+    /// The other partitions whose servers may reach the network. All may reach one of system.
+    pub open_to: Vec<String>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    pub reaches_console: bool,
+    /// The partitions whose users may put their servers on it, or only `all`.
+    pub offered_to: Vec<String>,
+    pub servers: usize,
+    pub next_free_address: Option<String>,
+}
+
+/// A host that lacks a network's bridge.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MissingBridge {
+    pub host: HostName,
+    pub detail: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PostVpsNetwork {
+    pub name: String,
+    pub range: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bridge: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<String>,
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub decoys: bool,
+    /// Up to three name servers for the network's guests. Without any, guests get those of their
+    /// host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dns: Vec<String>,
+    /// Whether guests reach other networks under their host's address. Only for a network whose
+    /// bridge the hosts create.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub nat: bool,
+    /// The VLAN of the network's ports, from 1 to 4094. The bridge must filter by VLAN.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vlan: Option<u16>,
+    /// The addresses that the cluster gives to servers, such as 192.0.2.20-192.0.2.99.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub give: Option<String>,
+    /// The other partitions whose servers may reach the network.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub open_to: Vec<String>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub reaches_console: bool,
+    /// The partitions whose users may put their servers on this network of the provider, or only
+    /// `all`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub offered_to: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PatchVpsNetwork {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub decoys: Option<bool>,
+    /// Up to three name servers for the network's guests. Without any, guests get those of their
+    /// host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dns: Option<Vec<String>>,
+    /// Whether guests reach other networks under their host's address. Only for a network whose
+    /// bridge the hosts create.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nat: Option<bool>,
+    /// The addresses that the cluster gives to servers. An empty text means all of the range.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub give: Option<String>,
+    /// All other partitions whose servers may reach the network.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_to: Option<Vec<String>>,
+    /// Whether the network's servers may reach the console and the API of the hosts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reaches_console: Option<bool>,
+    /// The partitions whose users may put their servers on this network of the provider, or only
+    /// `all`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub offered_to: Option<Vec<String>>,
+}

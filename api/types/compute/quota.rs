@@ -1,0 +1,97 @@
+//! The quotas of a partition, and the capacity of the hosts.
+
+use serde::{Deserialize, Serialize};
+
+use super::{PartitionContents, PartitionState, given_or_null};
+use crate::Time;
+use crate::cluster::HostName;
+
+/// A partition with its quotas, and what it uses.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PartitionQuotas {
+    pub name: String,
+    /// The most that the partition may have. Null for the partition system, which has no quotas.
+    pub quota: Option<Amounts>,
+    /// What the partition has. A server without a limit of its own counts as one processor and as
+    /// 10 GiB of disk.
+    pub used: Amounts,
+    /// The quotas that the provider has set. The others have their defaults.
+    pub set: Vec<String>,
+
+    pub state: PartitionState,
+    pub suspended_since: Option<Time>,
+    /// Why it is suspended. Only for the provider, as is the next.
+    pub reason: Option<String>,
+    /// What goes when it is removed with its contents.
+    pub contents: Option<PartitionContents>,
+}
+
+/// An amount of everything that a quota limits.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Amounts {
+    pub servers: u64,
+    pub memory_bytes: u64,
+    pub cpus: f64,
+    pub disk_bytes: u64,
+    pub addresses: u64,
+    pub users: u64,
+    pub roles: u64,
+}
+
+/// The memory of all hosts, and how far it may be overbooked.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ClusterCapacity {
+    /// The memory that a host's servers may have together, in percent of the host's own.
+    pub memory_percent: u32,
+    pub hosts: Vec<HostCapacity>,
+}
+
+/// What a host can give to virtual servers. Its figures are null until it has reported them.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HostCapacity {
+    pub host: HostName,
+    pub servers: usize,
+    pub processors: Option<u32>,
+    pub memory_bytes: Option<u64>,
+    /// The memory of the host's servers, running or not.
+    pub booked_memory_bytes: u64,
+    /// The memory that the host's servers may have together.
+    pub bookable_memory_bytes: Option<u64>,
+}
+
+/// New quotas of a partition. Null gives one its default, and those that are left out stay.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PatchPartition {
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub servers: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub cpus: Option<Option<f64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub disk_bytes: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub addresses: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub users: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub roles: Option<Option<u64>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutCapacity {
+    /// The memory that a host's servers may have together, in percent of the host's own.
+    pub memory_percent: u32,
+}

@@ -1,0 +1,112 @@
+//! Whether a telephone system answers, and its phones and trunks.
+
+use serde::{Deserialize, Serialize};
+
+use super::VpsName;
+use crate::Time;
+
+/// What a telephone system serves. A figure is null where it cannot be known.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Service {
+    pub state: ServiceState,
+    /// The registered phones.
+    pub phones: Option<u32>,
+    /// The calls in progress.
+    pub calls: Option<u32>,
+    /// The addresses from which its phones are registered.
+    pub addresses: Option<u32>,
+    /// The blocked addresses from which its phones are registered, or were in the last 24 hours.
+    pub blocked_addresses: Option<u32>,
+    /// The share of the calls of the last 15 minutes that the system or a trunk has failed.
+    pub failed_percent: Option<u8>,
+    pub trunks: Vec<Trunk>,
+}
+
+impl Default for Service {
+    fn default() -> Self {
+        Self {
+            state: ServiceState::Unknown,
+            phones: None,
+            calls: None,
+            addresses: None,
+            blocked_addresses: None,
+            failed_percent: None,
+            trunks: Vec::new(),
+        }
+    }
+}
+
+/// The registration of a telephone system at a carrier.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Trunk {
+    pub registrar: String,
+    pub state: TrunkState,
+    /// The SIP status with which the carrier has refused.
+    pub status: Option<u16>,
+    pub since: Time,
+}
+
+/// How often a server has ended without being asked to, and how it last did.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsEndings {
+    /// Counted since the server was last stopped.
+    pub count: u32,
+    pub cause: String,
+    pub at: Time,
+    /// What the server printed last. It is empty in lists, and without the privilege vps.enter.
+    pub last_output: Vec<String>,
+}
+
+/// A phone that is registered at a telephone system, or has lapsed in the last 24 hours.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Phone {
+    pub account: String,
+    pub address: String,
+    pub port: u16,
+    pub user_agent: String,
+    /// When its registration runs out, or has run out.
+    pub until: Time,
+    pub registered: bool,
+    pub blocked: bool,
+    /// Null for a named telephone system that is no virtual server.
+    pub server: Option<VpsName>,
+    /// The address of the telephone system.
+    pub system: String,
+    pub partition: String,
+}
+
+impl Phone {
+    /// The place of a phone in a list.
+    pub fn rank(&self) -> impl Ord + use<> {
+        (!self.blocked, self.system.clone(), self.account.clone(), self.address.clone(), self.port)
+    }
+}
+
+/// A page of phones, the blocked ones first.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PhoneList {
+    pub items: Vec<Phone>,
+    pub total: usize,
+    /// False if there may be further phones that no host can see now.
+    pub complete: bool,
+}
+
+words! {
+    /// Whether a telephone system answers.
+    ServiceState { Answering = "answering", Silent = "silent", Unknown = "unknown" }
+}
+
+words! {
+    /// The carrier's answer to the registration of a trunk.
+    TrunkState { Registered = "registered", Refused = "refused", Unanswered = "unanswered" }
+}

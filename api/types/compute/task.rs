@@ -1,0 +1,227 @@
+//! Tasks on virtual servers. The event log calls such a task a `Job`.
+
+use serde::{Deserialize, Serialize};
+
+use super::{PointCheck, VpsName, VpsProblem, VpsStop};
+use crate::Time;
+use crate::cluster::HostName;
+
+/// A task that works on a virtual server, adds an image, or makes a pool.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsTask {
+    pub id: String,
+    pub kind: TaskKind,
+    /// The state of the task. The changes of a failed or cancelled task are rolled back.
+    pub state: TaskState,
+    /// Whether hosts are still removing volumes or snapshots that the task left behind.
+    pub cleaning_up: bool,
+    pub can_cancel: bool,
+    /// Whether the task is a failover: a takeover that the cluster has started by itself.
+    pub automatic: bool,
+    pub vps: Option<VpsName>,
+    /// The name of the image that the task adds.
+    pub image: Option<String>,
+    /// The label of the snapshot that the task takes. A rollback keeps the replaced data under it.
+    pub label: Option<String>,
+    /// The server's primary IP address: the first item of `addresses`.
+    pub address: Option<String>,
+    /// All IP addresses that the server had when the task started.
+    pub addresses: Vec<String>,
+    pub memory_bytes: Option<u64>,
+    pub template: Option<String>,
+    pub host: HostName,
+    pub pool: String,
+    pub to: Option<HostName>,
+    /// The site that the task copies to, or fetches its server back from.
+    pub site: Option<String>,
+    /// The dataset whose restic repository the task uses.
+    pub repository: Option<String>,
+    pub run: Option<String>,
+    pub steps: Vec<TaskStep>,
+    pub steps_done: usize,
+    pub attempt: u16,
+    /// Why the task makes no progress, and how long a takeover waits for a lease.
+    pub waits_for: Option<String>,
+    /// Set while the task waits for a moment at which its server has no call.
+    pub idle: Option<IdleWait>,
+    /// Whether the deadline came before a moment without a call.
+    pub overdue: bool,
+    /// The bytes that the current step has processed so far, or the size of an uploaded backup.
+    pub done_bytes: Option<u64>,
+    /// The bytes that the current step has to process in total, if known.
+    pub total_bytes: Option<u64>,
+    pub sync: Option<SyncKind>,
+    pub rate: Option<TransferRate>,
+    pub fallback_reason: Option<String>,
+    pub resumed_from: u64,
+    pub stop: Option<VpsStop>,
+    /// Whether the task moves a virtual machine while it runs.
+    pub live: bool,
+    /// How long a live move has paused its machine, as the hosts have measured it.
+    pub pause_ms: Option<u32>,
+    /// For a test boot (drill): whether the booted copy answered SIP.
+    pub answers_sip: Option<bool>,
+    /// For a replication or backup task: the test boot of the recovery point or backup that it
+    /// made.
+    pub check: Option<PointCheck>,
+    /// For a takeover: the other server that already uses the recovery point's MAC address.
+    pub mac_held_by: Option<String>,
+    pub problem: Option<VpsProblem>,
+    pub by: String,
+    pub cancelled_by: Option<String>,
+    pub started_at: Time,
+    pub ended_at: Option<Time>,
+    pub duration_ms: u64,
+}
+
+/// A task's wait for a moment without a call.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct IdleWait {
+    /// When the task goes on even if the server has calls.
+    pub deadline: Time,
+    /// The server's calls in progress. Null if their number is unknown.
+    pub calls: Option<u32>,
+}
+
+/// The response to a request that starts a task: the ids of the task and of its server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsTaskStarted {
+    pub log_index: u64,
+    pub task: Option<String>,
+    pub vps: Option<String>,
+    /// The task's state at the time of the answer. With `wait` it may have ended.
+    pub state: Option<TaskState>,
+    /// Why the task has failed.
+    pub problem: Option<VpsProblem>,
+}
+
+/// The response to the creation of a server.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsCreated {
+    #[serde(flatten)]
+    pub started: VpsTaskStarted,
+    /// The accounts of a server from the template asterisk or kamailio. The API shows their
+    /// passwords only here.
+    pub accounts: Vec<NewSipAccount>,
+    /// The number at which callers hear their echo, if the server has accounts.
+    pub echo_number: Option<String>,
+}
+
+/// A phone's account in a new telephone system.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct NewSipAccount {
+    pub number: String,
+    pub password: String,
+}
+
+/// The size, duration and rate of a data transfer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TransferRate {
+    pub bytes: u64,
+    pub duration_ms: u64,
+    /// The average rate of the whole transfer, in Mbit/s.
+    pub mbps: f64,
+    /// The rate in Mbit/s, counting only the time in which the link had data to carry.
+    pub link_mbps: f64,
+    pub limiter: Limiter,
+    /// A warning that the average rate is under 25 Mbps. Small or short transfers get none.
+    pub warning: Option<String>,
+    /// The likely cause of the low rate. Set together with `warning`.
+    pub cause: Option<String>,
+}
+
+words! {
+    /// What a task does.
+    TaskKind {
+        MakePool = "make_pool",
+        Create = "create",
+        Clone = "clone",
+        Restore = "restore",
+        Delete = "delete",
+        Replicate = "replicate",
+        Backup = "backup",
+        Move = "move",
+        Takeover = "takeover",
+        Drill = "drill",
+        AddImage = "add_image",
+        Snapshot = "snapshot",
+        Rollback = "rollback",
+        Restart = "restart",
+        GrowPool = "grow_pool",
+        RemovePool = "remove_pool",
+        Stop = "stop",
+        Import = "import",
+        AdoptPool = "adopt_pool",
+        TidyRepository = "tidy_repository",
+        SiteFailback = "site_failback",
+    }
+}
+
+words! {
+    /// Whether a task runs, or how it has ended.
+    TaskState { Running = "running", Completed = "completed", Failed = "failed", Cancelled = "cancelled" }
+}
+
+words! {
+    /// One step of a task.
+    TaskStep {
+        MakePool = "make_pool",
+        Snapshot = "snapshot",
+        Send = "send",
+        Stop = "stop",
+        LastSnapshot = "last_snapshot",
+        LastSend = "last_send",
+        MakeVolume = "make_volume",
+        Try = "try",
+        Wipe = "wipe",
+        CheckTarget = "check_target",
+        SecondSnapshot = "second_snapshot",
+        SecondSend = "second_send",
+        RecheckTarget = "recheck_target",
+        Start = "start",
+        StopAtTarget = "stop_at_target",
+        Unpack = "unpack",
+        ReplaceVolume = "replace_volume",
+        RecoverVolume = "recover_volume",
+        ChangePool = "change_pool",
+        AwaitIdle = "await_idle",
+        Receive = "receive",
+        AdoptPool = "adopt_pool",
+        Upload = "upload",
+        Tidy = "tidy",
+        SendToSite = "send_to_site",
+        Fetch = "fetch",
+        LastFetch = "last_fetch",
+        CheckHardware = "check_hardware",
+        Migrate = "migrate",
+        CheckArrival = "check_arrival",
+    }
+}
+
+words! {
+    /// Whether a copy has all data or only the changes.
+    SyncKind { Full = "full", Incremental = "incremental" }
+}
+
+words! {
+    /// What has limited the rate of a transfer.
+    Limiter {
+        Link = "link",
+        Source = "source",
+        Target = "target",
+        Limit = "limit",
+        TooLittleData = "too_little_data",
+    }
+}

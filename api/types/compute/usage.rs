@@ -1,0 +1,82 @@
+//! What the servers of partitions have used in a month.
+
+use serde::{Deserialize, Serialize};
+
+use crate::csv;
+
+/// The usage of a month.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MonthUsage {
+    /// Such as 2027-01, in UTC.
+    pub month: String,
+    /// Whether it can no longer change.
+    pub closed: bool,
+    /// False while an open month lacks the last day of a host that does not answer.
+    pub complete: bool,
+    /// The sums of each partition. Those of phones and calls add up each server's highest.
+    pub partitions: Vec<UsageRow>,
+    /// Each server, once for each partition that it was in.
+    pub servers: Vec<UsageRow>,
+}
+
+impl MonthUsage {
+    /// A heading, and a line for each server.
+    pub fn to_csv(&self) -> String {
+        let mut text = "month,closed,partition,server,server_id,running_hours,cpu_seconds,memory_gib_hours,\
+            memory_limit_gib_hours,disk_gib_hours,backup_gib_hours,received_bytes,sent_bytes,most_phones,most_calls\n"
+            .to_owned();
+        for row in &self.servers {
+            text.push_str(&format!("{},{}", self.month, self.closed));
+            for name in [Some(&row.partition), row.server.as_ref(), row.server_id.as_ref()] {
+                text.push(',');
+                csv::push_text(name.map_or("", String::as_str), &mut text);
+            }
+            let UsageRow {
+                running_hours,
+                cpu_seconds,
+                memory_gib_hours: memory,
+                memory_limit_gib_hours: limit,
+                ..
+            } = row;
+            let UsageRow {
+                disk_gib_hours: disk, backup_gib_hours: backup, received_bytes, sent_bytes, ..
+            } = row;
+            let [phones, calls] = [row.most_phones, row.most_calls]
+                .map(|most| most.map(|most| most.to_string()).unwrap_or_default());
+            text.push_str(&format!(
+                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls}\n"
+            ));
+        }
+        text
+    }
+}
+
+/// What a server or a partition has used.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct UsageRow {
+    pub partition: String,
+    /// The server's last name; null in the sums of a partition.
+    pub server: Option<String>,
+    pub server_id: Option<String>,
+    pub running_hours: f64,
+    /// Processor time: one busy processor makes 3600 in an hour.
+    pub cpu_seconds: f64,
+    /// The memory that was in use, over the time of running.
+    pub memory_gib_hours: f64,
+    /// The memory that was given, over the time of running.
+    pub memory_limit_gib_hours: f64,
+    /// The data in the volume, over the time in which it existed.
+    pub disk_gib_hours: f64,
+    /// The data in all backups, each counted whole, over the time in which they existed.
+    pub backup_gib_hours: f64,
+    pub received_bytes: u64,
+    pub sent_bytes: u64,
+    /// The most phones that were registered at once; null if they were never counted.
+    pub most_phones: Option<u32>,
+    /// The most calls at once; null if they were never counted.
+    pub most_calls: Option<u32>,
+}
