@@ -11,6 +11,7 @@ mod lease;
 mod manifest;
 mod migration;
 mod repository;
+mod sentences;
 pub mod session;
 mod setup;
 mod vitals;
@@ -33,6 +34,7 @@ pub use self::migration::{Hardware, MigrationRequest, MigrationSession};
 pub use self::repository::{
     RepositoryAccess, RepositoryRequest, RepositorySecrets, RepositorySession, StoredBackup,
 };
+pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
     Ask, Ending, EndingCause, Pause, PoolFault, PoolVitals, Question, Reply, ServerVitals, Vitals,

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use engine_protocol::LackSentence;
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 use rustix::event::PollFlags;
 use rustix::fs::{MemfdFlags, OFlags};
@@ -51,7 +52,7 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
 pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
     let (program, package) = programs.iter().find(|(name, _)| !is_installed(name))?;
     Some(MissingPrerequisite {
-        what: format!("{program} is not installed"),
+        what: LackSentence::NotInstalled.with(&[&program]),
         remedy: format!("apt-get install {package}"),
     })
 }

@@ -1,6 +1,6 @@
 //! An attack, from an event or from the attack log: both hold the event itself.
 
-pub use api_types::cluster::HostName;
+pub(crate) use api_types::cluster::HostName;
 use log_format::ids::HostId;
 use projections::decide::Endpoints;
 use projections::read::{AttackRow, Circumstances, SourceRow};

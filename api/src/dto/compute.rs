@@ -32,7 +32,7 @@ pub(crate) use self::usage::with_rows;
 
 use std::sync::Arc;
 
-use engine_protocol::Progress;
+use engine_protocol::{FailureSentence, Progress, Recognised};
 use log_format::event::{self, HostRole, Text};
 use log_format::ids::{HostId, JobId};
 use log_format::time::Timestamp;
@@ -81,7 +81,13 @@ pub(crate) fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = Host
 }
 
 fn vps_problem(problem: &event::Problem) -> VpsProblem {
-    VpsProblem { code: problem.code.name().into(), detail: escape_for_display(&problem.detail) }
+    let detail = escape_for_display(&problem.detail);
+    let cause = FailureSentence::recognise(&detail).map(cause);
+    VpsProblem { code: problem.code.name().into(), detail, cause }
+}
+
+fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {
+    Cause { code: code.into(), name: name.map(str::to_owned), error: error.map(str::to_owned) }
 }
 
 /// Makes untrusted text from another host or a virtual server safe to display.

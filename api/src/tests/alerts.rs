@@ -31,6 +31,7 @@ impl Health for Lookout {
                 cause: "exit code 1".to_owned(),
                 at: vps.created_at.into(),
                 last_output: vec!["a secret".to_owned()],
+                ..VpsEndings::default()
             };
             let (condition, endings) = (Some(ServerCondition::KeepsEnding), Some(endings));
             (

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{PatchPartition, VpsCreated};
+use super::{Cause, PatchPartition, VpsCreated};
 
 /// A partition in the list of all.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -63,6 +63,8 @@ pub struct PartitionAdded {
     pub jobs: Vec<String>,
     /// What could not be set up, and how to do that later.
     pub notes: Vec<String>,
+    /// What each of `notes` says, in the same order.
+    pub note_causes: Vec<Cause<NoteCode>>,
 }
 
 /// The first user of a new customer.
@@ -140,4 +142,17 @@ pub struct PostFirstServer {
 words! {
     /// The state of a partition.
     PartitionState { Active = "active", Suspended = "suspended", Removing = "removing", Removed = "removed" }
+}
+
+words! {
+    /// What could not be set up for a new customer.
+    NoteCode {
+        NoAddress = "no_address",
+        NotMailed = "not_mailed",
+        NoOffer = "no_offer",
+        NoReplicationJob = "no_replication_job",
+        NoBackupJob = "no_backup_job",
+        NoOtherHost = "no_other_host",
+        NoDataset = "no_dataset",
+    }
 }

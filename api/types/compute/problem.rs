@@ -9,6 +9,24 @@ use serde::{Deserialize, Serialize};
 pub struct VpsProblem {
     pub code: VpsProblemCode,
     pub detail: String,
+    /// What `detail` says, if that has a code.
+    pub cause: Option<Cause<FailureCode>>,
+}
+
+/// The code of an English sentence and the values in it, for a client that has its own words.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "schemas",
+    derive(schemars::JsonSchema),
+    schemars(inline, bound = "C: Default + Serialize + schemars::JsonSchema")
+)]
+#[serde(default, bound(deserialize = "C: Default + Deserialize<'de>"))]
+pub struct Cause<C> {
+    pub code: C,
+    /// The pool, the kind of pool, the program or the host that the sentence names.
+    pub name: Option<String>,
+    /// The error that the sentence quotes, in English.
+    pub error: Option<String>,
 }
 
 words! {
@@ -24,5 +42,26 @@ words! {
         CopyTimeout = "copy_timeout",
         CorruptStream = "corrupt_stream",
         HostInactive = "host_inactive",
+    }
+}
+
+words! {
+    /// The failures that a form can explain.
+    FailureCode {
+        NotLive = "not_live",
+        NeedsUefi = "needs_uefi",
+        PoolExists = "pool_exists",
+        NotPoolName = "not_pool_name",
+        PoolKeepsName = "pool_keeps_name",
+        PoolRemains = "pool_remains",
+        NotBtrfs = "not_btrfs",
+        NotDataset = "not_dataset",
+        DatasetTaken = "dataset_taken",
+        NotAbsolute = "not_absolute",
+        NotFolder = "not_folder",
+        PathTaken = "path_taken",
+        PathUnsafe = "path_unsafe",
+        HoldsPool = "holds_pool",
+        NotEmpty = "not_empty",
     }
 }

@@ -58,6 +58,10 @@ pub struct VpsEndings {
     /// Counted since the server was last stopped.
     pub count: u32,
     pub cause: String,
+    /// What `cause` says. Null if the server's host has an older version.
+    pub cause_code: Option<EndingCode>,
+    /// The exit code, or the number of the signal.
+    pub cause_number: Option<i32>,
     pub at: Time,
     /// What the server printed last. It is empty in lists, and without the privilege vps.enter.
     pub last_output: Vec<String>,
@@ -109,4 +113,15 @@ words! {
 words! {
     /// The carrier's answer to the registration of a trunk.
     TrunkState { Registered = "registered", Refused = "refused", Unanswered = "unanswered" }
+}
+
+words! {
+    /// How a server has ended.
+    EndingCode {
+        OutOfMemory = "out_of_memory",
+        Exit = "exit",
+        Signal = "signal",
+        Reboot = "reboot",
+        Unknown = "unknown",
+    }
 }

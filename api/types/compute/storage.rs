@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::EngineKind;
+use super::{Cause, EngineKind};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -18,6 +18,8 @@ pub struct HostStorage {
     /// `active` if hardware-assisted virtualization works on the host; otherwise the reason why
     /// not.
     pub virtualization: Option<String>,
+    /// The same without the name of a module or the number of an error.
+    pub virtualization_code: Option<VirtualizationCode>,
     pub virtualization_warning: Option<String>,
     pub engines: Vec<Ability>,
     pub stores: Vec<Ability>,
@@ -58,6 +60,8 @@ pub struct Lack {
     pub what: String,
     /// The shell command that installs or sets up the prerequisite.
     pub remedy: String,
+    /// What `what` says, if that has a code.
+    pub cause: Option<Cause<LackCode>>,
 }
 
 /// The templates of all hosts.
@@ -120,4 +124,30 @@ pub struct PatchPool {
 words! {
     /// How a pool stores its volumes.
     PoolKind { Btrfs = "btrfs", Zfs = "zfs", Qcow2 = "qcow2" }
+}
+
+words! {
+    /// What a host lacks.
+    LackCode {
+        PoolClosed = "pool_closed",
+        NoService = "no_service",
+        ServiceSilent = "service_silent",
+        NoPool = "no_pool",
+        NotInstalled = "not_installed",
+        NoBtrfsTools = "no_btrfs_tools",
+        ZfsOff = "zfs_off",
+        NoZfsModule = "no_zfs_module",
+    }
+}
+
+words! {
+    /// Whether hardware-assisted virtualization works on a host, or why not.
+    VirtualizationCode {
+        Active = "active",
+        CpuFlagMissing = "cpu_flag_missing",
+        KvmDeviceMissing = "kvm_device_missing",
+        KvmPermissionDenied = "kvm_permission_denied",
+        SoftwareKvm = "software_kvm",
+        KvmRunFailed = "kvm_run_failed",
+    }
 }

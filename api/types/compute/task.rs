@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{PointCheck, VpsName, VpsProblem, VpsStop};
+use super::{Cause, PointCheck, VpsName, VpsProblem, VpsStop};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -44,6 +44,8 @@ pub struct VpsTask {
     pub attempt: u16,
     /// Why the task makes no progress, and how long a takeover waits for a lease.
     pub waits_for: Option<String>,
+    /// What `waits_for` says, for a client that has its own words.
+    pub wait: Option<TaskWait>,
     /// Set while the task waits for a moment at which its server has no call.
     pub idle: Option<IdleWait>,
     /// Whether the deadline came before a moment without a call.
@@ -55,6 +57,8 @@ pub struct VpsTask {
     pub sync: Option<SyncKind>,
     pub rate: Option<TransferRate>,
     pub fallback_reason: Option<String>,
+    /// What `fallback_reason` says, if that has a code.
+    pub fallback: Option<Cause<FallbackCode>>,
     pub resumed_from: u64,
     pub stop: Option<VpsStop>,
     /// Whether the task moves a virtual machine while it runs.
@@ -74,6 +78,20 @@ pub struct VpsTask {
     pub started_at: Time,
     pub ended_at: Option<Time>,
     pub duration_ms: u64,
+}
+
+/// Why a task makes no progress.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct TaskWait {
+    pub code: WaitCode,
+    /// The name of the host for which the task waits.
+    pub host: String,
+    /// How long a takeover still waits for the end of the lease, at most.
+    pub lease_seconds: Option<u64>,
+    /// When that lease ends, if this is known.
+    pub lease_until: Option<Time>,
 }
 
 /// A task's wait for a moment without a call.
@@ -223,5 +241,25 @@ words! {
         Target = "target",
         Limit = "limit",
         TooLittleData = "too_little_data",
+    }
+}
+
+words! {
+    /// What the host does for which a task waits.
+    WaitCode {
+        OlderCopy = "older_copy",
+        HostSilent = "host_silent",
+        EnginesSilent = "engines_silent",
+        LongLease = "long_lease",
+    }
+}
+
+words! {
+    /// Why a copy did not build on the last recovery point.
+    FallbackCode {
+        IncrementalFailed = "incremental_failed",
+        OlderBase = "older_base",
+        NoBase = "no_base",
+        AtTarget = "at_target",
     }
 }

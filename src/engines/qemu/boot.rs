@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use engine_protocol::FailureSentence;
 use log_format::event::Problem;
 
 use crate::context::CallContext;
@@ -37,7 +38,7 @@ pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> 
     let start = fs::read(draft.join(file)).doing(what)?;
     records::remove(&draft.join(file)).doing(what)?;
     if has_efi_partition(&start) && !may_boot_from_bios(&start) {
-        return Err(invalid("the disk boots only with UEFI; use --firmware uefi"));
+        return Err(invalid(FailureSentence::NeedsUefi.text()));
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use engine_protocol::Space;
+use engine_protocol::{FailureSentence, LackSentence, Space};
 use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -99,10 +99,7 @@ impl Pools {
                 return Ok(());
             }
             Some(earlier) if earlier.is_made => {
-                return Err(Problem::new(
-                    ProblemCode::Invalid,
-                    format!("this host has a pool {name} already"),
-                ));
+                return Err(Problem::new(ProblemCode::Invalid, FailureSentence::PoolExists.with(&[&name])));
             }
             // The site was checked before the interrupted attempt, and may not be empty any more.
             Some(earlier) if earlier == record => {}
@@ -212,7 +209,7 @@ impl Pools {
         lack(record.kind).map_or(Ok(()), Err)?;
         let site = self.site(record);
         let store = site.open().map_err(|problem| MissingPrerequisite {
-            what: format!("pool {} does not open: {problem}", record.name),
+            what: LackSentence::PoolClosed.with(&[&record.name, &problem]),
             remedy: match (record.kind, &record.site) {
                 (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
                 (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
@@ -238,8 +235,7 @@ impl Pools {
         let name = &record.name;
         let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
         if !is_plain || name.starts_with('-') || !(1..=MAX_NAME).contains(&name.len()) {
-            let detail =
-                format!("{name:?} is no name for a pool; use up to 31 of a-z, 0-9 and -, such as fast-1");
+            let detail = FailureSentence::NotPoolName.with(&[&format!("{name:?}")]);
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         if MAX_POOLS <= others.len() {
@@ -260,13 +256,13 @@ impl Pools {
 fn lack(kind: StoreKind) -> Option<MissingPrerequisite> {
     let (what, remedy) = match kind {
         StoreKind::Btrfs if !is_installed("btrfs") => {
-            ("the tools of btrfs are not installed", "apt-get install btrfs-progs")
+            (LackSentence::NoBtrfsTools.with(&[]), "apt-get install btrfs-progs")
         }
         StoreKind::Qcow2 if !is_installed("qemu-img") => {
-            ("qemu-img is not installed", "apt-get install qemu-utils")
+            (LackSentence::NotInstalled.with(&[&"qemu-img"]), "apt-get install qemu-utils")
         }
         StoreKind::Zfs => return zfs::lack(),
         StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
-    Some(MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() })
+    Some(MissingPrerequisite { what, remedy: remedy.to_owned() })
 }

@@ -1,5 +1,6 @@
 //! Chooses the base snapshot of an incremental stream. It does no IO.
 
+use engine_protocol::FallbackSentence;
 use log_format::ids::PointId;
 
 use crate::stores::{Guid, Snapshot};
@@ -16,15 +17,11 @@ pub(super) fn choose(
     let mut common = candidates.iter().copied().filter(|own| inventory.contains(&(own.point, own.guid)));
     let base = common.clone().find(|base| Some(base.point) == expected).or_else(|| common.next());
     let reason = match (expected, base.map(|base| base.point)) {
-        (Some(expected), Some(other)) if expected != other => Some(format!(
-            "recovery point {expected} is no longer common with the target; continuing from {other}"
-        )),
-        (Some(expected), None) => Some(format!(
-            "recovery point {expected} is no longer common with the target; no common recovery point, sending FULL"
-        )),
-        (None, Some(other)) => {
-            Some(format!("the target has recovery point {other} already; continuing from it"))
+        (Some(expected), Some(other)) if expected != other => {
+            Some(FallbackSentence::OlderBase.with(&[&expected, &other]))
         }
+        (Some(expected), None) => Some(FallbackSentence::NoBase.with(&[&expected])),
+        (None, Some(other)) => Some(FallbackSentence::AtTarget.with(&[&other]) + "; continuing from it"),
         (Some(_), Some(_)) | (None, None) => None,
     };
     (base, reason)

@@ -1,5 +1,6 @@
 //! The fallback from a failed incremental stream to a full one: when it applies, and its messages.
 
+use engine_protocol::FallbackSentence;
 use log_format::event::{Problem, ProblemCode};
 
 use crate::context::CANCELLED;
@@ -24,7 +25,7 @@ pub(super) fn is_store_failure(problem: &Problem) -> bool {
 
 /// The text that explains why a full copy is sent after an incremental one failed with `problem`.
 pub(super) fn reason(problem: &Problem) -> String {
-    format!("the incremental copy failed, sending FULL: {:.MAX_REASON$}", problem.detail)
+    FallbackSentence::IncrementalFailed.with(&[&format!("{:.MAX_REASON$}", problem.detail)])
 }
 
 /// Combines the errors of a failed incremental copy and of the failed full copy that followed it.

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use engine_protocol::FallbackSentence;
 use log_format::event::{Problem, ProblemCode};
 
 use super::frame::{self, Hash, MAX_BODY, Message, Plan};
@@ -41,7 +42,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     }
     let (base, mut fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
         Some((_, guid)) if *guid == snapshot.guid => {
-            (Some(snapshot), Some(format!("the target has recovery point {point} already")))
+            (Some(snapshot), Some(FallbackSentence::AtTarget.with(&[&point])))
         }
         Some(_) => {
             return refuse(format!(

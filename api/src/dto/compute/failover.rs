@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api_types::Time;
-use api_types::compute::{FailoverState, VpsFailover, seconds_in_words};
+use api_types::compute::{FailoverState, TaskWait, VpsFailover, WaitCode, seconds_in_words};
 use log_format::event::{Absence, JobKind, JobOutcome, Problem, Step};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -12,6 +12,7 @@ use projections::decide::{FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, Vps};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
+use super::task::wait_for_host;
 use super::{ComputeView, escape_for_display};
 
 impl<'a> ComputeView<'a> {
@@ -81,33 +82,40 @@ impl<'a> ComputeView<'a> {
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
-    pub(super) fn lease_wait(self, job: &Job) -> Option<String> {
+    pub(super) fn lease_wait(self, job: &Job) -> Option<(TaskWait, String)> {
         let (vps, host) = (self.compute.vps(job.vps()?)?, job.at.host);
         let is_waiting = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
             && self.compute.has_lease(vps)
             && (self.compute.may_lapse(job) || job.is_before(Step::Stop));
         let (name, end) = (self.host_name(host), self.compute.lease_end(vps));
-        let cause = match self.long_lease_until(host) {
+        let code = match self.long_lease_until(host) {
             _ if !is_waiting => return None,
-            Some(_) => format!("Palisade has stopped on host {name}, which has taken a long lease"),
-            None if end.is_some() => format!("host {name} does not answer"),
+            Some(_) => WaitCode::LongLease,
+            None if end.is_some() => WaitCode::HostSilent,
             None if self.compute.host(host)?.is_answering => return None,
-            None => format!("the engine service of host {name} does not answer"),
+            None => WaitCode::EnginesSilent,
         };
-        let left = |until: Timestamp| seconds_in_words(until.since(self.now).as_secs().max(1));
-        Some(match end.filter(|end| self.now < *end) {
-            Some(end) => format!(
-                "{cause}; the takeover waits {} for the end of the lease, until {}",
-                left(end),
-                moment(end)
-            ),
+        let until = end.filter(|end| self.now < *end);
+        let latest = match until {
+            Some(end) => end,
             None if end.is_some() && job.is_before(Step::Stop) => return None,
             // A new leader counts from its election, and the target from the start of this step.
             None => {
                 let began = job.done.last().map_or(job.started_at, |done| done.at);
-                let latest = began.after(takeover_wait(self.compute, vps));
-                format!("{cause}; the takeover waits up to {} for the end of the lease", left(latest))
+                began.after(takeover_wait(self.compute, vps))
             }
-        })
+        };
+        let seconds = latest.since(self.now).as_secs().max(1);
+        let ((wait, cause), left) = (wait_for_host(code, name), seconds_in_words(seconds));
+        let sentence = match until {
+            Some(end) => {
+                format!("{cause}; the takeover waits {left} for the end of the lease, until {}", moment(end))
+            }
+            None => format!("{cause}; the takeover waits up to {left} for the end of the lease"),
+        };
+        Some((
+            TaskWait { lease_seconds: Some(seconds), lease_until: until.map(Time::from), ..wait },
+            sentence,
+        ))
     }
 }

@@ -1,11 +1,11 @@
 //! API responses about each host's capabilities, its storage pools, and the server templates.
 
-use api_types::compute::{Ability, HostStorage, Lack, Pool, Template, TemplateList};
-use engine_protocol::Space;
+use api_types::compute::{Ability, HostStorage, Lack, Pool, Template, TemplateList, VirtualizationCode};
+use engine_protocol::{LackSentence, Space};
 use log_format::event::{self, HostCapabilities, MissingPrerequisite, PoolRef, Virtualization};
 use log_format::ids::HostId;
 
-use super::{ComputeView, escape_for_display, hosts_for_servers};
+use super::{ComputeView, cause, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
     pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
@@ -33,6 +33,7 @@ impl ComputeView<'_> {
             active: self.is_active(host),
             missing: self.compute.missing_for_containers(host).as_ref().map(shown_lack),
             virtualization: survey.map(|survey| escape_for_display(&survey.virtualization.to_string())),
+            virtualization_code: survey.map(|survey| virtualization_code(&survey.virtualization)),
             virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
             engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
             stores: stores.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
@@ -80,5 +81,18 @@ fn template(template: &event::Template) -> Template {
 }
 
 fn shown_lack(lack: &MissingPrerequisite) -> Lack {
-    Lack { what: escape_for_display(&lack.what), remedy: escape_for_display(&lack.remedy) }
+    let what = escape_for_display(&lack.what);
+    let cause = LackSentence::recognise(&what).map(cause);
+    Lack { what, remedy: escape_for_display(&lack.remedy), cause }
+}
+
+const fn virtualization_code(state: &Virtualization) -> VirtualizationCode {
+    match state {
+        Virtualization::Active => VirtualizationCode::Active,
+        Virtualization::CpuFlagMissing => VirtualizationCode::CpuFlagMissing,
+        Virtualization::KvmDeviceMissing => VirtualizationCode::KvmDeviceMissing,
+        Virtualization::KvmPermissionDenied => VirtualizationCode::KvmPermissionDenied,
+        Virtualization::SoftwareKvm(_) => VirtualizationCode::SoftwareKvm,
+        Virtualization::KvmRunFailed(_) => VirtualizationCode::KvmRunFailed,
+    }
 }

@@ -2,15 +2,15 @@
 
 use api_types::Time;
 use api_types::compute::{
-    IdleWait, NewSipAccount, SyncKind, TaskKind, TaskState, TransferRate, VpsCreated, VpsName, VpsStop,
-    VpsTask, VpsTaskStarted,
+    IdleWait, NewSipAccount, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, VpsCreated, VpsName,
+    VpsStop, VpsTask, VpsTaskStarted, WaitCode,
 };
-use engine_protocol::{ECHO_NUMBER, SipAccount};
-use log_format::event::{Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
+use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
+use log_format::event::{self, Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 
 use super::vps::vps_stop;
-use super::{ComputeView, escape_for_display, vps_problem};
+use super::{ComputeView, cause, escape_for_display, vps_problem};
 
 /// The warning shown for a transfer whose rate is low.
 const LOW_RATE_WARNING: &str = "Replication transfer rate low.";
@@ -41,7 +41,7 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
     }
 }
 
-impl ComputeView<'_> {
+impl<'a> ComputeView<'a> {
     pub(crate) fn task(self, job: &Job) -> VpsTask {
         let progress = self.progress.iter().find(|(id, _)| *id == job.id && job.end.is_none());
         let (progress, profile) = (progress.map(|(_, progress)| progress), job.profile.as_ref());
@@ -57,10 +57,9 @@ impl ComputeView<'_> {
         let addresses =
             || profile.into_iter().flat_map(|spec| spec.addresses()).map(|own| own.address.to_string());
         let leaves_cluster = job.site.is_some() || job.repository.is_some();
-        let made = job.run().and_then(|_| match job.repository {
-            Some(_) => self.compute.points_of(job.vps()?).iter().find(|point| point.id == job.point()),
-            None => self.compute.point(job.vps()?, job.point(), job.work.target()?),
-        });
+        let (wait, waits_for) = self.waiting_reason(job).unzip();
+        let fallback_reason =
+            transfer.and_then(|transfer| transfer.fallback.as_deref()).map(escape_for_display);
         VpsTask {
             id: job.id.to_string(),
             kind: if job.is_failback() { TaskKind::SiteFailback } else { job.work.name().into() },
@@ -84,7 +83,8 @@ impl ComputeView<'_> {
             steps: job.steps().iter().map(|step| step.name().into()).collect(),
             steps_done: job.done.len(),
             attempt: u16::from(job.failures) + 1,
-            waits_for: self.waiting_reason(job),
+            waits_for,
+            wait,
             idle: self.idle_wait(job),
             overdue: is_overdue(job),
             done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(job)),
@@ -93,14 +93,14 @@ impl ComputeView<'_> {
                 |(is_incremental, _)| if is_incremental { SyncKind::Incremental } else { SyncKind::Full },
             ),
             rate: sent.map(|(_, rate)| transfer_rate(rate)),
-            fallback_reason: transfer
-                .and_then(|transfer| transfer.fallback.as_deref().map(escape_for_display)),
+            fallback: fallback_reason.as_deref().and_then(FallbackSentence::recognise).map(cause),
+            fallback_reason,
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
             stop: job.done.iter().find_map(|done| stop_result(&done.output)),
             live: job.is_live(),
             pause_ms: job.arrival().filter(|millis| *millis != 0),
             answers_sip: job.output_of(Step::Try).map(|output| *output == Output::Tried(true)),
-            check: made.and_then(|point| self.point_check(point)),
+            check: self.point_made_by(job).and_then(|point| self.point_check(point)),
             mac_held_by: job.mac_held_by.clone(),
             problem: failure.map(vps_problem),
             by: actor_name(&job.by),
@@ -111,6 +111,14 @@ impl ComputeView<'_> {
         }
     }
 
+    /// The recovery point or the backup that a task of a run has made.
+    fn point_made_by(self, job: &Job) -> Option<&'a event::Point> {
+        job.run().and_then(|_| match job.repository {
+            Some(_) => self.compute.points_of(job.vps()?).iter().find(|point| point.id == job.point()),
+            None => self.compute.point(job.vps()?, job.point(), job.work.target()?),
+        })
+    }
+
     /// The server that a task works on, under its current name if the server still exists.
     fn task_server(self, job: &Job) -> Option<VpsName> {
         let subject = job.subject.as_ref()?;
@@ -119,13 +127,13 @@ impl ComputeView<'_> {
     }
 
     /// Why a running task makes no progress, if the cluster's state shows a reason.
-    fn waiting_reason(self, job: &Job) -> Option<String> {
+    fn waiting_reason(self, job: &Job) -> Option<(TaskWait, String)> {
         job.step()?;
         if let Some(host) = self.compute.host_with_blocking_leftover(job) {
-            return Some(format!("host {} removes an older copy first", self.host_name(host)));
+            return Some(wait_for_host(WaitCode::OlderCopy, self.host_name(host)));
         }
         let silent = (!self.is_active(job.host()))
-            .then(|| format!("host {} does not answer", self.host_name(job.host())));
+            .then(|| wait_for_host(WaitCode::HostSilent, self.host_name(job.host())));
         if job.host() == job.at.host {
             self.lease_wait(job).or(silent)
         } else {
@@ -138,6 +146,17 @@ impl ComputeView<'_> {
         let seen = job.vps().and_then(|id| self.health_of(self.compute.vps(id)?));
         Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
     }
+}
+
+/// A wait for a host, and the same as a sentence.
+pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) {
+    let sentence = match code {
+        WaitCode::OlderCopy => format!("host {host} removes an older copy first"),
+        WaitCode::HostSilent | WaitCode::Other(_) => format!("host {host} does not answer"),
+        WaitCode::EnginesSilent => format!("the engine service of host {host} does not answer"),
+        WaitCode::LongLease => format!("Palisade has stopped on host {host}, which has taken a long lease"),
+    };
+    (TaskWait { code, host, ..TaskWait::default() }, sentence)
 }
 
 pub(super) fn is_overdue(job: &Job) -> bool {

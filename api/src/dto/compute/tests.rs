@@ -1,6 +1,7 @@
 //! The API's words against those of the log, from which the answers take them by name.
 
 use api_types::compute as dto;
+use engine_protocol::{FailureSentence, FallbackSentence, LackSentence};
 use log_format::event;
 
 #[test]
@@ -14,4 +15,20 @@ fn the_api_knows_every_word_of_the_log() {
     assert_eq!(dto::BackupExclusion::WORDS, event::BackupExclusion::ALL.map(event::BackupExclusion::name));
     assert_eq!(dto::RuleMode::WORDS, event::RuleMode::ALL.map(event::RuleMode::name));
     assert_eq!(dto::FailoverMode::WORDS, event::FailoverMode::ALL.map(event::FailoverMode::name));
+}
+
+#[test]
+fn the_api_knows_the_code_of_every_stored_sentence() {
+    let codes = |all: &[(&'static str, &str)]| Vec::from_iter(all.iter().map(|(code, _)| *code));
+    assert_eq!(dto::LackCode::WORDS, codes(LackSentence::ALL));
+    assert_eq!(dto::FailureCode::WORDS, codes(FailureSentence::ALL));
+    assert_eq!(dto::FallbackCode::WORDS, codes(FallbackSentence::ALL));
+}
+
+#[test]
+fn a_problem_has_the_code_and_the_escaped_values_of_its_sentence() {
+    let detail = FailureSentence::NotLive.with(&[&"pbx1", &"host2", &"QEMU\u{1b} is older"]);
+    let shown = super::vps_problem(&event::Problem { code: event::ProblemCode::Invalid, detail });
+    let (name, error) = (Some("host2".to_owned()), Some("QEMU\\u001b is older".to_owned()));
+    assert_eq!(shown.cause, Some(dto::Cause { code: dto::FailureCode::NotLive, name, error }));
 }

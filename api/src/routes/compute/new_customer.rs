@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use api_types::compute::{
-    FirstUser, PartitionAdded, PostFirstServer, PostFirstUser, PostPartition, VpsCreated,
+    Cause, FirstUser, NoteCode, PartitionAdded, PostFirstServer, PostFirstUser, PostPartition, VpsCreated,
 };
 use engine_protocol::GuestSetup;
 use http::StatusCode;
@@ -175,7 +175,7 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
     let commands = id
         .map(|id| further_commands(&steps.app.ports.reads.views(), id, wants_jobs, added))
         .unwrap_or_default();
-    for (name, command) in commands {
+    for (name, code, command) in commands {
         let job = if let ComputeCommand::AddSchedule(schedule) = &command {
             Some(schedule.name.clone())
         } else {
@@ -183,28 +183,37 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
         };
         match steps.submit(name, CommandBody::compute(command)).await {
             Ok(_) => added.jobs.extend(job),
-            Err(error) => added.notes.push(format!("no {name}: {}", error.detail())),
+            Err(error) => add_note(added, code, &format!("no {name}"), error.detail()),
         }
     }
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
             Ok(is_mailed) => admin.mailed = is_mailed,
-            Err(error) => added.notes.push(format!("the link was not mailed: {}", error.detail())),
+            Err(error) => add_note(added, NoteCode::NotMailed, "the link was not mailed", error.detail()),
         }
     }
 }
 
+/// Notes what could not be set up. For some codes `why` is the refusal of a command.
+fn add_note(added: &mut PartitionAdded, code: NoteCode, what: &str, why: &str) {
+    let is_refusal = !matches!(code, NoteCode::NoAddress | NoteCode::NoOtherHost | NoteCode::NoDataset);
+    added.notes.push(format!("{what}: {why}"));
+    added.note_causes.push(Cause { code, name: None, error: is_refusal.then(|| why.to_owned()) });
+}
+
+/// Each command has a name, and the code of the note that its refusal gets.
 fn further_commands(
     views: &ReadModels,
     id: VpsId,
     wants_jobs: bool,
     added: &mut PartitionAdded,
-) -> Vec<(&'static str, ComputeCommand)> {
+) -> Vec<(&'static str, NoteCode, ComputeCommand)> {
     let Some(vps) = views.compute.vps(id) else { return Vec::new() };
     let (partition, network) = (&vps.profile.partition, views.compute.networks_of(&vps.profile).next());
     let offer = network.filter(|network| network.partition == SYSTEM).map(|network| {
         (
             "offer of the network",
+            NoteCode::NoOffer,
             ComputeCommand::Partition(
                 partition.clone(),
                 PartitionCommand::OfferNetwork(network.name.clone()),
@@ -212,21 +221,27 @@ fn further_commands(
         )
     });
     if network.is_none() {
-        added.notes.push(
-            "the server has no address: add a network, and then run `palisade vps address add`".to_owned(),
-        );
+        let advice = "add a network, and then run `palisade vps address add`";
+        add_note(added, NoteCode::NoAddress, "the server has no address", advice);
     }
     let kinds = [
-        ("replication job", "copies", other_host(views, vps), "there is no other host with a pool"),
+        (
+            "replication job",
+            "copies",
+            other_host(views, vps),
+            (NoteCode::NoOtherHost, "there is no other host with a pool"),
+        ),
         (
             "backup job",
             "backups",
             views.compute.datasets().next().map(|first| Destination::Dataset(first.name.clone())),
-            "there is no dataset",
+            (NoteCode::NoDataset, "there is no dataset"),
         ),
     ];
     let mut commands = Vec::from_iter(offer);
-    for (place, (kind, ending, destination, lack)) in kinds.into_iter().enumerate().filter(|_| wants_jobs) {
+    for (place, (kind, ending, destination, (code, lack))) in
+        kinds.into_iter().enumerate().filter(|_| wants_jobs)
+    {
         let copies_it = |plan: &&ScheduleState| {
             let is_own_host =
                 matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host);
@@ -237,7 +252,7 @@ fn further_commands(
         };
         match (views.compute.plans().find(copies_it), destination) {
             (Some(plan), _) => added.jobs.push(plan.schedule.name.clone()),
-            (None, None) => added.notes.push(format!("no {kind}: {lack}")),
+            (None, None) => add_note(added, code, &format!("no {kind}"), lack),
             (None, Some(destination)) => {
                 let zone = Calendar::of(&views.mail.notifications);
                 let schedule = Schedule {
@@ -250,7 +265,8 @@ fn further_commands(
                     time_zone: zone.name().to_owned(),
                     limit_mbps: None,
                 };
-                commands.push((kind, ComputeCommand::AddSchedule(schedule)));
+                let code = if place == 0 { NoteCode::NoReplicationJob } else { NoteCode::NoBackupJob };
+                commands.push((kind, code, ComputeCommand::AddSchedule(schedule)));
             }
         }
     }

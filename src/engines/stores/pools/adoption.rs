@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, symlink};
 use std::path::{Path, PathBuf};
 
+use engine_protocol::FailureSentence;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
 use super::site::{HOME, Site, check_dataset_name, flaw_of};
@@ -46,9 +47,8 @@ impl Pools {
             }
             Some(own) if own.is_made && self.site(own).location() == place => return Ok(()),
             Some(_) => {
-                return Err(invalid(format!(
-                    "this host has a pool {name} already; give another name with `--name`"
-                )));
+                let taken = FailureSentence::PoolExists.with(&[&name]);
+                return Err(invalid(format!("{taken}; give another name with `--name`")));
             }
             None => Self::check_name_and_kind(&record, &all)?,
         }
@@ -73,7 +73,7 @@ impl Pools {
         {
             Some(own) if own == site.record.name.as_str() => drop(taken.pop()),
             Some(own) => {
-                return Err(invalid(format!("this pool must keep its name; add `--name {}`", own.display())));
+                return Err(invalid(FailureSentence::PoolKeepsName.with(&[&own.display()])));
             }
             // The links of an interrupted attempt lead to the same file.
             None if site.location() == place && matches!(site.record.site, PoolSite::Loop(_)) => {}

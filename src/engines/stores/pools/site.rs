@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use engine_protocol::FailureSentence;
 use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind};
 
 use super::{LOOP_FILE, Record};
@@ -72,8 +73,7 @@ impl Site<'_> {
             (PoolSite::Default, _) => service,
         };
         if kind == StoreKind::Btrfs && !btrfs::is_on_btrfs(folder) {
-            let folder = folder.display();
-            return Err(invalid(format!("{folder} is not on btrfs; for a pool in a file, add `--loop 8G`")));
+            return Err(invalid(FailureSentence::NotBtrfs.with(&[&folder.display()])));
         }
         Ok(())
     }
@@ -98,11 +98,11 @@ impl Site<'_> {
             }
             None => return Ok(()),
         };
+        let remains = FailureSentence::PoolRemains.with(&[&found]);
         Err(invalid(format!(
-            "{found} exists, but pools.json lists no such pool. It may hold servers and backups, so it is left \
-             as it is. Take it with `palisade storage adopt`, or put the old pools.json back and restart the \
-             engine service, or give the new pool \
-             another name with `--name`, or {remedy}"
+            "{remains}. It may hold servers and backups, so it is left as it is. Take it with `palisade \
+             storage adopt`, or put the old pools.json back and restart the engine service, or give the \
+             new pool another name with `--name`, or {remedy}"
         )))
     }
 
@@ -249,7 +249,7 @@ impl Site<'_> {
         check_dataset_name(dataset)?;
         let is_inside = taken.iter().any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
         if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
-            return Err(invalid(format!("{dataset} belongs to a pool already")));
+            return Err(invalid(FailureSentence::DatasetTaken.with(&[&dataset])));
         }
         Ok(())
     }
@@ -261,9 +261,7 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
     };
     if MAX_LOCATION_BYTES < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
-        return Err(invalid(format!(
-            "{dataset:?} is no dataset of ZFS; name one that exists, such as tank/vps"
-        )));
+        return Err(invalid(FailureSentence::NotDataset.with(&[&format!("{dataset:?}")])));
     }
     Ok(())
 }
@@ -273,27 +271,26 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
 pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     let path = Path::new(text);
     if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !path.is_absolute() {
-        return Some("is not a plain, absolute path");
+        return Some(FailureSentence::NotAbsolute.text());
     }
     if !fs::canonicalize(path).is_ok_and(|real| real == path) {
-        return Some("is not a folder, or leads through a link");
+        return Some(FailureSentence::NotFolder.text());
     }
     let mut others = SYSTEM_FOLDERS.iter().copied().chain(taken.iter().map(String::as_str));
     if others.any(|other| path.starts_with(other)) {
-        return Some("belongs to the system or to a pool");
+        return Some(FailureSentence::PathTaken.text());
     }
     let is_safe = |step: &Path| {
         // In a sticky folder, users cannot replace what root owns.
         let is_closed = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && step != path);
         fs::symlink_metadata(step).is_ok_and(|found| found.uid() == 0 && is_closed(found.mode()))
     };
-    (!path.ancestors().all(is_safe)).then_some("can be changed by other users")
+    (!path.ancestors().all(is_safe)).then_some(FailureSentence::PathUnsafe.text())
 }
 
 /// Why root cannot keep data in a folder. `taken` has the folders that are in use.
 pub(crate) fn folder_flaw(text: &str, taken: &[String]) -> Option<&'static str> {
-    flaw_of(text, taken)
-        .or_else(|| (!Path::new(text).is_dir()).then_some("is not a folder, or leads through a link"))
+    flaw_of(text, taken).or_else(|| (!Path::new(text).is_dir()).then_some(FailureSentence::NotFolder.text()))
 }
 
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.
@@ -308,12 +305,10 @@ fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
         return refuse(why);
     }
     if folder.join(HOME).join("volumes").is_dir() {
-        return refuse(
-            "is not empty: it holds a pool, which `palisade storage adopt` takes with its servers",
-        );
+        return refuse(FailureSentence::HoldsPool.text());
     }
     if files::names(folder)?.iter().any(|name| name != "lost+found") {
-        return refuse("is not empty");
+        return Err(invalid(FailureSentence::NotEmpty.with(&[&format!("{text:?}")])));
     }
     Ok(())
 }

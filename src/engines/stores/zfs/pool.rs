@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use engine_protocol::PoolFault;
+use engine_protocol::{LackSentence, PoolFault};
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
@@ -105,17 +105,17 @@ fn load_key_command(dataset: &str) -> Option<String> {
 pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
-        ("ZFS is not installed", install_command())
+        (LackSentence::NotInstalled.with(&[&"ZFS"]), install_command())
     } else if succeeds("zpool", "list") {
         return None;
     } else if is_installed("zfs-fuse") {
-        ("ZFS does not run", "systemctl start zfs-fuse".to_owned())
+        (LackSentence::ZfsOff.with(&[]), "systemctl start zfs-fuse".to_owned())
     } else if succeeds("modinfo", "zfs") {
-        ("ZFS does not run", "modprobe zfs".to_owned())
+        (LackSentence::ZfsOff.with(&[]), "modprobe zfs".to_owned())
     } else {
-        ("the running kernel has no module for ZFS", install_command())
+        (LackSentence::NoZfsModule.with(&[]), install_command())
     };
-    Some(MissingPrerequisite { what: what.to_owned(), remedy })
+    Some(MissingPrerequisite { what, remedy })
 }
 
 fn install_command() -> String {

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::compute::{ServiceState, VpsEndings, escape_for_display};
+use api::compute::{EndingCode, ServiceState, VpsEndings, escape_for_display};
 use api::ports::{HostHealth, ServerCondition, ServerHealth};
 use config::Config;
-use engine_protocol::{Ask, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals};
+use engine_protocol::{
+    Ask, EndingCause, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals,
+};
 use engines::Client;
 use futures_util::FutureExt;
 use log_format::event::{EngineKind, PoolRef, ServiceCheck, SubjectKind, VpsOption};
@@ -313,9 +315,18 @@ async fn ask(engines: Client, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
 
 fn endings(vitals: &ServerVitals, now: Timestamp) -> Option<VpsEndings> {
     let last = vitals.endings.last()?;
+    let (code, cause_number) = match last.cause {
+        EndingCause::OutOfMemory => (EndingCode::OutOfMemory, None),
+        EndingCause::Exit(code) => (EndingCode::Exit, Some(code)),
+        EndingCause::Signal(number) => (EndingCode::Signal, Some(number)),
+        EndingCause::Reboot => (EndingCode::Reboot, None),
+        EndingCause::Unknown => (EndingCode::Unknown, None),
+    };
     Some(VpsEndings {
         count: vitals.ending_count,
         cause: last.cause.to_string(),
+        cause_code: Some(code),
+        cause_number,
         at: now.before(Duration::from_millis(last.ago_millis)).into(),
         last_output: vitals.last_output.iter().map(|line| escape_for_display(line)).collect(),
     })

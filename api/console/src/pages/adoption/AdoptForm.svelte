@@ -10,6 +10,7 @@
   import { completion } from '../compute/completion';
   import type { HostStorage, PoolAdoption } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
+  import { causeOf } from '../compute/reason';
   import Remark from '../compute/Remark.svelte';
 
   const { title, host, onclose }: { title: string; host: HostStorage['host']; onclose: () => void } =
@@ -35,9 +36,8 @@
   async function send(): Promise<void> {
     const pool = await sending.run(adopt);
     if (pool === null) {
-      const [, own] =
-        /must keep its name; add `--name (\S+)`/.exec(String(sending.problem?.members['detail'])) ?? [];
-      if (own !== undefined) sending.refuse('name', say.keepsName(own));
+      const cause = causeOf(sending.problem);
+      if (cause?.code === 'pool_keeps_name') sending.refuse('name', say.keepsName(cause.name ?? ''));
       return;
     }
     route.go(`/storage${api.query({ host: host.id, pool })}`);

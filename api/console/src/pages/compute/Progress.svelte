@@ -22,7 +22,7 @@
     {say.deadlineAt(shortTime(task.idle.deadline, clock.now))}
   </div>
 {:else if task.waits_for !== null}<div class="small">
-    <Reason {...waitOf(task.waits_for, clock.now)} />
+    <Reason {...waitOf(task, clock.now)} />
   </div>{/if}
 
 <style>

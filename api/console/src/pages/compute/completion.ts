@@ -9,7 +9,7 @@ import { began } from './writes';
 
 const LOOK_MS = 700;
 
-/** Waits until the task has completed, or `signal` is aborted. Any other end is thrown as a refusal, with the host's `detail` among its members. */
+/** Waits until the task has completed, or `signal` is aborted. Any other end is thrown as a refusal, with the task's `problem` among its members. */
 export async function completion(id: string | null, signal: AbortSignal): Promise<void> {
   while (id !== null) {
     const { state, problem } = await api.get<Task>(`/vps-tasks/${id}`, {}, signal);

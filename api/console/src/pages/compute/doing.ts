@@ -4,7 +4,7 @@ import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
 import type { Task } from './dto';
-import { withoutShellAdvice, type Reason } from './reason';
+import { withoutShellAdvice, worded, type Reason } from './reason';
 import { size, speed } from './units';
 
 type Step = Task['steps'][number];
@@ -57,40 +57,37 @@ export function doing(
     .join(' · ');
 }
 
-const CAUSES = [
-  ['olderCopy', /^host (\S+) removes an older copy first$/],
-  ['hostSilent', /^host (\S+) does not answer$/],
-  ['enginesSilent', /^the engine service of host (\S+) does not answer$/],
-  ['stopped', /^Palisade has stopped on host (\S+), which has taken a long lease$/],
-] as const;
+const WAITS = {
+  older_copy: 'olderCopy',
+  host_silent: 'hostSilent',
+  engines_silent: 'enginesSilent',
+  long_lease: 'stopped',
+} as const;
 
-/** `waits_for` has no code, so its sentence is read. Its time is UTC, and is shown in the page's zone. */
-export function waitOf(waitsFor: string, now: number): Reason {
+/** Why a task makes no progress. The end of a lease is shown in the page's zone. */
+export function waitOf({ wait, waits_for }: Pick<Task, 'wait' | 'waits_for'>, now: number): Reason {
   const say = words.tasks.waits;
-  const [cause = '', lease = ''] = waitsFor.split('; ');
-  const [kind, pattern] = CAUSES.find(([, pattern]) => pattern.test(cause)) ?? [];
-  const [, left, day, time] =
-    /^the takeover waits (?:up to )?(.+) for the end of the lease(?:, until (\S+) (\S+) UTC)?$/.exec(lease) ??
-    [];
-  if (kind === undefined || (lease !== '' && left === undefined))
-    return { text: '', detail: withoutShellAdvice(waitsFor) };
-  const wait =
-    left === undefined
-      ? ''
-      : day === undefined
-        ? say.atMost(left)
-        : say.until(left, shortTime(`${day}T${time}Z`, now));
-  return { text: `${say[kind](pattern?.exec(cause)?.[1] ?? '')} ${wait}`.trim(), detail: '' };
+  const kind = wait && WAITS[wait.code];
+  if (!wait || !kind) return { text: '', detail: withoutShellAdvice(waits_for ?? '') };
+  const cause = say[kind](wait.host);
+  if (wait.lease_seconds === null) return { text: cause, detail: '' };
+  const left = duration(wait.lease_seconds * 1000);
+  const lease =
+    wait.lease_until === null ? say.atMost(left) : say.until(left, shortTime(wait.lease_until, now));
+  return { text: `${cause} ${lease}`, detail: '' };
 }
 
 /** Why a copy did not build on the last recovery point. */
-export function fallbackOf(reason: string): Reason {
+export function fallbackOf({
+  fallback,
+  fallback_reason,
+}: Pick<Task, 'fallback' | 'fallback_reason'>): Reason {
   const say = words.tasks.fallbacks;
-  const failure = /^the incremental copy failed, sending FULL: (.*)/s.exec(reason)?.[1];
-  if (failure !== undefined) return { text: say.failed, detail: withoutShellAdvice(failure) };
-  if (reason.includes('is no longer common'))
-    return { text: reason.endsWith('FULL') ? say.full : say.older, detail: '' };
-  return reason.startsWith('the target has recovery point')
-    ? { text: say.there, detail: '' }
-    : { text: '', detail: withoutShellAdvice(reason) };
+  const texts = {
+    incremental_failed: say.failed,
+    older_base: say.older,
+    no_base: say.full,
+    at_target: say.there,
+  };
+  return worded(fallback && texts[fallback.code], fallback?.error, fallback_reason ?? '');
 }

@@ -14,6 +14,7 @@ export type Started = Schemas['VpsTaskStarted'];
 export type Created = Schemas['VpsCreated'];
 export type Point = Schemas['Point'];
 export type Rate = Schemas['TransferRate'];
+export type Cause = NonNullable<Schemas['VpsProblem']['cause']>;
 export type Lack = Schemas['Lack'];
 export type HostStorage = Schemas['HostStorage'];
 export type Pool = Schemas['Pool'];

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { HostStorage, Pool } from './dto';
+import type { HostStorage, Lack, Pool } from './dto';
 import { canReceive, lackOf, virtualizationWarning } from './readiness';
 
 const pool = (kind: Pool['kind']): Pool => ({
@@ -16,6 +16,7 @@ const host = (pools: Pool[], more: Partial<HostStorage> = {}): HostStorage => ({
   active: true,
   missing: null,
   virtualization: 'software_kvm(kvm_pvm)',
+  virtualization_code: 'software_kvm',
   virtualization_warning: null,
   engines: ['lxc', 'qemu'].map((name) => ({ name, missing: null })),
   stores: [],
@@ -25,18 +26,21 @@ const host = (pools: Pool[], more: Partial<HostStorage> = {}): HostStorage => ({
 });
 
 test('a lack is worded, and only further facts stay in English', () => {
-  const of = (what: string) => lackOf({ what, remedy: '' });
-  expect(of('lxc-start is not installed')).toEqual({ text: 'lxc-start is not installed.', detail: '' });
-  expect(of('pool fast does not open: bad superblock')).toEqual({
+  const of = (cause: Lack['cause']) => lackOf({ what: 'something new', remedy: '', cause });
+  expect(of({ code: 'not_installed', name: 'lxc-start', error: null })).toEqual({
+    text: 'lxc-start is not installed.',
+    detail: '',
+  });
+  expect(of({ code: 'pool_closed', name: 'fast', error: 'bad superblock' })).toEqual({
     text: 'The pool fast does not open.',
     detail: 'bad superblock',
   });
-  expect(of('something new')).toEqual({ text: '', detail: 'something new' });
+  expect(of(null)).toEqual({ text: '', detail: 'something new' });
 });
 
 test('the warning about virtualization shows no code', () => {
   expect(virtualizationWarning(host([]))).toMatch(/on host proc1, .* in software only\.$/);
-  expect(virtualizationWarning(host([], { virtualization: 'active' }))).toBe('');
+  expect(virtualizationWarning(host([], { virtualization_code: 'active' }))).toBe('');
 });
 
 test('a server moves only to a host that answers, can run it, and has its kind of pool', () => {

@@ -2,40 +2,35 @@
 
 import { words } from '../../words';
 import type { HostStorage, Lack, Templates, Vps } from './dto';
-import { withoutShellAdvice, type Reason } from './reason';
+import { worded, type Reason } from './reason';
 
 /** A pool is added in a form, so this lack needs no command. */
-export const lacksOnlyPool = ({ what }: Lack): boolean => what.startsWith('it has no pool of ');
+export const lacksOnlyPool = ({ cause }: Lack): boolean => cause?.code === 'no_pool';
 
-/** A lack has no code, so its sentence is read. */
-export function lackOf({ what }: Lack): Reason {
+export function lackOf({ what, cause }: Lack): Reason {
   const say = words.readiness.lacks;
-  const plain: Record<string, string | undefined> = {
-    'its engine service, which needs root, does not run': say.noService,
-    'its engine service does not answer': say.serviceSilent,
-    'the tools of btrfs are not installed': say.notInstalled('btrfs-progs'),
-    'ZFS does not run': say.zfsOff,
-    'the running kernel has no module for ZFS': say.noZfsModule,
+  const name = cause?.name ?? '';
+  const texts = {
+    pool_closed: say.poolClosed(name),
+    no_service: say.noService,
+    service_silent: say.serviceSilent,
+    no_pool: say.noPool(name),
+    not_installed: say.notInstalled(name),
+    no_btrfs_tools: say.notInstalled('btrfs-progs'),
+    zfs_off: say.zfsOff,
+    no_zfs_module: say.noZfsModule,
   };
-  const [, kind] = /^it has no pool of (\S+)$/.exec(what) ?? [];
-  const [, program] = /^(\S+) is not installed$/.exec(what) ?? [];
-  const [, pool, cause = ''] = /^pool (\S+) does not open: (.*)/s.exec(what) ?? [];
-  const text =
-    plain[what] ??
-    (kind && say.noPool(kind)) ??
-    (program && say.notInstalled(program)) ??
-    (pool && say.poolClosed(pool));
-  return { text: text ?? '', detail: withoutShellAdvice(text === undefined ? what : cause) };
+  return worded(cause && texts[cause.code], cause?.error, what);
 }
 
 /** Empty if virtual machines run at full speed, or if the host has not reported. */
 export function virtualizationWarning({
   host,
-  virtualization,
-}: Pick<HostStorage, 'host' | 'virtualization'>): string {
+  virtualization_code: code,
+}: Pick<HostStorage, 'host' | 'virtualization_code'>): string {
   const say = words.readiness;
-  if (virtualization === null || virtualization === 'active') return '';
-  return `${say.noMachines(host.name)} ${say.virtualization[virtualization.replace(/\(.*/s, '')] ?? ''}`.trim();
+  if (code === null || code === 'active') return '';
+  return `${say.noMachines(host.name)} ${say.virtualization[code] ?? ''}`.trim();
 }
 
 export const aboutTemplate = (template: Templates['items'][number] | undefined): string =>

@@ -24,6 +24,7 @@ test('a failure is worded from its code, without epochs and without losing its c
     reasonOf({
       code: 'invalid',
       detail: 'vm cannot move live to host2; move it without --live, which restarts it: QEMU is older',
+      cause: { code: 'not_live', name: 'host2', error: 'QEMU is older' },
     }).detail,
   ).toBe('QEMU is older');
   expect(reasonOf({ code: 'of_a_newer_host', detail: 'a\u202eb' })).toEqual({
@@ -48,29 +49,27 @@ test('a task says what it does and how long it needs, and names no step', () => 
 });
 
 test('the wait of a takeover ends at a time of the page’s zone, and an unknown wait stays as it is', () => {
-  const wait = waitOf(
-    'host proc1 does not answer; the takeover waits 1 min 5 s for the end of the lease, until 2026-01-02 03:04:05 UTC',
-    0,
-  );
+  const silent = { code: 'host_silent', host: 'proc1', lease_seconds: 65 } as const;
+  const wait = waitOf({ waits_for: '', wait: { ...silent, lease_until: '2026-01-02T03:04:05Z' } }, 0);
   expect(wait.text).toBe(
     `Host proc1 does not answer. The takeover waits 1 min 5 s for the end of the lease, until ${shortTime('2026-01-02T03:04:05Z', 0)}.`,
   );
   expect(
     waitOf(
-      'the engine service of host a does not answer; the takeover waits up to 9 s for the end of the lease',
+      { waits_for: '', wait: { code: 'engines_silent', host: 'a', lease_seconds: 9, lease_until: null } },
       0,
     ).text,
   ).toMatch(/^The engine service of host a .* up to 9 s /);
-  expect(waitOf('the moon', 0)).toEqual({ text: '', detail: 'the moon' });
+  expect(waitOf({ waits_for: 'the moon', wait: null }, 0)).toEqual({ text: '', detail: 'the moon' });
 });
 
 test('a full copy is explained without the ids of recovery points', () => {
   expect(
-    fallbackOf(
-      'recovery point 01 is no longer common with the target; no common recovery point, sending FULL',
-    ),
+    fallbackOf({
+      fallback_reason: 'recovery point 01',
+      fallback: { code: 'no_base', name: null, error: null },
+    }),
   ).toMatchObject({ text: expect.stringContaining('everything'), detail: '' });
-  expect(fallbackOf('the incremental copy failed, sending FULL: clone not found').detail).toBe(
-    'clone not found',
-  );
+  const fallback = { code: 'incremental_failed', name: null, error: 'clone not found' } as const;
+  expect(fallbackOf({ fallback_reason: '', fallback }).detail).toBe('clone not found');
 });

@@ -1,7 +1,9 @@
 /** Why a task or a server has failed, in the console's words. Pure. */
 
 import { words } from '../../words';
+import type { Problem } from '../../lib/problem';
 import { escapeInvisible } from '../../lib/text';
+import type { Cause } from './dto';
 
 /** `detail` is what the host adds in English. Either part may be empty. */
 export interface Reason {
@@ -12,6 +14,7 @@ export interface Reason {
 export interface Failure {
   code?: string;
   detail: string;
+  cause?: Cause | null;
 }
 
 /** Advice for the command line, which has a form or a button here. */
@@ -24,11 +27,19 @@ export function withoutShellAdvice(detail: string): string {
   return kept.reduce((text, clause) => `${text}${text.endsWith('.') ? '' : ';'} ${clause}`);
 }
 
-export function reasonOf({ code = '', detail }: Failure): Reason {
+/** The console's text for a code, with the error that the host quotes; without a text, the host's sentence. */
+export function worded(
+  text: string | null | undefined,
+  error: string | null | undefined,
+  sentence: string,
+): Reason {
+  return { text: text ?? '', detail: withoutShellAdvice(text ? (error ?? '') : sentence) };
+}
+
+export function reasonOf({ code = '', detail, cause }: Failure): Reason {
   const say = words.compute;
-  const misfit = /cannot move live to .*?, which restarts it: (.*)/s.exec(detail)?.[1];
-  if (misfit !== undefined) return { text: say.notLive, detail: withoutShellAdvice(misfit) };
-  if (detail.startsWith('the disk boots only with UEFI')) return { text: say.needsUefi, detail: '' };
+  if (cause?.code === 'not_live') return worded(say.notLive, cause.error, detail);
+  if (cause?.code === 'needs_uefi') return { text: say.needsUefi, detail: '' };
   // The detail of `fenced` only compares two epochs.
   return { text: say.problems[code] ?? '', detail: code === 'fenced' ? '' : withoutShellAdvice(detail) };
 }
@@ -36,3 +47,7 @@ export function reasonOf({ code = '', detail }: Failure): Reason {
 /** For places that take plain text: messages and the errors of dialogs. */
 export const inOneLine = ({ text, detail }: Reason): string =>
   [text, detail && words.compute.original(detail)].filter(Boolean).join(' ');
+
+/** The cause of a failed task that `completion` has thrown. */
+export const causeOf = (problem: Problem | null): Cause | null =>
+  (problem?.members['cause'] as Cause | undefined) ?? null;

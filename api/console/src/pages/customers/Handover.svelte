@@ -7,7 +7,7 @@
   import { may } from '../../state/session.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
   import type { PartitionAdded, Vps } from '../compute/dto';
-  import { withoutShellAdvice } from '../compute/reason';
+  import { worded } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
 
@@ -26,16 +26,9 @@
     ...(created?.echo_number ? [words.vps.echoNumber(created.echo_number)] : []),
   ]);
 
-  /** A note has no code, so its sentence is read. */
-  function noteOf(note: string) {
-    const [, what = '', why = ''] = /^(.*?): (.*)/s.exec(note) ?? [];
-    const text = say.notes[what];
-    if (text === undefined) return { text: '', detail: withoutShellAdvice(note) };
-    const cause = say.notes[why];
-    return {
-      text: `${text} ${cause ?? ''}`,
-      detail: cause !== undefined || why.includes('`palisade ') ? '' : withoutShellAdvice(why),
-    };
+  function noteOf(note: string, place: number) {
+    const cause = added.note_causes[place];
+    return worded(cause && say.notes[cause.code], cause?.error, note);
   }
 
   function close(): void {
@@ -47,5 +40,5 @@
 <ShownOnce title={say.handOver(name)} secret={lines.join('\n').trim()} onclose={close}>
   {#if admin !== null}<p>{admin.mailed ? say.linkMailed : say.linkNotMailed}</p>{/if}
   {#if jobs.length > 0}<p>{say.copiedBy(jobs.join(', '))}</p>{/if}
-  {#each notes as note (note)}<Remark><Reason {...noteOf(note)} /></Remark>{/each}
+  {#each notes as note, place (note)}<Remark><Reason {...noteOf(note, place)} /></Remark>{/each}
 </ShownOnce>

@@ -75,7 +75,7 @@
         <Reason {...reasonOf(task.problem)} />
       </Remark>{/if}
     {#if task.fallback_reason !== null}<Remark tone="plain">
-        <Reason {...fallbackOf(task.fallback_reason)} />
+        <Reason {...fallbackOf(task)} />
       </Remark>{/if}
     <LowRate {rate} text={say.lowTask} />
   </li>

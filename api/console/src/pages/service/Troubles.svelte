@@ -128,15 +128,15 @@
       </Item>
     {/if}
     {#if told['server-keeps-ending'] && vps.endings !== null}
-      {@const { count, cause, at, last_output: lines } = vps.endings}
+      {@const { count, cause_code: code, at, last_output: lines } = vps.endings}
       {@const what = say.keepsEnding(count, shortTime(at, clock.now))}
-      <Item severity="critical" {what} advice={say.cause(causeOf(cause))}>
+      <Item severity="critical" {what} advice={say.cause(causeOf(vps.endings))}>
         {#if lines.length > 0}<figure>
             <figcaption class="dim small">{say.lastOutput}</figcaption>
             <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
           </figure>{/if}
         {#snippet actions()}
-          {#if cause.includes('memory') && mayAct('vps.edit')}<Act
+          {#if code === 'out_of_memory' && mayAct('vps.edit')}<Act
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'edit', vps })}

@@ -57,5 +57,11 @@ export function blockedAddresses(phones: readonly Phone[]): [address: string, ph
   return [...found];
 }
 
-export const causeOf = (cause: string): string =>
-  words.service.causes.reduce((text, [english, own]) => text.replace(english, own), visible(cause));
+export function causeOf({
+  cause,
+  cause_code: code,
+  cause_number: number,
+}: NonNullable<Vps['endings']>): string {
+  const texts: Record<string, ((number: number) => string) | undefined> = words.service.causes;
+  return texts[code ?? '']?.(number ?? 0) ?? visible(cause);
+}

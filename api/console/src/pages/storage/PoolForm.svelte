@@ -59,7 +59,7 @@
   async function send(): Promise<void> {
     const name = given(wish.name) ?? proposed;
     if ((await sending.run(() => make(name))) === null) {
-      const refusal = refusalOf(sending.problem?.members['detail']);
+      const refusal = refusalOf(sending.problem);
       if (refusal !== null) sending.refuse(refusal.field, refusal.text);
       return;
     }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Problem } from '../../lib/problem';
 import type { Pool } from '../compute/dto';
 import { freeName, placesFor, refusalOf } from './pool';
 
@@ -13,9 +14,11 @@ test('the proposed name is free', () => {
 });
 
 test('a refusal names a choice of the form, and no option of the shell', () => {
-  expect(refusalOf('/srv is not on btrfs; for a pool in a file, add `--loop 8G`')).toEqual({
+  const cause = { code: 'not_btrfs', name: null, error: null };
+  expect(refusalOf(new Problem(409, 'invalid', '', null, { cause }))).toEqual({
     field: 'path',
     text: expect.stringContaining('Choose a new file'),
   });
-  expect(refusalOf(undefined)).toBeNull();
+  expect(refusalOf(new Problem(409, 'already_exists', ''))?.field).toBe('name');
+  expect(refusalOf(null)).toBeNull();
 });

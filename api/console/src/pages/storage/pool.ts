@@ -1,8 +1,10 @@
 /** The choices of the form for a new pool, and the host's refusals in that form's words. Pure. */
 
 import { words } from '../../words';
-import type { HostStorage } from '../compute/dto';
+import type { Problem } from '../../lib/problem';
+import type { Cause, HostStorage } from '../compute/dto';
 import { lackOf } from '../compute/readiness';
+import { causeOf } from '../compute/reason';
 
 export type Place = keyof typeof words.storage.sites;
 
@@ -15,7 +17,8 @@ export const usableKinds = ({ stores }: Pick<HostStorage, 'stores'>): string[] =
 /** Null if a pool can be added to the host now. */
 export function whyNoPool(row: HostStorage): string | null {
   if (!row.active) return words.storage.hostSilent;
-  if (row.missing?.what.startsWith('its engine service')) return lackOf(row.missing).text;
+  const lack = row.missing?.cause?.code;
+  if (row.missing && (lack === 'no_service' || lack === 'service_silent')) return lackOf(row.missing).text;
   return usableKinds(row).length === 0 ? words.storage.noKind : null;
 }
 
@@ -36,25 +39,26 @@ export function freeName({ pools }: Pick<HostStorage, 'pools'>, kind: string): s
   return names.find((name) => !pools.some((pool) => pool.name === name)) ?? kind;
 }
 
-/** The refusals have no code of their own, so their sentences are read. */
-const REFUSALS = [
-  ['path', 'notBtrfs', /is not on btrfs/],
-  ['path', 'holdsPool', /it holds a pool/],
-  ['path', 'notEmpty', /is not empty/],
-  ['path', 'notFolder', /is not a folder|is not a plain, absolute path/],
-  [
-    'path',
-    'unsafe',
-    /can be changed by other users|belongs to the system or to a pool|belongs to a pool already/,
-  ],
-  ['path', 'notDataset', /is no dataset of ZFS/],
-  ['name', 'remains', /pools\.json lists no such pool/],
-  ['name', 'nameTaken', /has a pool \S+ already|exists already/],
-  ['name', 'notName', /is no name for a pool/],
-] as const;
+type Refusal = [field: string, text: keyof typeof words.storage.refusals];
 
-/** Null if the host's text is another one. */
-export function refusalOf(detail: unknown): { field: string; text: string } | null {
-  const [field, name] = REFUSALS.find(([, , pattern]) => pattern.test(String(detail))) ?? [];
-  return field === undefined || name === undefined ? null : { field, text: words.storage.refusals[name] };
+const REFUSALS: Partial<Record<Cause['code'], Refusal>> = {
+  not_btrfs: ['path', 'notBtrfs'],
+  holds_pool: ['path', 'holdsPool'],
+  not_empty: ['path', 'notEmpty'],
+  not_folder: ['path', 'notFolder'],
+  not_absolute: ['path', 'notFolder'],
+  path_unsafe: ['path', 'unsafe'],
+  path_taken: ['path', 'unsafe'],
+  dataset_taken: ['path', 'unsafe'],
+  not_dataset: ['path', 'notDataset'],
+  pool_remains: ['name', 'remains'],
+  pool_exists: ['name', 'nameTaken'],
+  not_pool_name: ['name', 'notName'],
+};
+
+/** Null if the refusal concerns no field of the form. */
+export function refusalOf(problem: Problem | null): { field: string; text: string } | null {
+  const code = problem?.code === 'already_exists' ? 'pool_exists' : causeOf(problem)?.code;
+  const refusal = code && REFUSALS[code];
+  return refusal ? { field: refusal[0], text: words.storage.refusals[refusal[1]] } : null;
 }

@@ -24,14 +24,14 @@ export const partitions: Words['partitions'] = {
   linkNotMailed: 'Der Link gilt 24 Stunden. Er wurde nicht per E-Mail gesendet: Geben Sie ihn selbst weiter.',
   copiedBy: (jobs) => `Diese Aufträge kopieren den Server: ${jobs}.`,
   notes: {
-    'the server has no address':
+    no_address:
       'Der Server hat keine Adresse. Legen Sie ein Netz an, und geben Sie ihm dann in seinem Reiter Netz eine.',
-    'the link was not mailed': 'Der Link wurde nicht per E-Mail gesendet.',
-    'no offer of the network': 'Das Netz wird dem Kunden nicht angeboten.',
-    'no replication job': 'Es wurde kein Replikationsauftrag angelegt.',
-    'no backup job': 'Es wurde kein Sicherungsauftrag angelegt.',
-    'there is no other host with a pool': 'Kein anderer Host hat einen Pool.',
-    'there is no dataset': 'Es gibt noch kein Dataset.',
+    not_mailed: 'Der Link wurde nicht per E-Mail gesendet.',
+    no_offer: 'Das Netz wird dem Kunden nicht angeboten.',
+    no_replication_job: 'Es wurde kein Replikationsauftrag angelegt.',
+    no_backup_job: 'Es wurde kein Sicherungsauftrag angelegt.',
+    no_other_host: 'Es wurde kein Replikationsauftrag angelegt. Kein anderer Host hat einen Pool.',
+    no_dataset: 'Es wurde kein Sicherungsauftrag angelegt. Es gibt noch kein Dataset.',
   },
 
   parts: { overview: 'Übersicht', protection: 'Schutz', usage: 'Nutzung' },

@@ -23,14 +23,13 @@ export const partitions = {
   copiedBy: (jobs: string) => `These jobs copy the server: ${jobs}.`,
   /** By the host's words. */
   notes: {
-    'the server has no address':
-      'The server has no address. Add a network, then give it one in its tab Network.',
-    'the link was not mailed': 'The link was not mailed.',
-    'no offer of the network': 'The network is not offered to the customer.',
-    'no replication job': 'No replication job was added.',
-    'no backup job': 'No backup job was added.',
-    'there is no other host with a pool': 'No other host has a pool.',
-    'there is no dataset': 'There is no dataset yet.',
+    no_address: 'The server has no address. Add a network, then give it one in its tab Network.',
+    not_mailed: 'The link was not mailed.',
+    no_offer: 'The network is not offered to the customer.',
+    no_replication_job: 'No replication job was added.',
+    no_backup_job: 'No backup job was added.',
+    no_other_host: 'No replication job was added. No other host has a pool.',
+    no_dataset: 'No backup job was added. There is no dataset yet.',
   } as Record<string, string | undefined>,
 
   parts: { overview: 'Overview', protection: 'Protection', usage: 'Usage' },

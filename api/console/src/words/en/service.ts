@@ -43,8 +43,13 @@ export const service = {
   keepsEnding: (n: number, time: string) =>
     `It has ended ${many(n, 'time', 'times')} by itself, last at ${time}.`,
   cause: (cause: string) => `Cause: ${cause}.`,
-  /** The hosts write causes in English. */
-  causes: [] as [english: RegExp, translated: string][],
+  causes: {
+    out_of_memory: () => 'killed for lack of memory',
+    exit: (code: number) => `exit code ${code}`,
+    signal: (signal: number) => `killed by signal ${signal}`,
+    reboot: () => 'rebooted from inside',
+    unknown: () => 'unknown cause',
+  },
   lastOutput: 'Its last output',
   allOutput: 'All its output',
   moreMemory: 'Give it more memory',

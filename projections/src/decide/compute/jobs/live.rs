@@ -11,6 +11,7 @@
 //!                          the source goes on
 //! ```
 
+use engine_protocol::FailureSentence;
 use log_format::event::{
     ComputeEvent, Condition, EngineKind, Event, JobDeadlineSet, JobOutcome, JobPlanned, JobStepDone, Output,
     Privilege, Problem, ProblemCode, Step,
@@ -105,9 +106,7 @@ impl Rules<'_> {
         }
         let (name, host) =
             (job.subject.as_ref().map_or("", |subject| &subject.name), self.host_name(job.host()));
-        let detail = format!(
-            "{name} cannot move live to {host}; move it without --live, which restarts it: {problem}"
-        );
+        let detail = FailureSentence::NotLive.with(&[&name, &host, &problem]);
         self.end(job, JobOutcome::Failed(Problem::new(problem.code, detail)))
     }
 

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use engine_protocol::LackSentence;
 use log_format::event::{
     EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind, Virtualization,
     VpsNetwork, VpsSpec,
@@ -75,7 +76,7 @@ fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
         StoreKind::Qcow2 => "--kind qcow2",
     };
     missing_prerequisite(
-        &format!("it has no pool of {}", kind.name()),
+        &LackSentence::NoPool.with(&[&kind.name()]),
         &format!("sudo palisade storage init {options}"),
     )
 }
@@ -86,10 +87,10 @@ impl Compute {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.survey),
             Some(_) => {
-                Err(missing_prerequisite("its engine service does not answer", "sudo palisade storage init"))
+                Err(missing_prerequisite(LackSentence::ServiceSilent.text(), "sudo palisade storage init"))
             }
             None => Err(missing_prerequisite(
-                "its engine service, which needs root, does not run",
+                LackSentence::NoService.text(),
                 "sudo palisade storage init --loop 8G",
             )),
         }
