@@ -1,10 +1,5 @@
 //! The commands for virtual servers, and their shared helpers for requests and formatting.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 mod addresses;
 mod adoption;
 mod archives;
@@ -25,7 +20,6 @@ pub mod own_protection;
 mod power;
 pub mod quotas;
 pub mod replication;
-mod rows;
 mod schedule;
 mod service;
 mod shown;
@@ -38,18 +32,22 @@ pub mod usage;
 pub mod vps;
 mod whole_host;
 
+use std::fmt::Display;
 use std::str::FromStr;
 
-use anyhow::Context;
-use api::compute::{Lack, Time, VpsProblem, seconds_in_words as format_seconds};
+use api_types::Time;
+use api_types::compute::{Lack, VpsProblem, seconds_in_words as format_seconds};
 use clap::Args;
 use engine_protocol::bytes_in_words;
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use log_format::time::Timestamp;
+use projections::read::moment;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
 
+use super::ask::{Received, get, send, send_empty};
 use super::client::{escaped, named};
-use super::print::{self, plain};
-use super::{Failure, Format, Host, ask};
+use super::print::plain;
+use super::{Failure, Format, Host};
 
 /// The options that all `list` commands share.
 #[derive(Args)]
@@ -82,30 +80,38 @@ fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
     given.collect::<Vec<_>>().join("&")
 }
 
-/// Deserializes an API response. The structs ignore unknown fields and default missing ones, so the
-/// host may be older or newer than this program.
-fn parse_response<T: DeserializeOwned>(answer: &Value) -> Result<T, Failure> {
-    Ok(T::deserialize(answer).context("read the host's answer")?)
+/// The items of a list that has one page.
+fn get_items<T: DeserializeOwned>(host: &Host, path: &str) -> Result<Vec<T>, Failure> {
+    Ok(get::<api_types::List<T>>(host, path)?.items)
 }
 
-fn parse_items<T: DeserializeOwned>(items: &[Value]) -> Result<Vec<T>, Failure> {
-    items.iter().map(parse_response).collect()
+/// An answer whose `items` are printed as JSON. They are missing in `rest`.
+#[derive(Deserialize)]
+#[serde(bound = "T: DeserializeOwned, R: DeserializeOwned")]
+struct WithItems<T, R> {
+    items: Vec<Received<T>>,
+    #[serde(flatten)]
+    rest: R,
 }
 
-fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
-    parse_response(&ask(host, "GET", path, None)?)
+/// Sends a change whose answer the command does not read.
+fn submit(host: &Host, method: &str, path: &str, form: &impl Serialize) -> Result<(), Failure> {
+    send::<IgnoredAny>(host, method, path, form).map(drop)
 }
 
-/// Sends a JSON body to the API, leaving out the fields that are null.
-fn send(host: &Host, method: &str, path: &str, mut body: Value) -> Result<Value, Failure> {
-    remove_nulls(&mut body);
-    ask(host, method, path, Some(&body))
+/// The same without a body.
+fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
+    send_empty::<IgnoredAny>(host, method, path).map(drop)
 }
 
-fn remove_nulls(body: &mut Value) {
-    if let Some(members) = body.as_object_mut() {
-        members.retain(|_, value| !value.is_null());
-    }
+/// The word of an option as a request has it.
+fn word<T: for<'a> From<&'a str>>(typed: &Option<String>) -> Option<T> {
+    typed.as_deref().map(T::from)
+}
+
+/// The value of an option that takes `on` or `off`.
+fn is_on(typed: &Option<String>) -> Option<bool> {
+    typed.as_ref().map(|typed| typed == "on")
 }
 
 /// The value of an option that also takes the word `default`, which is `None`.
@@ -157,12 +163,17 @@ fn format_millis(millis: u64) -> String {
 }
 
 fn format_time(Time(at): &Time) -> String {
-    print::time(&at.as_str().into())
+    Timestamp::parse(at).map_or_else(|| "never".to_owned(), moment)
 }
 
 /// Makes an optional string from the API safe to print; `None` gives an empty string.
-fn text_or_empty(text: Option<&String>) -> String {
-    text.map(|text| plain(text)).unwrap_or_default()
+fn text_or_empty(text: Option<&impl Display>) -> String {
+    text.map(|text| plain(&text.to_string())).unwrap_or_default()
+}
+
+/// Turns a word of the API such as `too_late` into `too late`.
+fn underscores_to_spaces(word: &impl Display) -> String {
+    plain(&word.to_string()).replace('_', " ")
 }
 
 /// The description of a problem, safe to print; `None` gives an empty string.
@@ -176,7 +187,7 @@ fn short_id(id: &str) -> String {
 }
 
 /// Formats a missing prerequisite with the command that installs it.
-fn format_missing_prerequisite(Lack { what, remedy }: &Lack) -> String {
+fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
     format!("{}; run `{}`", plain(what), plain(remedy))
 }
 

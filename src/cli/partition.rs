@@ -1,20 +1,21 @@
 //! `palisade partition`: the customers, to which users and servers belong.
 
+use api_types::List;
 use clap::{Args, Subcommand};
 
+use super::ask::get;
 use super::client::named;
 use super::compute::customers;
 use super::compute::own_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
-use super::print::{number, text};
-use super::untyped::{Table, items};
-use super::{Failure, Format, Host, ask};
+use super::table::Table;
+use super::{Failure, Format, Host};
 
-const TABLE: Table<4> = Table {
+const TABLE: Table<api_types::compute::Partition, 4> = Table {
     headings: ["PARTITION", "USERS", "SERVERS", "STATE"],
     row: |partition| {
-        let [users, servers] = ["users", "servers"].map(|count| number(&partition[count]));
-        [text(&partition["name"]).to_owned(), users, servers, text(&partition["state"]).to_owned()]
+        let [users, servers] = [partition.users, partition.servers].map(|count| count.to_string());
+        [partition.name.clone(), users, servers, partition.state.to_string()]
     },
     empty: "no partitions",
 };
@@ -86,9 +87,7 @@ pub struct Named {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => customers::add(arguments)?,
-        Command::List { format, host } => {
-            TABLE.print(items(&ask(host, "GET", "/partitions", None)?), *format)
-        }
+        Command::List { format, host } => TABLE.print(&get::<List<_>>(host, "/partitions")?.items, *format),
         Command::Show { partition: Named { name, host }, format } => quotas::show(host, name, *format)?,
         Command::Set { partition: Named { name, host }, quotas } => quotas::set(host, name, quotas)?,
         Command::Countries { partition: Named { name, host }, countries } => {

@@ -6,7 +6,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-use api::compute::seconds_in_words;
+use api_types::compute::seconds_in_words;
 use engine_protocol::bytes_in_words;
 
 /// The time between two drawings of the bar, and before the first.

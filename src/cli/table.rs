@@ -81,6 +81,11 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         }
     }
 
+    /// Prints items that need no JSON form.
+    pub fn print_text(&self, items: &[T]) {
+        self.print_rows(items.iter().map(self.row).collect());
+    }
+
     /// Prints a list of any length page by page, or its first `limit` items; returns its length.
     /// `path` ends with `?` or `&`.
     pub fn print_pages(

@@ -41,7 +41,6 @@ pub struct PartitionContents {
 #[serde(default)]
 pub struct PartitionChanged {
     pub log_index: u64,
-
     pub state: PartitionState,
     /// Its servers that run.
     pub running: Vec<String>,

@@ -12,7 +12,6 @@ pub struct PartitionAddress {
     pub partition: String,
     pub address: String,
     pub country: Option<String>,
-
     pub outcome: PartitionOutcome,
     /// Whether some of its packets are dropped there.
     pub dropped: bool,

@@ -19,7 +19,6 @@ pub struct PartitionQuotas {
     pub used: Amounts,
     /// The quotas that the provider has set. The others have their defaults.
     pub set: Vec<String>,
-
     pub state: PartitionState,
     pub suspended_since: Option<Time>,
     /// Why it is suspended. Only for the provider, as is the next.

@@ -8,11 +8,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
-use cli::print::text;
+use api_types::compute::{RunState, Schedule, Vps};
 use engines::Client;
 use engines::stores::CallContext;
 use projections::decide::SLOW_LINK_MBPS;
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 use traffic::namespaces::Place;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
@@ -136,28 +136,27 @@ impl Drop for Servers<'_> {
 
 /// The state of `pbx1` and of its last copy in one line.
 pub(super) fn progress(hosts: &Hosts<'_>, phones: u32) -> Option<String> {
-    let first = |words: &[&str]| -> Option<Value> {
-        let output =
-            hosts.palisade(hosts.answering(), &[words, &["--format", "jsonl"]].concat()).output().ok()?;
-        serde_json::from_slice(output.stdout.split(|byte| *byte == b'\n').next()?).ok()
-    };
-    let (vps, job) = (first(&["vps", "list"])?, first(&["replication", "list"]).unwrap_or_default());
-    let at = |value: &Value, pointer: &str| value.pointer(pointer).cloned().unwrap_or_default();
-    let [name, state, host] = ["/name", "/state", "/host/name"].map(|pointer| at(&vps, pointer));
-    let copy = match (at(&job, "/last_run/state").as_str(), at(&vps, "/recovery/host/name").as_str()) {
-        (Some("running"), _) => "; it is being copied".to_owned(),
-        (_, Some(host)) => format!("; {host} has a recovery point"),
+    let vps: Vps = first_item(hosts, &["vps", "list"])?;
+    let job: Schedule = first_item(hosts, &["replication", "list"]).unwrap_or_default();
+    let copy = match (job.last_run.map(|run| run.state), vps.recovery.and_then(|recovery| recovery.host)) {
+        (Some(RunState::Running), _) => "; it is being copied".to_owned(),
+        (_, Some(host)) => format!("; {} has a recovery point", host.name),
         (_, None) => String::new(),
     };
     // Later runs are too small to show it, so the job's own mark counts, which only the link sets.
-    let slow = match at(&job, "/slow_link") == true {
+    let slow = match job.slow_link {
         true => format!("; replication transfer rate low: the link carries less than {SLOW_LINK_MBPS} Mbps"),
         false => String::new(),
     };
     Some(format!(
         "{} is {} on {}, {phones} phones are registered{copy}{slow}",
-        text(&name),
-        text(&state),
-        text(&host)
+        vps.name, vps.state, vps.host.name
     ))
+}
+
+/// The first item that a command lists.
+fn first_item<T: DeserializeOwned>(hosts: &Hosts<'_>, words: &[&str]) -> Option<T> {
+    let output =
+        hosts.palisade(hosts.answering(), &[words, &["--format", "jsonl"]].concat()).output().ok()?;
+    serde_json::from_slice(output.stdout.split(|byte| *byte == b'\n').next()?).ok()
 }

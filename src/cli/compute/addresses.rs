@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use api::compute::Vps;
+use api_types::compute::{EngineKind, PostVpsAddress, PutVpsAddress, Vps};
 use clap::Subcommand;
-use serde_json::json;
 
-use super::{NameArguments, get, resource_path, send, shown};
+use super::{NameArguments, resource_path, shown, submit, submit_empty};
+use crate::Failure;
+use crate::ask::get;
 use crate::print::plain;
-use crate::{Failure, ask};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -61,20 +61,19 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     let (NameArguments { name, host }, path) = (vps, resource_path("vps", &vps.name));
     let before: Vps = get(host, &format!("{path}?usage=false"))?;
     match command {
-        Command::Add { network, address, mac, .. } => send(
-            host,
-            "POST",
-            &format!("{path}/addresses"),
-            json!({ "network": network, "address": address, "mac": mac }),
-        )?,
-        Command::Change { old, new, network, .. } => send(
-            host,
-            "PUT",
-            &format!("{path}/addresses/{old}"),
-            json!({ "network": network, "address": new }),
-        )?,
-        Command::Remove { address, .. } => ask(host, "DELETE", &format!("{path}/addresses/{address}"), None)?,
-    };
+        Command::Add { network, address, mac, .. } => {
+            let form =
+                PostVpsAddress { network: network.clone(), address: address.clone(), mac: mac.clone() };
+            submit(host, "POST", &format!("{path}/addresses"), &form)?;
+        }
+        Command::Change { old, new, network, .. } => {
+            let form = PutVpsAddress { network: network.clone(), address: new.clone() };
+            submit(host, "PUT", &format!("{path}/addresses/{old}"), &form)?;
+        }
+        Command::Remove { address, .. } => {
+            submit_empty(host, "DELETE", &format!("{path}/addresses/{address}"))?
+        }
+    }
     let (after, is_applied) = shown::wait_until_changes_applied(host, name)?;
     let when = if is_applied { "" } else { " from its next start" };
     for (card, address) in addresses_only_in_first(&before, &after) {
@@ -85,7 +84,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     }
     if before.nics == after.nics {
         println!("{name} has that address already");
-    } else if after.engine == "qemu" {
+    } else if after.engine == EngineKind::Qemu {
         println!("a virtual machine keeps its own network settings: change them inside too");
     }
     Ok(())

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::Path;
 
-use api::compute::{Holding, HoldingAdopted, PoolAdoption};
+use api_types::compute::{Holding, HoldingAdopted, PoolAdoption, PostAdoption, PostHolding};
 use clap::Args;
 use engine_protocol::bytes_in_words;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
-use super::{parse_items, parse_response, parse_size, query_string, resource_path, send, short_id, shown};
+use super::{get_items, parse_size, query_string, resource_path, short_id, shown};
+use crate::ask::send;
 use crate::client::{escaped, named};
 use crate::print::{counted, plain};
-use crate::untyped::items;
-use crate::{Failure, Host, ask, output};
+use crate::{Failure, Host, output};
 
 /// The answer that gives a server no network card.
 const NO_NETWORK: &str = "none";
@@ -57,22 +57,30 @@ pub struct Adopt {
     host: Host,
 }
 
+/// A server that stays in the pool, in the command's JSON result.
+#[derive(Serialize)]
+struct LeftOut<'a> {
+    id: &'a str,
+    name: &'a str,
+    detail: &'a str,
+}
+
 pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let (host, pool) = (&arguments.host, adopt_pool(arguments)?);
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
-    let listed =
-        ask(host, "GET", &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])), None)?;
-    let mut new = chosen(parse_items(items(&listed))?, arguments.vps.as_deref())?;
+    let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
+    let mut new = chosen(listed, arguments.vps.as_deref())?;
     new.retain(|held| is_new_server(held) || 0 < held.new_copies);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
     }
     let (mut left_out, mut started) = (Vec::new(), Vec::new());
     for held in &new {
-        let adopted = arguments.form_for(held).and_then(|mut form| {
-            form["host"] = json!(pool.host.id);
-            let sent = output::aside(|| send(host, "POST", &format!("{path}/{}", escaped(&held.id)), form));
-            parse_response::<HoldingAdopted>(&sent?)
+        let adopted = arguments.form_for(held).and_then(|form| {
+            let form = PostHolding { host: Some(pool.host.id.clone()), ..form };
+            output::aside(|| {
+                send::<HoldingAdopted>(host, "POST", &format!("{path}/{}", escaped(&held.id)), &form)
+            })
         });
         match adopted {
             Ok(adopted) => {
@@ -82,7 +90,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             }
             Err(Failure::Refused(why) | Failure::Usage(why)) => {
                 println!("{} ({}) is left out: {}", plain(&held.name), short_id(&held.id), plain(&why));
-                output::push("left_out", &json!({ "id": held.id, "name": held.name, "detail": why }));
+                output::push("left_out", &LeftOut { id: &held.id, name: &held.name, detail: &why });
                 left_out.push(held);
             }
             Err(failure) => return Err(failure),
@@ -113,8 +121,8 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
             path = found.to_string_lossy().into_owned();
         }
     }
-    let form = json!({ "path": path, "name": name, "host": on });
-    let pool: PoolAdoption = parse_response(&send(host, "POST", "/storage/adoptions", form)?)?;
+    let form = PostAdoption { path, name: name.clone(), host: on.clone() };
+    let pool: PoolAdoption = send(host, "POST", "/storage/adoptions", &form)?;
     let (name, on) = (plain(&pool.pool), plain(&pool.host.name));
     match &pool.task {
         Some(task) => {
@@ -147,11 +155,15 @@ const fn is_new_server(held: &Holding) -> bool {
 impl Adopt {
     /// What the request says about a server. A terminal is asked for what neither the pool nor the
     /// options say.
-    fn form_for(&self, held: &Holding) -> Result<Value, Failure> {
-        let mut form = json!({
-            "name": self.new_name, "network": self.network, "isolated": self.isolated, "start": !self.no_start,
-            "memory_bytes": self.memory.filter(|_| !held.described || self.vps.is_some()),
-        });
+    fn form_for(&self, held: &Holding) -> Result<PostHolding, Failure> {
+        let mut form = PostHolding {
+            host: None,
+            name: self.new_name.clone(),
+            network: self.network.clone(),
+            isolated: self.isolated,
+            start: !self.no_start,
+            memory_bytes: self.memory.filter(|_| !held.described || self.vps.is_some()),
+        };
         if held.described || self.network.is_some() || self.isolated {
             return Ok(form);
         }
@@ -164,16 +176,16 @@ impl Adopt {
         }
         eprintln!("The pool does not describe {} ({}).", plain(&held.name), short_id(&held.id));
         if self.new_name.is_none() {
-            form["name"] = json!(question("Its name", Some(&held.name), |name| Ok(name.to_owned()))?);
+            form.name = Some(question("Its name", Some(&held.name), |name| Ok(name.to_owned()))?);
         }
         if self.memory.is_none() {
-            form["memory_bytes"] =
-                json!(question("Its memory", Some(&bytes_in_words(held.memory_bytes)), parse_size)?);
+            form.memory_bytes =
+                Some(question("Its memory", Some(&bytes_in_words(held.memory_bytes)), parse_size)?);
         }
         if is_new_server(held) {
             match question(&format!("Its network, or {NO_NETWORK}"), None, |name| Ok(named(name)?))? {
-                none if none == NO_NETWORK => form["isolated"] = json!(true),
-                network => form["network"] = json!(network),
+                none if none == NO_NETWORK => form.isolated = true,
+                network => form.network = Some(network),
             }
         }
         Ok(form)

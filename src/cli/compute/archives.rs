@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
+use serde::Serialize;
 
 use super::copy::{STANDARD_STREAM, interrupted, send_stream, until_signal};
 use super::tasks::Wait;
@@ -94,6 +95,13 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
+/// The JSON result of an export.
+#[derive(Serialize)]
+struct Exported<'a> {
+    file: &'a str,
+    bytes: u64,
+}
+
 /// A private file beside its destination. Dropping it removes the file, unless it has its name.
 struct Draft {
     file: File,
@@ -137,7 +145,7 @@ impl Out {
     }
 
     fn note(&self, bytes: u64) {
-        output::merge(&serde_json::json!({ "file": self.out, "bytes": bytes }));
+        output::merge(&Exported { file: &self.out, bytes });
     }
 
     /// Opens standard output, a named pipe or a device; `None` for a regular file.

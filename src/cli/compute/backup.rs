@@ -1,19 +1,19 @@
 //! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
 
-use api::compute::{Point, VpsTask};
+use api_types::compute::{CheckState, Point, PostRestore, PostSchedule, ScheduleKind, VpsTask};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 
 use super::archives::Out;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, format_time, parse_items, resource_path, send, short_id, shown, snapshots,
-    switch,
+    List, NameArguments, datasets, format_time, resource_path, short_id, shown, snapshots, submit,
+    submit_empty, switch,
 };
+use crate::ask::{send, send_empty};
 use crate::client::{escaped, named};
-use crate::untyped::all_pages;
-use crate::{Failure, Host, ask};
+use crate::table::all_pages;
+use crate::{Failure, Host};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -119,33 +119,44 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Dataset(command) => datasets::run(command)?,
         Command::Job(Job::Add { job, dataset, every, options }) => {
-            let mut form = options.request_body(Some(*every));
-            (form["name"], form["dataset"]) = (json!(job.name), json!(dataset));
-            send(&job.host, "POST", "/schedules", form)?;
+            let form = PostSchedule {
+                name: Some(job.name.clone()),
+                dataset: Some(dataset.clone()),
+                ..options.form(Some(*every))
+            };
+            submit(&job.host, "POST", "/schedules", &form)?;
             schedule::print_next_run(job, "added")?;
         }
-        Command::Job(Job::Other(command)) => schedule::run(command, "backup")?,
+        Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
         Command::List { dataset, vps, list: List { format, host } } => {
             let given = [("dataset", dataset), ("vps", vps)].into_iter();
             let filter: String = given
                 .filter_map(|(key, value)| Some(format!("&{key}={}", escaped(value.as_ref()?))))
                 .collect();
-            shown::POINT_TABLE.print(&all_pages(host, "/backups", &filter)?, *format)?;
+            shown::POINT_TABLE.print(&all_pages(host, "/backups", &filter)?, *format);
         }
         Command::Restore { backup, replace: true, yes, wait, .. } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
-            if let Some(task) = backup.start_task("restore", json!({ "replace": true }), *wait)? {
+            if let Some(task) =
+                backup.restore(&PostRestore { replace: true, ..PostRestore::default() }, *wait)?
+            {
                 snapshots::print_rollback(&backup.host, &task)?;
             }
         }
         Command::Restore { backup, name, network, address, isolated, wait, .. } => {
-            let form = json!({ "name": name, "network": network, "address": address, "isolated": isolated });
+            let form = PostRestore {
+                name: name.clone(),
+                network: network.clone(),
+                address: address.clone(),
+                isolated: *isolated,
+                replace: false,
+            };
             backup
-                .start_task("restore", form, *wait)?
+                .restore(&form, *wait)?
                 .map_or(Ok(()), |task| shown::wait_and_print_location(&backup.host, &task))?;
         }
         Command::Check { backup, wait } => {
-            backup.start_task("check", json!({}), *wait)?.iter().for_each(switch::print_test_boot_result)
+            backup.check(*wait)?.iter().for_each(switch::print_test_boot_result)
         }
         Command::Export { backup, out } => {
             // Standard output may be the export.
@@ -154,7 +165,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             out.export(&backup.host, &url, &format!("the backup {}", short_id(&id)))?;
         }
         Command::Remove { id, host } => {
-            ask(host, "DELETE", &resource_path("points", id), None)?;
+            submit_empty(host, "DELETE", &resource_path("points", id))?;
             println!("removed the backup {id}");
         }
     }
@@ -162,17 +173,20 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl Backup {
-    fn start_task(&self, verb: &str, form: Value, wait: Wait) -> Result<Option<VpsTask>, Failure> {
-        let id = self.find(verb == "restore", |note| println!("{note}"))?;
-        let path = format!("{}/{verb}", resource_path("points", &id));
-        wait.wait_for_task(&self.host, &send(&self.host, "POST", &path, form)?)
+    fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+        let point = resource_path("points", &self.find(true, |note| println!("{note}"))?);
+        wait.wait_for_task(&self.host, &send(&self.host, "POST", &format!("{point}/restore"), form)?)
+    }
+
+    fn check(&self, wait: Wait) -> Result<Option<VpsTask>, Failure> {
+        let point = resource_path("points", &self.find(false, |note| println!("{note}"))?);
+        wait.wait_for_task(&self.host, &send_empty(&self.host, "POST", &format!("{point}/check"))?)
     }
 
     /// The id of the backup that is meant. For a server's name, `note` says which one that is.
     fn find(&self, is_for_restore: bool, note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
-        let of_server: Vec<Point> =
-            parse_items(&all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?)?;
+        let of_server: Vec<Point> = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
         let newest = of_server.first();
         if let Some(newest) = newest {
             if of_server.iter().any(|other| other.original_vps_id != newest.original_vps_id) {
@@ -185,8 +199,8 @@ impl Backup {
                 short_id(&newest.id),
                 format_time(&newest.taken_at)
             ));
-            if is_for_restore && has_check_state(newest, "failed") {
-                let passed = of_server.iter().find(|other| has_check_state(other, "passed"));
+            if is_for_restore && has_check_state(newest, &CheckState::Failed) {
+                let passed = of_server.iter().find(|other| has_check_state(other, &CheckState::Passed));
                 let other =
                     passed.map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
                 note(format!("it has failed its check{}", other.unwrap_or_default()));
@@ -200,6 +214,6 @@ impl Backup {
     }
 }
 
-fn has_check_state(point: &Point, state: &str) -> bool {
-    point.check.as_ref().is_some_and(|check| check.state == state)
+fn has_check_state(point: &Point, state: &CheckState) -> bool {
+    point.check.as_ref().is_some_and(|check| check.state == *state)
 }

@@ -11,12 +11,14 @@ use std::{fs, thread};
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use serde_json::Value;
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use self::staging::Staging;
 use super::resource_path;
+use crate::ask::read_change;
 use crate::client::{ClientError, escaped};
 use crate::print::plain;
 use crate::progress::Counted;
@@ -39,6 +41,13 @@ pub struct Arguments {
     from: Option<String>,
     #[command(flatten)]
     host: Host,
+}
+
+/// The JSON result of a copy.
+#[derive(Serialize)]
+struct Copied<'a> {
+    source: &'a str,
+    destination: &'a str,
 }
 
 /// A path in a server.
@@ -82,7 +91,7 @@ pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> 
             plain(destination)
         ))),
     }?;
-    output::merge(&serde_json::json!({ "source": source, "destination": destination }));
+    output::merge(&Copied { source, destination });
     Ok(())
 }
 
@@ -142,16 +151,16 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
     });
     // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
     // could take that for the end of the file, and save half of it.
-    if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }.map(drop)
+    if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }.map(|IgnoredAny| ())
 }
 
 /// Sends what `write` reads from `source` as the body of a request, and returns the answer.
-pub(super) async fn send_stream(
+pub(super) async fn send_stream<T: DeserializeOwned>(
     host: &Host,
     request: (&str, &str),
     source: &str,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
-) -> Result<Value, Failure> {
+) -> Result<T, Failure> {
     let (client, (sender, parts)) = (host.client()?, mpsc::channel(2));
     let (failure, mut read_error) = tokio::sync::oneshot::channel();
     thread::spawn(move || {
@@ -165,7 +174,7 @@ pub(super) async fn send_stream(
         Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(source, &cause),
         Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
     });
-    checked(answer?).inspect(output::merge)
+    read_change(answer?)
 }
 
 /// Writes an archive whose one top entry has the name that was typed. Links inside stay links.

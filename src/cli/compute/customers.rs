@@ -2,15 +2,19 @@
 
 use std::io::IsTerminal;
 
-use api::compute::{PartitionAdded, PartitionChanged, PartitionContents, PartitionQuotas};
+use api_types::access::Written;
+use api_types::compute::{
+    PartitionAdded, PartitionChanged, PartitionContents, PartitionQuotas, PartitionState, PatchPartition,
+    PostFirstServer, PostFirstUser, PostPartition, PostSuspension,
+};
 use clap::Args;
-use serde_json::json;
 
 use super::quotas::Quotas;
-use super::{get, parse_response, parse_size, resource_path, send, shown, tasks, vps};
+use super::{parse_size, resource_path, shown, tasks, vps};
+use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
-use crate::{Failure, Format, Host, ask, output};
+use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for the servers of a partition: the longest grace period, and some.
 const WAIT_SECONDS: u32 = 660;
@@ -52,22 +56,23 @@ pub struct Add {
 pub fn add(arguments: &Add) -> Result<(), Failure> {
     let Add { name, admin, template, server_name, network, server_memory, no_jobs, quotas, format, host } =
         arguments;
-    let server = template.as_ref().map(|template| {
-        json!({ "template": template, "name": server_name, "network": network, "memory_bytes": server_memory, "jobs": !no_jobs })
+    let server = template.as_ref().map(|template| PostFirstServer {
+        template: template.clone(),
+        name: server_name.clone(),
+        network: network.clone(),
+        host: None,
+        memory_bytes: *server_memory,
+        jobs: Some(!no_jobs),
     });
-    let quota = Some(quotas.form()?).filter(|form| !form.is_empty());
-    let admin = admin.as_ref().map(|email| json!({ "email": email }));
-    let answer = send(
-        host,
-        "POST",
-        "/partitions",
-        json!({ "name": name, "quota": quota, "admin": admin, "server": server }),
-    )?;
-    let added: PartitionAdded = parse_response(&answer)?;
+    let quota = Some(quotas.form()?).filter(|form| *form != PatchPartition::default());
+    let admin =
+        admin.as_ref().map(|email| PostFirstUser { email: email.clone(), ..PostFirstUser::default() });
+    let form = PostPartition { name: name.clone(), quota, admin, server };
+    let added: Received<PartitionAdded> = send(host, "POST", "/partitions", &form)?;
     let task = added.server.as_ref().and_then(|server| server.started.task.as_deref());
     // The secrets are printed before the wait, which may fail.
     match format {
-        Format::Json => output::indented(&answer),
+        Format::Json => output::indented(&added),
         Format::Text => print_added(name, &added, host)?,
     }
     let Some(task) = task.map(|id| tasks::wait_until_task_ends(host, id)).transpose()? else { return Ok(()) };
@@ -102,21 +107,21 @@ fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), F
 }
 
 pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
-    let changed = change(host, name, "suspend", json!({ "reason": reason }))?;
+    let form = PostSuspension { reason: reason.unwrap_or_default().to_owned() };
+    let changed: PartitionChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing (log index {})", changed.log_index);
     need_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
-    let changed = change(host, name, "resume", json!({}))?;
+    let changed: PartitionChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
     let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
     println!("resumed {name}; servers that run: {} (log index {})", plain(&running), changed.log_index);
     need_settled(&changed, "started")
 }
 
-fn change(host: &Host, name: &str, verb: &str, form: serde_json::Value) -> Result<PartitionChanged, Failure> {
-    let path = format!("{}/{verb}?wait={WAIT_SECONDS}", resource_path("partitions", name));
-    parse_response(&send(host, "POST", &path, form)?)
+fn waiting_path(name: &str, verb: &str) -> String {
+    format!("{}/{verb}?wait={WAIT_SECONDS}", resource_path("partitions", name))
 }
 
 fn need_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure> {
@@ -143,7 +148,8 @@ pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
         if is_contents {
             eprintln!("To remove it without a question, add --yes.");
         }
-        println!("removed partition {name} (log index {})", ask(host, "DELETE", &path, None)?["log_index"]);
+        let Written { log_index } = send_empty(host, "DELETE", &path)?;
+        println!("removed partition {name} (log index {log_index})");
         return Ok(());
     }
     if !is_sure {
@@ -155,8 +161,8 @@ pub fn remove(host: &Host, name: &str, is_sure: bool) -> Result<(), Failure> {
         }
     }
     let changed: PartitionChanged =
-        parse_response(&ask(host, "DELETE", &format!("{path}?contents=true&wait={WAIT_SECONDS}"), None)?)?;
-    if changed.state != "removed" {
+        send_empty(host, "DELETE", &format!("{path}?contents=true&wait={WAIT_SECONDS}"))?;
+    if changed.state != PartitionState::Removed {
         return Err(anyhow::anyhow!(
             "{stored} is still being removed; `palisade partition show {stored}` lists what is left"
         )

@@ -2,22 +2,20 @@
 
 mod env_file;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use api::compute::{Dataset, DatasetWritten};
+use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 
-use super::rows::TableLayout;
 use super::tasks::wait_until_task_ends;
-use super::{
-    List, NameArguments, format_time, parse_items, parse_response, problem_text, resource_path, send,
-};
+use super::{List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty};
+use crate::ask::{Received, send};
 use crate::print::{counted, plain};
-use crate::untyped::items;
-use crate::{Failure, Format, Host, ask, output, secret};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output, secret};
 
-const TABLE: TableLayout<Dataset, 6> = TableLayout {
+const TABLE: Table<Dataset, 6> = Table {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
     row: |dataset| {
         let counts = [
@@ -41,7 +39,7 @@ const TABLE: TableLayout<Dataset, 6> = TableLayout {
 };
 
 /// The table if any dataset is in a repository.
-const REPOSITORY_TABLE: TableLayout<Dataset, 8> = TableLayout {
+const REPOSITORY_TABLE: Table<Dataset, 8> = Table {
     headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED", "REPOSITORY", "CLUSTER STATE"],
     row: |dataset| {
         let ([name, host, pool, backups, keeps, checked], repository) =
@@ -139,13 +137,7 @@ pub struct Keep {
     monthly: Option<u16>,
 }
 
-impl Keep {
-    fn request_body(&self) -> Value {
-        json!({
-            "keep_last": self.last, "keep_daily": self.daily, "keep_weekly": self.weekly, "keep_monthly": self.monthly,
-        })
-    }
-}
+type Variables = BTreeMap<String, String>;
 
 /// What opens a repository.
 #[derive(Args)]
@@ -160,14 +152,14 @@ pub struct Keys {
 }
 
 impl Keys {
-    fn add_to(&self, form: &mut Value) -> Result<(), Failure> {
+    /// The password and the variables.
+    fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
         // A file that was written for restic itself has these two.
         let [in_file, _] =
             ["RESTIC_PASSWORD", "RESTIC_REPOSITORY"].map(|name| variables.as_mut()?.remove(name));
         let typed = self.password_stdin.then(|| secret::read("repository's password", None)).transpose()?;
-        (form["password"], form["variables"]) = (json!(typed.or(in_file)), json!(variables));
-        Ok(())
+        Ok((typed.or(in_file), variables))
     }
 }
 
@@ -179,22 +171,38 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                     "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
                 ));
             }
-            let mut form = keep.request_body();
-            (form["name"], form["host"], form["pool"]) = (json!(dataset.name), json!(on), json!(pool));
-            (form["check"], form["restic"], form["with_state"]) =
-                (json!(check), json!(restic), json!(with_state.then_some(true)));
-            keys.add_to(&mut form)?;
-            add(dataset, form)?;
+            let (password, variables) = keys.read()?;
+            let form = PostDataset {
+                name: dataset.name.clone(),
+                host: on.clone(),
+                pool: pool.clone(),
+                keep_last: keep.last,
+                keep_daily: keep.daily,
+                keep_weekly: keep.weekly,
+                keep_monthly: keep.monthly,
+                check: *check,
+                restic: restic.clone(),
+                password,
+                variables,
+                with_state: *with_state,
+            };
+            add(dataset, &form)?;
         }
         Command::Set { dataset: NameArguments { name, host }, on, pool, keep, check, keys, with_state } => {
-            let [check, with_state] =
-                [check, with_state].map(|state| json!(state.as_ref().map(|state| state == "on")));
-            let mut form = keep.request_body();
-            (form["host"], form["pool"], form["check"], form["with_state"]) =
-                (json!(on), json!(pool), check, with_state);
-            keys.add_to(&mut form)?;
-            let written: DatasetWritten =
-                parse_response(&send(host, "PATCH", &resource_path("datasets", name), form)?)?;
+            let (password, variables) = keys.read()?;
+            let form = PatchDataset {
+                host: on.clone(),
+                pool: pool.clone(),
+                keep_last: keep.last,
+                keep_daily: keep.daily,
+                keep_weekly: keep.weekly,
+                keep_monthly: keep.monthly,
+                check: is_on(check),
+                password,
+                variables,
+                with_state: is_on(with_state),
+            };
+            let written: DatasetWritten = send(host, "PATCH", &resource_path("datasets", name), &form)?;
             println!("changed the dataset {name}");
             if let Some(task) = &written.task {
                 wait_until_task_ends(host, task)?;
@@ -207,15 +215,15 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::List(List { format, host }) => list(host, *format)?,
         Command::Remove { dataset: NameArguments { name, host }, with_backups } => {
             let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
-            ask(host, "DELETE", &path, None)?;
+            submit_empty(host, "DELETE", &path)?;
             println!("removed the dataset {name}");
         }
     }
     Ok(())
 }
 
-fn add(NameArguments { name, host }: &NameArguments, form: Value) -> Result<(), Failure> {
-    let written: DatasetWritten = parse_response(&send(host, "POST", "/datasets", form)?)?;
+fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Result<(), Failure> {
+    let written: DatasetWritten = send(host, "POST", "/datasets", form)?;
     // The task goes on if this command is interrupted, so the password is printed first.
     if let Some(password) = &written.password {
         output::print_result_now();
@@ -245,17 +253,17 @@ fn add(NameArguments { name, host }: &NameArguments, form: Value) -> Result<(), 
 }
 
 fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
-    let all: Vec<Dataset> = parse_items(items(&ask(host, "GET", "/datasets", None)?))?;
+    let all: Vec<Dataset> = get_items(host, "/datasets")?;
     Ok(all.iter().filter(|dataset| dataset.name == name).map(|dataset| dataset.backups as u64).sum())
 }
 
 fn list(host: &Host, format: Format) -> Result<(), Failure> {
-    let listed = ask(host, "GET", "/datasets", None)?;
-    let all: Vec<Dataset> = parse_items(items(&listed))?;
+    let all: Vec<Received<Dataset>> = get_items(host, "/datasets")?;
     if format == Format::Json || all.iter().all(|dataset| dataset.repository.is_none()) {
-        return TABLE.print(items(&listed), format);
+        TABLE.print(&all, format);
+        return Ok(());
     }
-    REPOSITORY_TABLE.print_text(&all);
+    REPOSITORY_TABLE.print(&all, format);
     for dataset in &all {
         if let Some(problem) = dataset.repository.as_ref().and_then(|own| own.problem.as_ref()) {
             println!(

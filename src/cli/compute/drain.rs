@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api::compute::{DrainedVps, HostServers};
+use api_types::compute::{DrainedVps, HostServers, MoveState, PostHostDrain};
 use clap::Args;
-use serde_json::json;
 
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
 use super::tasks::{Notes, Wait, poll};
-use super::{parse_response, resource_path, send, text_or_empty};
+use super::{resource_path, text_or_empty};
+use crate::ask::send;
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::progress::clear_status_line;
@@ -49,11 +49,11 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
 /// Returns the host once all its servers have moved; `None` with `--no-wait`.
 fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Option<HostServers>, Failure> {
     let Arguments { id, deadline, wait, host } = arguments;
-    let (path, form) = (resource_path("hosts", id), json!({ "deadline_seconds": deadline }));
-    let begun: HostServers = parse_response(&send(host, "POST", &format!("{path}/{verb}"), form)?)?;
+    let (path, form) = (resource_path("hosts", id), PostHostDrain { deadline_seconds: *deadline });
+    let begun: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
     let name = plain(&begun.name);
     if wait.no_wait {
-        let count = servers(begun.drain.iter().filter(|vps| vps.state != "done").count());
+        let count = servers(begun.drain.iter().filter(|vps| vps.state != MoveState::Done).count());
         println!("started the {verb} of {name}, with {count} to move; `palisade tasks` shows the moves");
         return Ok(None);
     }
@@ -62,7 +62,7 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     if ended.draining != begun.draining {
         return Err(anyhow!("another command has reversed the {verb} of {name}").into());
     }
-    let stuck = Vec::from_iter(ended.drain.iter().filter(|vps| vps.state != "done"));
+    let stuck = Vec::from_iter(ended.drain.iter().filter(|vps| vps.state != MoveState::Done));
     if stuck.is_empty() {
         return Ok(Some(ended));
     }
@@ -85,7 +85,7 @@ fn follow(
     begun: &HostServers,
     wait_for_room: Duration,
 ) -> Result<HostServers, Failure> {
-    let is_done = |vps: &&DrainedVps| vps.state == "done";
+    let is_done = |vps: &&DrainedVps| vps.state == MoveState::Done;
     let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
     let (mut notes, start) = (Notes::default(), Instant::now());
     poll(host, path, |now: &HostServers| {
@@ -100,21 +100,21 @@ fn follow(
         for (vps, deadline) in waiting(now).filter_map(|vps| Some((vps, now.deadline.as_ref()?))) {
             notes.print_once(&vps.vps, &format_wait(&format_calls(&plain(&vps.name), vps.calls), deadline));
         }
-        let goes_on = |vps: &DrainedVps| match vps.state.as_str() {
-            "done" | "failed" => false,
-            "no_room" => start.elapsed() < wait_for_room,
-            _ => true,
+        let goes_on = |vps: &DrainedVps| match vps.state {
+            MoveState::Done | MoveState::Failed => false,
+            MoveState::NoRoom => start.elapsed() < wait_for_room,
+            MoveState::Queued | MoveState::Moving | MoveState::WaitingForCalls | MoveState::Other(_) => true,
         };
         now.drain.iter().any(goes_on).then(|| progress(now).into())
     })
 }
 
 fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedVps> {
-    host.drain.iter().filter(|vps| vps.state == "waiting_for_calls")
+    host.drain.iter().filter(|vps| vps.state == MoveState::WaitingForCalls)
 }
 
 fn progress(host: &HostServers) -> String {
-    let done = host.drain.iter().filter(|vps| vps.state == "done").count();
+    let done = host.drain.iter().filter(|vps| vps.state == MoveState::Done).count();
     let line = format!("{done} of {} moved", host.drain.len());
     let calls = Vec::from_iter(waiting(host).map(|vps| format_calls(&plain(&vps.name), vps.calls)));
     match host.deadline.as_ref().filter(|_| !calls.is_empty()) {

@@ -7,6 +7,7 @@ use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal, Read, Write};
 
 use anyhow::{Context, anyhow};
+use api_types::access::ProblemCode;
 use clap::Args;
 use engine_protocol::session::{Exec, Frame, TerminalSize};
 use futures_util::stream::{SplitSink, SplitStream};
@@ -150,11 +151,19 @@ async fn print_output(mut from_host: SplitStream<Socket>) -> Result<(), Failure>
 
 /// Reads the host's last message, which is a code of the API's errors and a sentence.
 fn failure_of(text: &str) -> Failure {
+    use ProblemCode::{
+        Busy, GuestUnreachable, Internal, InvalidField, InvalidJson, InvalidParameter, NoLeader,
+        OutcomeUnknown,
+    };
     let (code, detail) = text.split_once(' ').unwrap_or_default();
-    match code {
-        "invalid_field" | "invalid_json" | "invalid_parameter" => Failure::Usage(plain(detail)),
-        "no_leader" => Failure::NoLeader,
-        "guest_unreachable" | "busy" | "outcome_unknown" | "internal" => anyhow!(plain(detail)).into(),
-        _ => Failure::Refused(plain(detail)),
+    let code = ProblemCode::from(code);
+    if matches!(code, InvalidField | InvalidJson | InvalidParameter) {
+        Failure::Usage(plain(detail))
+    } else if code == NoLeader {
+        Failure::NoLeader
+    } else if matches!(code, GuestUnreachable | Busy | OutcomeUnknown | Internal) {
+        anyhow!(plain(detail)).into()
+    } else {
+        Failure::Refused(plain(detail))
     }
 }

@@ -1,10 +1,9 @@
 //! The failover settings of a replication job: their options, and what they mean.
 
-use api::compute::Schedule;
+use api_types::compute::{FailoverMode, PostSchedule, Schedule};
 use clap::Args;
-use serde_json::{Value, json};
 
-use super::{Amount, format_seconds, remove_nulls};
+use super::{Amount, format_seconds, word};
 use crate::address::seconds;
 use crate::print::plain;
 
@@ -22,27 +21,25 @@ pub struct Failover {
     /// The age of a recovery point above which an automatic failover waits for a person, such as
     /// 1h; `default` for two intervals and an hour
     #[arg(long, value_name = "TIME", value_parser = parse_max_age, allow_hyphen_values = true)]
-    max_age: Option<Amount<u64>>,
+    max_age: Option<Amount<u32>>,
 }
 
 impl Failover {
-    /// Completes a request. Afterwards a null in it means the default.
-    pub(super) fn add_to(&self, mut form: Value) -> Value {
-        form["failover"] = json!(self.failover);
-        remove_nulls(&mut form);
-        if let Some(Amount(seconds)) = self.max_age {
-            form["max_age_seconds"] = json!(seconds);
+    pub(super) fn add_to(&self, form: PostSchedule) -> PostSchedule {
+        PostSchedule {
+            failover: word(&self.failover),
+            max_age_seconds: self.max_age.map(|Amount(age)| age),
+            ..form
         }
-        form
     }
 }
 
-fn parse_max_age(typed: &str) -> Result<Amount<u64>, String> {
+fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
     match (typed != "default").then(|| seconds(typed)).transpose()? {
         Some(age) if !MAX_AGE_SECONDS.contains(&age) => {
             Err("use an age from 1m to 31d, such as 1h".to_owned())
         }
-        age => Ok(Amount(age)),
+        age => Ok(Amount(age.and_then(|age| age.try_into().ok()))),
     }
 }
 
@@ -51,14 +48,14 @@ pub(super) fn describe(job: &Schedule) -> Option<String> {
     let cycle = format_seconds(u64::from(job.every_minutes) * 60);
     let loss = format!("it loses what was written since the last copy, usually up to {cycle}");
     let limit = format_seconds(job.effective_max_age_seconds?);
-    Some(match job.failover.as_deref()? {
-        "automatic" => {
+    Some(match job.failover.as_ref()? {
+        FailoverMode::Automatic => {
             format!("automatic; {loss}, and waits for a person if that copy is older than {limit}")
         }
-        "manual" => format!("manual, with `palisade vps takeover`; {loss}"),
-        "forced" => {
+        FailoverMode::Manual => format!("manual, with `palisade vps takeover`; {loss}"),
+        FailoverMode::Forced => {
             format!("forced, with `palisade vps takeover --force`, since its servers have no lease; {loss}")
         }
-        newer => plain(newer),
+        FailoverMode::Other(newer) => plain(newer),
     })
 }

@@ -1,16 +1,17 @@
 //! `vps history` and `cluster load`: what hosts measure of their servers and of themselves.
 
-use api::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
+use api_types::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 use clap::Args;
 use engine_protocol::bytes_in_words;
 
-use super::rows::TableLayout;
-use super::{NameArguments, format_time, parse_response, print_name_value_rows, resource_path};
+use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
+use crate::ask::{Received, get};
 use crate::client::named;
 use crate::print::plain;
-use crate::{Failure, Format, Host, ask, output};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output};
 
-const HISTORY_TABLE: TableLayout<VpsFigures, 8> = TableLayout {
+const HISTORY_TABLE: Table<VpsFigures, 8> = Table {
     headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
     row: |figures| {
         [
@@ -28,7 +29,7 @@ const HISTORY_TABLE: TableLayout<VpsFigures, 8> = TableLayout {
     empty: "nothing is measured yet",
 };
 
-const PROCESS_TABLE: TableLayout<HostProcess, 5> = TableLayout {
+const PROCESS_TABLE: Table<HostProcess, 5> = Table {
     headings: ["PID", "CPU", "MEMORY", "SERVER", "PROCESS"],
     row: |process| {
         let server = process.server.as_ref().map(|server| plain(&server.name)).unwrap_or_default();
@@ -63,26 +64,26 @@ pub struct Load {
 }
 
 pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Failure> {
-    let answer =
-        ask(&vps.host, "GET", &format!("{}/history?step={step}", resource_path("vps", &vps.name)), None)?;
-    if !parse_response::<VpsHistory>(&answer)?.complete {
+    let path = format!("{}/history?step={step}", resource_path("vps", &vps.name));
+    let history: WithItems<VpsFigures, VpsHistory> = get(&vps.host, &path)?;
+    if !history.rest.complete {
         let why = "the history is unknown: the server's host does not answer, or has an older version";
         return Err(anyhow::anyhow!(why).into());
     }
-    HISTORY_TABLE.print(answer["items"].as_array().map_or(&[], Vec::as_slice), *format)
+    HISTORY_TABLE.print(&history.items, *format);
+    Ok(())
 }
 
 pub fn load(Load { name, format, host }: &Load) -> Result<(), Failure> {
-    let answer = ask(host, "GET", &format!("{}/load", resource_path("hosts", name)), None)?;
-    let load: HostLoad = parse_response(&answer)?;
-    if load == HostLoad::default() {
+    let load: Received<HostLoad> = get(host, &format!("{}/load", resource_path("hosts", name)))?;
+    if *load == HostLoad::default() {
         return Err(anyhow::anyhow!(
             "the load is unknown: the host does not answer, or has an older version"
         )
         .into());
     }
     match format {
-        Format::Json => output::indented(&answer),
+        Format::Json => output::indented(&load),
         Format::Text => print_load(&load),
     }
     Ok(())

@@ -1,14 +1,16 @@
 //! The options and the output of commands that wait for a moment without a call.
 
-use api::compute::{Time, VpsTask};
+use api_types::Time;
+use api_types::compute::{PostWhenIdle, TaskStep, VpsTask};
 use clap::Args;
 use projections::decide::MAX_DEADLINE_SECONDS;
-use serde_json::{Value, json};
+use serde::Deserialize;
 
 use super::{format_time, tasks};
 use crate::address::seconds;
+use crate::ask::get;
 use crate::print::counted;
-use crate::{Failure, Host, ask};
+use crate::{Failure, Host};
 
 /// What a command adds about a server whose wait has ended at the deadline.
 pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
@@ -27,18 +29,18 @@ pub struct WhenIdle {
 }
 
 impl WhenIdle {
-    /// Adds the options to a request. One that does not wait stays as older hosts know it.
-    pub(super) fn add_to(self, mut form: Value) -> Value {
-        (form["when_idle"], form["deadline_seconds"]) =
-            (json!(self.when_idle.then_some(true)), json!(self.deadline));
-        form
+    pub(super) const fn form(self) -> PostWhenIdle {
+        PostWhenIdle { when_idle: self.when_idle, deadline_seconds: self.deadline }
     }
 
     /// An older host ignores the body of a restart and of a failback, and would cut the calls.
     pub(super) fn need_support(self, host: &Host, vps_path: &str) -> Result<(), Failure> {
-        if self.when_idle
-            && ask(host, "GET", &format!("{vps_path}?usage=false"), None)?.get("priority").is_none()
-        {
+        /// A host that can wait for calls also tells a server's priority.
+        #[derive(Deserialize)]
+        struct Support {
+            priority: Option<u32>,
+        }
+        if self.when_idle && get::<Support>(host, &format!("{vps_path}?usage=false"))?.priority.is_none() {
             let advice = "the host runs an older version, which lacks --when-idle; upgrade it first";
             return Err(Failure::Refused(advice.to_owned()));
         }
@@ -77,7 +79,7 @@ pub(super) fn format_task_wait(task: &VpsTask) -> Option<String> {
 pub(super) fn print_outcome(task: &VpsTask) {
     if task.overdue {
         println!("{OVERDUE}");
-    } else if task.steps.iter().any(|step| step == "await_idle") {
+    } else if task.steps.contains(&TaskStep::AwaitIdle) {
         println!("it stopped at a moment without a call");
     }
 }

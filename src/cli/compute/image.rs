@@ -2,19 +2,18 @@
 
 use std::path::Path;
 
-use api::compute::Image;
+use api_types::compute::{Image, PatchImage, PostImage};
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
-use serde_json::{Value, json};
 
-use super::rows::TableLayout;
 use super::tasks::Wait;
-use super::{List, NameArguments, resource_path, send, text_or_empty};
+use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
+use crate::Failure;
+use crate::ask::send;
 use crate::print::plain;
-use crate::untyped::all_pages;
-use crate::{Failure, ask};
+use crate::table::{Table, all_pages};
 
-const TABLE: TableLayout<Image, 5> = TableLayout {
+const TABLE: Table<Image, 5> = Table {
     headings: ["NAME", "SIZE", "OFFERED TO", "POOLS", "SOURCE"],
     row: |image| {
         let pools = image.places.iter().map(|place| format!("{}/{}", place.host.name, place.pool));
@@ -73,29 +72,32 @@ pub struct Audience {
     all_partitions: bool,
 }
 
-impl Audience {
-    fn request_body(&self) -> Value {
-        json!({ "offered_to_all": self.all_partitions, "offered_to": self.partitions })
-    }
-}
-
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { image: NameArguments { name, host }, source, on, pool, offer, wait } => {
-            let mut form = offer.request_body();
-            (form["name"], form["source"]) = (json!(name), json!(full_source(source)?));
-            (form["host"], form["pool"]) = (json!(on), json!(pool));
-            if wait.wait_for_task(host, &send(host, "POST", "/images", form)?)?.is_some() {
-                let usage = match log_format::event::Image::is_iso(&full_source(source)?) {
+            let form = PostImage {
+                name: name.clone(),
+                source: full_source(source)?,
+                host: on.clone(),
+                pool: pool.clone(),
+                offered_to_all: offer.all_partitions,
+                offered_to: offer.partitions.clone(),
+            };
+            if wait.wait_for_task(host, &send(host, "POST", "/images", &form)?)?.is_some() {
+                let usage = match log_format::event::Image::is_iso(&form.source) {
                     true => format!("--iso {name} --disk 20G"),
                     false => format!("--image {name} --ssh-key FILE"),
                 };
                 println!("added the image {name}; `palisade vps create NAME {usage}` uses it");
             }
         }
-        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/images", "")?, *format)?,
+        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/images", "")?, *format),
         Command::Offer { image: NameArguments { name, host }, offer } => {
-            send(host, "PATCH", &resource_path("images", name), offer.request_body())?;
+            let form = PatchImage {
+                offered_to_all: Some(offer.all_partitions),
+                offered_to: Some(offer.partitions.clone()),
+            };
+            submit(host, "PATCH", &resource_path("images", name), &form)?;
             match offer.partitions.as_slice() {
                 _ if offer.all_partitions => println!("every partition sees the image {name}"),
                 [] => println!("only the partition system sees the image {name}"),
@@ -103,7 +105,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Remove(NameArguments { name, host }) => {
-            ask(host, "DELETE", &resource_path("images", name), None)?;
+            submit_empty(host, "DELETE", &resource_path("images", name))?;
             println!("removed the image {name}");
         }
     }

@@ -1,12 +1,11 @@
 //! The options of `vps create` and `vps set` that protect a server's neighbours.
 
-use api::compute::Vps;
+use api_types::compute::{PatchVps, Vps};
 use clap::Args;
 use engine_protocol::bytes_in_words;
 use log_format::event::AllowedAddress;
-use serde_json::{Value, json};
 
-use super::{Amount, parse_size_or_zero, text_or_empty};
+use super::{Amount, parse_size_or_zero, text_or_empty, word};
 use crate::Failure;
 use crate::print::plain;
 
@@ -44,17 +43,17 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// Adds the given limits to a request. `allowed` is the server's whole new list, if it changes.
-    pub(super) fn add_to(&self, form: &mut Value, allowed: Option<Vec<String>>) {
-        form["disk_bytes"] = json!(self.disk);
-        form["processes"] = json!(self.processes);
-        form["io_mbps"] = json!(self.io_mbps);
-        form["bandwidth_mbps"] = json!(self.bandwidth_mbps);
-        form["address_filter"] = json!(self.address_filter);
-        form["allowed_addresses"] = json!(allowed);
-        super::remove_nulls(form);
-        if let Some(Amount(swap)) = self.swap {
-            form["swap_bytes"] = json!(swap);
+    /// The request for the given limits. `allowed` is the server's whole new list, if it changes.
+    pub(super) fn form(&self, allowed: Option<Vec<String>>) -> PatchVps {
+        PatchVps {
+            disk_bytes: self.disk,
+            processes: self.processes,
+            swap_bytes: self.swap.map(|Amount(swap)| swap),
+            io_mbps: self.io_mbps,
+            bandwidth_mbps: self.bandwidth_mbps,
+            address_filter: word(&self.address_filter),
+            allowed_addresses: allowed,
+            ..PatchVps::default()
         }
     }
 
@@ -90,7 +89,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     ];
     let mut rows = vec![
         ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),
-        ("address filter", plain(&vps.address_filter)),
+        ("address filter", plain(vps.address_filter.as_str())),
         ("also sends as", plain(&vps.allowed_addresses.join(", "))),
     ];
     rows.extend(vps.filtered.iter().map(|packets| {

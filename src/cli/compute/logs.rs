@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use anyhow::Context;
+use serde::Serialize;
 
 use super::{NameArguments, resource_path};
 use crate::print::plain;
@@ -20,6 +21,12 @@ pub(super) fn run(NameArguments { name, host }: &NameArguments, follows: bool) -
     checked(answer.map_err(|error| super::copy::interrupted(error, "the output was interrupted"))?).map(drop)
 }
 
+/// One line of the output in JSON.
+#[derive(Serialize)]
+struct Line {
+    line: String,
+}
+
 /// Prints a guest's output line by line, so that it cannot control the reader's terminal.
 struct PlainLines<W> {
     out: W,
@@ -33,7 +40,7 @@ impl<W: Write> PlainLines<W> {
             return Ok(());
         }
         let text = as_text(&String::from_utf8_lossy(&line));
-        let text = if output::is_json() { serde_json::json!({ "line": text }).to_string() } else { text };
+        let text = if output::is_json() { serde_json::to_string(&Line { line: text })? } else { text };
         writeln!(self.out, "{text}")
     }
 }

@@ -1,16 +1,14 @@
 //! `palisade network`: the ranges from which virtual servers get their addresses.
 
-use api::compute::VpsNetwork;
+use api_types::compute::{PatchVpsNetwork, PostVpsNetwork, VpsNetwork};
 use clap::{ArgGroup, Args, Subcommand};
-use serde_json::{Value, json};
 
-use super::rows::TableLayout;
-use super::{List, NameArguments, parse_items, resource_path, send, text_or_empty};
+use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty};
 use crate::print::plain;
-use crate::untyped::all_pages;
-use crate::{Failure, Format, ask, output};
+use crate::table::{Table, all_pages};
+use crate::{Failure, Format, output};
 
-const TABLE: TableLayout<VpsNetwork, 14> = TableLayout {
+const TABLE: Table<VpsNetwork, 14> = Table {
     headings: [
         "NAME",
         "RANGE",
@@ -135,18 +133,20 @@ pub struct Policy {
 }
 
 impl Policy {
-    fn added_to(&self, mut form: Value) -> Value {
-        form["give"] = json!(self.give);
-        form["open_to"] = json!(without_empty(self.open_to.as_ref()));
-        form["offered_to"] = json!(without_empty(self.offer_to.as_ref()));
-        form["reaches_console"] = json!(self.reach_console.as_ref().map(|state| state == "on"));
-        form
+    fn form(&self) -> PatchVpsNetwork {
+        PatchVpsNetwork {
+            give: self.give.clone(),
+            open_to: without_empty(self.open_to.as_ref()),
+            offered_to: without_empty(self.offer_to.as_ref()),
+            reaches_console: is_on(&self.reach_console),
+            ..PatchVpsNetwork::default()
+        }
     }
 }
 
 /// A list option without its empty entries, so that '' is an empty list.
-fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<&String>> {
-    typed.map(|typed| typed.iter().filter(|entry| !entry.is_empty()).collect())
+fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<String>> {
+    typed.map(|typed| typed.iter().filter(|entry| !entry.is_empty()).cloned().collect())
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
@@ -154,23 +154,23 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Add(arguments) => add(arguments)?,
         Command::List(List { format, host }) => {
             let networks = all_pages(host, "/networks", "")?;
-            TABLE.print(&networks, *format)?;
+            TABLE.print(&networks, *format);
             if *format == Format::Text {
-                parse_items(&networks)?.iter().for_each(print_missing_bridges);
+                networks.iter().for_each(|network| print_missing_bridges(network));
             }
         }
         Command::Set { network: NameArguments { name, host }, dns, nat, policy } => {
-            let form =
-                json!({ "dns": without_empty(dns.as_ref()), "nat": nat.as_ref().map(|state| state == "on") });
-            send(host, "PATCH", &resource_path("networks", name), policy.added_to(form))?;
+            let form = PatchVpsNetwork { dns: without_empty(dns.as_ref()), nat: is_on(nat), ..policy.form() };
+            submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
-            send(host, "PATCH", &resource_path("networks", name), json!({ "decoys": state == "on" }))?;
+            let form = PatchVpsNetwork { decoys: Some(state == "on"), ..PatchVpsNetwork::default() };
+            submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("the decoys of {name} are {state}");
         }
         Command::Remove(NameArguments { name, host }) => {
-            ask(host, "DELETE", &resource_path("networks", name), None)?;
+            submit_empty(host, "DELETE", &resource_path("networks", name))?;
             println!("removed the network {name}");
         }
     }
@@ -190,14 +190,26 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         vlan,
         policy,
     } = arguments;
-    let form = json!({
-        "name": name, "range": range, "bridge": bridge, "gateway": gateway, "partition": partition, "decoys": decoys,
-        "dns": dns, "nat": nat.then_some(true), "vlan": vlan,
-    });
-    send(host, "POST", "/networks", policy.added_to(form))?;
+    let PatchVpsNetwork { give, open_to, offered_to, reaches_console, .. } = policy.form();
+    let form = PostVpsNetwork {
+        name: name.clone(),
+        range: range.clone(),
+        bridge: bridge.clone(),
+        gateway: gateway.clone(),
+        partition: partition.clone(),
+        decoys: *decoys,
+        dns: dns.clone().unwrap_or_default(),
+        nat: *nat,
+        vlan: *vlan,
+        give,
+        open_to: open_to.unwrap_or_default(),
+        reaches_console: reaches_console.unwrap_or_default(),
+        offered_to: offered_to.unwrap_or_default(),
+    };
+    submit(host, "POST", "/networks", &form)?;
     println!("added the network {name}, {range}");
     // A role may add networks without being allowed to list them.
-    let networks: Vec<VpsNetwork> = parse_items(&all_pages(host, "/networks", "").unwrap_or_default())?;
+    let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
     for added in networks.iter().filter(|network| network.name == *name) {
         output::set("network", added);
         let bridge = plain(&added.bridge);

@@ -2,27 +2,30 @@
 
 use std::net::IpAddr;
 
-use api::compute::{PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry};
+use api_types::access::Written;
+use api_types::compute::{
+    CountryPolicy, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
+    PostPartitionEntries, PostPartitionRemoval, PostPartitionUnblock, PutPartitionCountries,
+};
 use clap::Args;
 use ipnet::IpNet;
 use log_format::event::AddressList;
-use serde_json::{Value, json};
 
-use super::rows::TableLayout;
-use super::{format_time, get, parse_response, resource_path, send, text_or_empty};
+use super::{format_time, resource_path, submit, text_or_empty};
+use crate::ask::{Received, get, send};
 use crate::client::named;
 use crate::print::plain;
-use crate::untyped::all_pages;
-use crate::{Failure, Format, Host, ask, output};
+use crate::table::{Table, all_pages};
+use crate::{Failure, Format, Host, output};
 
-const BLOCK_TABLE: TableLayout<PartitionBlock, 6> = TableLayout {
+const BLOCK_TABLE: Table<PartitionBlock, 6> = Table {
     headings: ["ADDRESS", "COUNTRY", "OWN PHONES", "HERE", "UNTIL", "REASON"],
     row: |block| {
         [
             block.port.map_or(block.address.clone(), |port| format!("{} port {port}", block.address)),
             text_or_empty(block.country.as_ref()),
             if block.has_phones { "yes" } else { "no" }.to_owned(),
-            block.outcome.clone(),
+            block.outcome.to_string(),
             block.until.as_ref().map_or("removed".to_owned(), format_time),
             block.cause.sentence.clone(),
         ]
@@ -30,7 +33,7 @@ const BLOCK_TABLE: TableLayout<PartitionBlock, 6> = TableLayout {
     empty: "no block concerns this partition",
 };
 
-const ENTRY_TABLE: TableLayout<PartitionListEntry, 3> = TableLayout {
+const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
     headings: ["NETWORK", "UNTIL", "NOTE"],
     row: |entry| {
         [
@@ -96,35 +99,41 @@ impl Partition<'_> {
     pub fn blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
         let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
         blocks.truncate(limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX));
-        BLOCK_TABLE.print(&blocks, format)
+        BLOCK_TABLE.print(&blocks, format);
+        Ok(())
     }
 
     pub fn unblock(self, addresses: &[IpAddr], allow_for: Option<u64>) -> Result<(), Failure> {
-        let answer = match allow_for {
-            Some(seconds) => send(
-                self.host,
-                "POST",
-                &self.path("lists/allow"),
-                json!({ "networks": addresses, "seconds": seconds }),
-            ),
-            None => send(self.host, "POST", &self.path("blocks/remove"), json!({ "addresses": addresses })),
-        }?;
-        addresses.iter().for_each(|address| self.say_what_applies(*address, &answer));
+        let Written { log_index } = match allow_for {
+            Some(_) => {
+                let form = PostPartitionEntries {
+                    networks: texts(addresses),
+                    seconds: allow_for,
+                    note: String::new(),
+                };
+                send(self.host, "POST", &self.path("lists/allow"), &form)?
+            }
+            None => {
+                let form = PostPartitionUnblock { addresses: texts(addresses) };
+                send(self.host, "POST", &self.path("blocks/remove"), &form)?
+            }
+        };
+        addresses.iter().for_each(|address| self.say_what_applies(*address, log_index));
         Ok(())
     }
 
     pub fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
-        let answer = ask(self.host, "GET", &self.path(&format!("ip/{address}")), None)?;
-        let PartitionAddress { sentence, can_unblock, partition, .. } = parse_response(&answer)?;
+        let answer: Received<PartitionAddress> = get(self.host, &self.path(&format!("ip/{address}")))?;
+        let PartitionAddress { sentence, can_unblock, partition, .. } = &*answer;
         match format {
             Format::Json => output::document(&answer),
-            Format::Text if can_unblock => {
+            Format::Text if *can_unblock => {
                 println!(
                     "{}\n\nTo unblock it there: palisade unblock {address} --partition {partition}",
-                    plain(&sentence)
+                    plain(sentence)
                 );
             }
-            Format::Text => println!("{}", plain(&sentence)),
+            Format::Text => println!("{}", plain(sentence)),
         }
         Ok(())
     }
@@ -136,17 +145,17 @@ impl Partition<'_> {
         seconds: Option<u64>,
         note: &str,
     ) -> Result<(), Failure> {
-        let form = json!({ "networks": networks, "seconds": seconds, "note": note });
-        let answer = send(self.host, "POST", &self.path(&format!("lists/{}", list.name())), form)?;
+        let form = PostPartitionEntries { networks: texts(networks), seconds, note: note.to_owned() };
+        let Written { log_index } =
+            send(self.host, "POST", &self.path(&format!("lists/{}", list.name())), &form)?;
         for network in networks {
             match network.prefix_len() == network.max_prefix_len() {
-                true => self.say_what_applies(network.addr(), &answer),
+                true => self.say_what_applies(network.addr(), log_index),
                 false => println!(
-                    "{} is on the {}list of {} (log index {})",
+                    "{} is on the {}list of {} (log index {log_index})",
                     network.trunc(),
                     list.name(),
-                    self.name,
-                    answer["log_index"]
+                    self.name
                 ),
             }
         }
@@ -155,7 +164,8 @@ impl Partition<'_> {
 
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
-        let index = &send(self.host, "POST", &path, json!({ "networks": networks }))?["log_index"];
+        let form = PostPartitionRemoval { networks: texts(networks) };
+        let Written { log_index: index } = send(self.host, "POST", &path, &form)?;
         networks.iter().for_each(|network| {
             println!("removed {network} from the {}list of {} (log index {index})", list.name(), self.name)
         });
@@ -163,28 +173,31 @@ impl Partition<'_> {
     }
 
     pub fn show(self, list: AddressList, format: Format) -> Result<(), Failure> {
-        ENTRY_TABLE.print(&all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?, format)
+        ENTRY_TABLE.print(&all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?, format);
+        Ok(())
     }
 
     pub fn countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
-        let wanted = [("allow", allow.clone()), ("deny", deny.clone()), ("off", off.then(Vec::new))];
-        if let Some((policy, countries)) = wanted.into_iter().find(|(_, countries)| countries.is_some()) {
-            send(
-                self.host,
-                "PUT",
-                &self.path("countries"),
-                json!({ "policy": policy, "countries": countries }),
-            )?;
+        let wanted = [
+            (CountryPolicy::Allow, allow.clone()),
+            (CountryPolicy::Deny, deny.clone()),
+            (CountryPolicy::Off, off.then(Vec::new)),
+        ];
+        let given = |(policy, countries): (_, Option<_>)| {
+            Some(PutPartitionCountries { policy, countries: countries? })
+        };
+        if let Some(form) = wanted.into_iter().find_map(given) {
+            submit(self.host, "PUT", &self.path("countries"), &form)?;
         }
         let PartitionCountries { policy, countries, has_database } =
             get(self.host, &self.path("countries")).inspect(output::merge)?;
         let (name, countries) = (self.name, plain(&countries.join(", ")));
-        match policy.as_str() {
-            "allow" => println!("only {countries} may connect to the systems of {name}"),
-            "deny" => println!("{countries} may not connect to the systems of {name}"),
-            _ => println!("{name} blocks no country"),
+        match policy {
+            CountryPolicy::Allow => println!("only {countries} may connect to the systems of {name}"),
+            CountryPolicy::Deny => println!("{countries} may not connect to the systems of {name}"),
+            CountryPolicy::Off | CountryPolicy::Other(_) => println!("{name} blocks no country"),
         }
-        if policy != "off" && !has_database {
+        if policy != CountryPolicy::Off && !has_database {
             eprintln!(
                 "the cluster has chosen no database of countries; `palisade geo status` shows whether each host has one"
             );
@@ -193,12 +206,16 @@ impl Partition<'_> {
     }
 
     /// The provider's lists may still decide otherwise. The change holds even if that cannot be read.
-    fn say_what_applies(self, address: IpAddr, answer: &Value) {
+    fn say_what_applies(self, address: IpAddr, log_index: u64) {
         let ruled = get::<PartitionAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = ruled.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
             |ruled| plain(&ruled.sentence),
         );
-        println!("{sentence} (log index {})", answer["log_index"]);
+        println!("{sentence} (log index {log_index})");
     }
+}
+
+fn texts(all: &[impl ToString]) -> Vec<String> {
+    all.iter().map(ToString::to_string).collect()
 }

@@ -1,22 +1,24 @@
 //! `palisade vps start`, `stop` and `restart`.
 
-use api::compute::VpsTaskStarted;
-use serde_json::{Value, json};
+use api_types::compute::{PostVpsStop, PostWhenIdle, ServerState, VpsTaskStarted};
 
 use super::idle::{self, WhenIdle};
 use super::vps::VpsWaitArguments;
-use super::{NameArguments, parse_response, resource_path, send, shown};
+use super::{NameArguments, resource_path, shown, submit_empty};
 use crate::Failure;
+use crate::ask::send;
 
 pub(super) fn start(target: &VpsWaitArguments) -> Result<(), Failure> {
-    request(target, "start", json!({}))?;
+    submit_empty(&target.vps.host, "POST", &target.path("start"))?;
     wait_for_start_or_stop(target, "start")
 }
 
 /// Only a stop that waits for calls has a task.
-pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u64>, idle: WhenIdle) -> Result<(), Failure> {
-    let answer = request(target, "stop", idle.add_to(json!({ "grace_seconds": grace })))?;
-    if !has_task(&answer)? {
+pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
+    let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
+    let form = PostVpsStop { grace_seconds: grace, when_idle, deadline_seconds };
+    let answer: VpsTaskStarted = send(&target.vps.host, "POST", &target.path("stop"), &form)?;
+    if answer.task.is_none() {
         return wait_for_start_or_stop(target, "stop");
     }
     let Some(task) = target.wait.wait_for_task(&target.vps.host, &answer)? else { return Ok(()) };
@@ -29,23 +31,14 @@ pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u64>, idle: WhenIdle
 pub(super) fn restart(target: &VpsWaitArguments, idle: WhenIdle) -> Result<(), Failure> {
     let NameArguments { name, host } = &target.vps;
     idle.need_support(host, &resource_path("vps", name))?;
-    let answer = request(target, "restart", idle.add_to(json!({})))?;
-    if !has_task(&answer)? {
+    let answer: VpsTaskStarted = send(host, "POST", &target.path("restart"), &idle.form())?;
+    if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }
     let Some(task) = target.wait.wait_for_task(host, &answer)? else { return Ok(()) };
     shown::wait_and_print_location(host, &task)?;
     idle::print_outcome(&task);
     Ok(())
-}
-
-fn request(target: &VpsWaitArguments, verb: &str, form: Value) -> Result<Value, Failure> {
-    let NameArguments { name, host } = &target.vps;
-    send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)
-}
-
-fn has_task(answer: &Value) -> Result<bool, Failure> {
-    Ok(parse_response::<VpsTaskStarted>(answer)?.task.is_some())
 }
 
 fn wait_for_start_or_stop(
@@ -58,7 +51,9 @@ fn wait_for_start_or_stop(
     }
     let vps = shown::wait_until_settled(host, name)?;
     match &vps.last_stop {
-        Some(stop) if vps.state == "stopped" => println!("{name} has stopped {}", shown::format_stop(stop)),
+        Some(stop) if vps.state == ServerState::Stopped => {
+            println!("{name} has stopped {}", shown::format_stop(stop))
+        }
         _ => println!("{}", shown::format_location(&vps)),
     }
     Ok(())

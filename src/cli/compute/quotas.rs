@@ -1,20 +1,22 @@
 //! `palisade partition set|show` and `palisade capacity`: what customers may have, and what hosts
 //! can give.
 
-use api::compute::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas};
+use api_types::compute::{
+    Amounts, ClusterCapacity, HostCapacity, PartitionQuotas, PartitionState, PatchPartition, PutCapacity,
+};
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
-use serde_json::{Map, Value, json};
 
-use super::rows::TableLayout;
-use super::{Amount, format_bytes, parse_response, resource_path};
+use super::{Amount, format_bytes, resource_path, submit};
+use crate::ask::{Received, get};
 use crate::print::plain;
-use crate::{Failure, Format, Host, ask, output};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output};
 
-const QUOTA_TABLE: TableLayout<[String; 3], 3> =
-    TableLayout { headings: ["RESOURCE", "USED", "QUOTA"], row: Clone::clone, empty: "" };
+const QUOTA_TABLE: Table<[String; 3], 3> =
+    Table { headings: ["RESOURCE", "USED", "QUOTA"], row: Clone::clone, empty: "" };
 
-const HOST_TABLE: TableLayout<HostCapacity, 6> = TableLayout {
+const HOST_TABLE: Table<HostCapacity, 6> = Table {
     headings: ["HOST", "SERVERS", "PROCESSORS", "MEMORY", "BOOKED", "LEFT"],
     row: |row| {
         let left = row.bookable_memory_bytes.map(|bookable| bookable.saturating_sub(row.booked_memory_bytes));
@@ -79,9 +81,9 @@ pub enum Capacity {
 }
 
 impl Quotas {
-    /// The members of the request, for the quotas that are given.
-    pub(super) fn form(&self) -> Result<Map<String, Value>, Failure> {
-        let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| json!(amount));
+    /// The request for the quotas that are given.
+    pub(super) fn form(&self) -> Result<PatchPartition, Failure> {
+        let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
         if let Some(Amount(Some(cpus))) =
             self.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
         {
@@ -89,30 +91,28 @@ impl Quotas {
                 "'{cpus}' is no number of processors; use one such as 8 or 1.5"
             )));
         }
-        let members = [
-            ("servers", given(self.servers)),
-            ("memory_bytes", given(self.memory)),
-            ("cpus", self.cpus.map(|Amount(cpus)| json!(cpus))),
-            ("disk_bytes", given(self.disk)),
-            ("addresses", given(self.addresses)),
-            ("users", given(self.users)),
-            ("roles", given(self.roles)),
-        ];
-        Ok(members.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
+        Ok(PatchPartition {
+            servers: given(self.servers),
+            memory_bytes: given(self.memory),
+            cpus: self.cpus.map(|Amount(cpus)| cpus),
+            disk_bytes: given(self.disk),
+            addresses: given(self.addresses),
+            users: given(self.users),
+            roles: given(self.roles),
+        })
     }
 }
 
 pub fn set(host: &Host, partition: &str, quotas: &Quotas) -> Result<(), Failure> {
-    let form = quotas.form()?;
-    ask(host, "PATCH", &resource_path("partitions", partition), Some(&Value::Object(form)))?;
+    submit(host, "PATCH", &resource_path("partitions", partition), &quotas.form()?)?;
     println!("changed the quotas of {partition}");
     Ok(())
 }
 
 pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure> {
-    let answer = ask(host, "GET", &resource_path("partitions", partition), None)?;
+    let answer: Received<PartitionQuotas> = get(host, &resource_path("partitions", partition))?;
     match format {
-        Format::Text => print_partition(&parse_response(&answer)?),
+        Format::Text => print_partition(&answer),
         Format::Json => output::indented(&answer),
     }
     Ok(())
@@ -123,7 +123,11 @@ fn print_partition(partition: &PartitionQuotas) {
     if let Some(since) = &partition.suspended_since {
         let reason = partition.reason.as_deref().filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();
-        let state = if partition.state == "removing" { "being removed, and suspended" } else { "suspended" };
+        let state = if partition.state == PartitionState::Removing {
+            "being removed, and suspended"
+        } else {
+            "suspended"
+        };
         println!("\n{state} since {}{reason}", super::format_time(since));
     }
     let contents = partition.contents.as_ref().map(super::customers::contents_in_words).unwrap_or_default();
@@ -158,15 +162,15 @@ fn amounts_in_words(amounts: &Amounts) -> [(&'static str, String); 7] {
 pub fn capacity(command: &Capacity) -> Result<(), Failure> {
     match command {
         Capacity::Show { format: Format::Json, host } => {
-            output::indented(&ask(host, "GET", "/capacity", None)?);
+            output::indented(&get::<Received<ClusterCapacity>>(host, "/capacity")?);
         }
         Capacity::Show { format: Format::Text, host } => {
-            let ClusterCapacity { memory_percent, hosts } = super::get(host, "/capacity")?;
+            let ClusterCapacity { memory_percent, hosts } = get(host, "/capacity")?;
             HOST_TABLE.print_text(&hosts);
             println!("the servers of a host may have {memory_percent} % of its memory");
         }
         Capacity::Set { memory_percent, host } => {
-            ask(host, "PUT", "/capacity", Some(&json!({ "memory_percent": memory_percent })))?;
+            submit(host, "PUT", "/capacity", &PutCapacity { memory_percent: *memory_percent })?;
             println!("the servers of a host may have {memory_percent} % of its memory");
         }
     }

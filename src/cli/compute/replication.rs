@@ -1,12 +1,12 @@
 //! `palisade replication`: second copies of virtual servers on other hosts, or at a site.
 
-use api::compute::LinkMeasured;
+use api_types::compute::{LinkMeasured, PostLinkMeasure, PostSchedule, ScheduleKind};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
-use super::{NameArguments, format_bytes, format_seconds, parse_response, send};
+use super::{NameArguments, format_bytes, format_seconds, submit};
+use crate::ask::send;
 use crate::print::plain;
 use crate::{Failure, Host, output};
 
@@ -56,23 +56,32 @@ pub struct Target {
 }
 
 impl Target {
-    fn added_to(&self, mut form: Value) -> Value {
-        (form["to"], form["to_site"]) = (json!(self.to), json!(self.to_site));
-        form
+    /// Measures the link for the servers that `job` selects.
+    fn measure(&self, host: &Host, job: &PostSchedule) -> Result<LinkMeasured, Failure> {
+        let form = PostLinkMeasure {
+            to: self.to.clone(),
+            to_site: self.to_site.clone(),
+            vps: job.vps.clone(),
+            partition: job.partition.clone(),
+        };
+        send(host, "POST", "/links/measure", &form)
     }
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add { job, to, every, keep, failover, options, no_measure } => {
-            let (mut form, link) =
-                (to.added_to(options.request_body(Some(*every))), to.added_to(options.selection()));
-            (form["name"], form["keep"]) = (json!(job.name), json!(keep));
+            let form = PostSchedule {
+                name: Some(job.name.clone()),
+                to: to.to.clone(),
+                to_site: to.to_site.clone(),
+                keep: *keep,
+                ..failover.add_to(options.form(Some(*every)))
+            };
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
-            let measured = (!no_measure)
-                .then(|| output::aside(|| parse_response(&send(&job.host, "POST", "/links/measure", link)?)));
-            send(&job.host, "POST", "/schedules", failover.add_to(form))?;
+            let measured = (!no_measure).then(|| output::aside(|| to.measure(&job.host, &form)));
+            submit(&job.host, "POST", "/schedules", &form)?;
             match measured {
                 Some(Ok(link)) => {
                     output::set("link", &link);
@@ -84,13 +93,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             schedule::print_next_run(job, "added")
         }
         Command::Measure { to, host } => {
-            print_link_rate(
-                &parse_response(&send(host, "POST", "/links/measure", to.added_to(json!({})))?)?,
-                None,
-            );
+            print_link_rate(&to.measure(host, &PostSchedule::default())?, None);
             Ok(())
         }
-        Command::Job(command) => schedule::run(command, "replication"),
+        Command::Job(command) => schedule::run(command, &ScheduleKind::Replication),
     }
 }
 

@@ -1,27 +1,31 @@
 //! The options, subcommands and output that replication jobs and backup jobs share.
 
 use anyhow::anyhow;
-use api::compute::{Run, RunStarted, RunWithTasks, Schedule, VpsTask};
+use api_types::compute::{
+    CheckState, PatchSchedule, PostSchedule, Run, RunStarted, RunState, RunWithTasks, Schedule, ScheduleKind,
+    SyncKind, TaskState, VpsTask,
+};
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use super::failover::{self, Failover};
-use super::rows::TableLayout;
 use super::tasks::{self, Wait, poll};
 use super::{
-    List, NameArguments, format_bytes, format_millis, format_seconds, format_time, get, parse_items,
-    parse_response, print_name_value_rows, problem_text, resource_path, send, short_id, text_or_empty,
+    List, NameArguments, format_bytes, format_millis, format_seconds, format_time, get_items,
+    print_name_value_rows, problem_text, resource_path, short_id, submit, submit_empty, text_or_empty,
+    underscores_to_spaces,
 };
 use crate::address::seconds;
+use crate::ask::{Received, get, send_empty};
 use crate::print::plain;
-use crate::untyped::items;
-use crate::{Failure, Format, Host, ask, output};
+use crate::table::Table;
+use crate::{Failure, Format, Host, output};
 
 /// The most runs that the `show` command lists.
 const MAX_RUNS_SHOWN: usize = 10;
 
-const BACKUP_JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
+const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {
     headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING"],
     row: |job| {
         let last = job.last_run.as_ref().map(|run| underscores_to_spaces(&run.state)).unwrap_or_default();
@@ -38,7 +42,7 @@ const BACKUP_JOB_TABLE: TableLayout<Schedule, 7> = TableLayout {
     empty: "no jobs",
 };
 
-const REPLICATION_JOB_TABLE: TableLayout<Schedule, 8> = TableLayout {
+const REPLICATION_JOB_TABLE: Table<Schedule, 8> = Table {
     headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "FAILOVER", "WARNING"],
     row: |job| {
         let [name, to, every, servers, next, last, warning] = (BACKUP_JOB_TABLE.row)(job);
@@ -47,7 +51,7 @@ const REPLICATION_JOB_TABLE: TableLayout<Schedule, 8> = TableLayout {
     empty: BACKUP_JOB_TABLE.empty,
 };
 
-const RUN_TABLE: TableLayout<Run, 7> = TableLayout {
+const RUN_TABLE: Table<Run, 7> = Table {
     headings: ["RUN", "STARTED", "STATE", "TOOK", "DATA", "RATE", "NOTE"],
     row: |run| {
         let missed = (0 < run.missed).then(|| format!("{} slots were missed", run.missed));
@@ -58,19 +62,19 @@ const RUN_TABLE: TableLayout<Run, 7> = TableLayout {
             format_millis(run.duration_ms),
             bytes_in_words(run.bytes),
             tasks::format_rate(run.rate.as_ref()),
-            run.skipped_because.as_deref().map(underscores_to_spaces).or(missed).unwrap_or_default(),
+            run.skipped_because.as_ref().map(underscores_to_spaces).or(missed).unwrap_or_default(),
         ]
     },
     empty: "no runs yet",
 };
 
-const COPY_TASK_TABLE: TableLayout<VpsTask, 9> = TableLayout {
+const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
     headings: ["SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK"],
     row: |task| {
-        let sync = match task.sync.as_deref() {
-            Some("incremental") => "INCR",
-            Some("full") => "FULL",
-            _ => "",
+        let sync = match task.sync {
+            Some(SyncKind::Incremental) => "INCR",
+            Some(SyncKind::Full) => "FULL",
+            Some(SyncKind::Other(_)) | None => "",
         };
         [
             tasks::server_name(task),
@@ -109,16 +113,16 @@ pub struct Options {
 }
 
 impl Options {
-    /// The JSON fields of an API request that select the job's servers.
-    pub(super) fn selection(&self) -> Value {
-        json!({ "vps": self.vps, "partition": self.partition })
-    }
-
-    pub(super) fn request_body(&self, every: Option<u16>) -> Value {
-        json!({
-            "every_minutes": every, "at": self.at, "time_zone": self.time_zone,
-            "vps": self.vps, "partition": self.partition, "limit_mbps": self.limit_mbps,
-        })
+    pub(super) fn form(&self, every: Option<u16>) -> PostSchedule {
+        PostSchedule {
+            every_minutes: every,
+            at: self.at.clone(),
+            time_zone: self.time_zone.clone(),
+            vps: self.vps.clone(),
+            partition: self.partition.clone(),
+            limit_mbps: self.limit_mbps,
+            ..PostSchedule::default()
+        }
     }
 }
 
@@ -175,22 +179,22 @@ pub enum Command {
     Remove(NameArguments),
 }
 
-/// Runs a subcommand for jobs of one `kind`: `replication` or `backup`.
-pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
+/// Runs a subcommand for jobs of one `kind`.
+pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure> {
     let change = |job: &NameArguments, form| {
-        ask(&job.host, "PATCH", &job_path(job, kind)?, Some(&form))?;
+        submit(&job.host, "PATCH", &job_path(job, kind)?, &PatchSchedule(form))?;
         print_next_run(job, "changed")
     };
     match command {
         Command::List(List { format, host }) => {
-            let all = ask(host, "GET", "/schedules", None)?;
-            let jobs: Vec<Value> = items(&all).iter().filter(|job| job["kind"] == kind).cloned().collect();
-            match kind {
-                "replication" => REPLICATION_JOB_TABLE.print(&jobs, *format)?,
-                _ => BACKUP_JOB_TABLE.print(&jobs, *format)?,
+            let mut jobs: Vec<Received<Schedule>> = get_items(host, "/schedules")?;
+            jobs.retain(|job| job.kind == *kind);
+            match *kind == ScheduleKind::Replication {
+                true => REPLICATION_JOB_TABLE.print(&jobs, *format),
+                false => BACKUP_JOB_TABLE.print(&jobs, *format),
             }
             if *format == Format::Text {
-                parse_items(&jobs)?.iter().for_each(print_overlapping_jobs);
+                jobs.iter().for_each(|job| print_overlapping_jobs(job));
             }
             Ok(())
         }
@@ -199,14 +203,12 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
         }
         Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
         Command::Set { job, every, keep, failover, options } => {
-            let mut form = options.request_body(*every);
-            form["keep"] = json!(keep);
-            change(job, failover.add_to(form))
+            change(job, failover.add_to(PostSchedule { keep: *keep, ..options.form(*every) }))
         }
-        Command::Pause(job) => change(job, json!({ "enabled": false })),
-        Command::Resume(job) => change(job, json!({ "enabled": true })),
+        Command::Pause(job) => change(job, PostSchedule { enabled: Some(false), ..PostSchedule::default() }),
+        Command::Resume(job) => change(job, PostSchedule { enabled: Some(true), ..PostSchedule::default() }),
         Command::Remove(job) => {
-            ask(&job.host, "DELETE", &job_path(job, kind)?, None)?;
+            submit_empty(&job.host, "DELETE", &job_path(job, kind)?)?;
             println!("removed the job {}", job.name);
             Ok(())
         }
@@ -214,12 +216,16 @@ pub(super) fn run(command: &Command, kind: &str) -> Result<(), Failure> {
 }
 
 /// The API path of the named job. Fails if the job is not of this `kind` (replication or backup).
-fn job_path(NameArguments { name, host }: &NameArguments, kind: &str) -> Result<String, Failure> {
+fn job_path(NameArguments { name, host }: &NameArguments, kind: &ScheduleKind) -> Result<String, Failure> {
     let path = resource_path("schedules", name);
-    match get::<Schedule>(host, &path)?.kind.as_str() {
-        found if found == kind => Ok(path),
-        "backup" => Err(Failure::Refused(format!("{name} is a backup job; use `palisade backup job`"))),
-        _ => Err(Failure::Refused(format!("{name} is a replication job; use `palisade replication`"))),
+    match get::<Schedule>(host, &path)?.kind {
+        found if found == *kind => Ok(path),
+        ScheduleKind::Backup => {
+            Err(Failure::Refused(format!("{name} is a backup job; use `palisade backup job`")))
+        }
+        ScheduleKind::Replication | ScheduleKind::Other(_) => {
+            Err(Failure::Refused(format!("{name} is a replication job; use `palisade replication`")))
+        }
     }
 }
 
@@ -247,17 +253,17 @@ fn print_overlapping_jobs(job: &Schedule) {
 }
 
 fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait) -> Result<(), Failure> {
-    let started: RunStarted = parse_response(&send(host, "POST", &format!("{path}/runs"), json!({}))?)?;
+    let started: RunStarted = send_empty(host, "POST", &format!("{path}/runs"))?;
     let id = started.run.as_deref().unwrap_or("-");
     if wait.no_wait {
         println!("started run {} of {name}", short_id(id));
         return Ok(());
     }
     let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
-        if run.state != "running" {
+        if run.state != RunState::Running {
             return (0 < run.checking).then(|| "checking the backups".to_owned().into());
         }
-        let line = tasks.iter().find(|task| task.state == "running").or(tasks.last()).map(|task| {
+        let line = tasks.iter().find(|task| task.state == TaskState::Running).or(tasks.last()).map(|task| {
             let warning = text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
             let status = tasks::Status::of(&tasks::server_name(task), task);
             tasks::Status { line: format!("{} {warning}", status.line), ..status }
@@ -267,27 +273,39 @@ fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait)
     let ended = poll(host, &format!("{path}/runs/{id}"), waiting)?;
     output::set("ended_run", &ended.run);
     output::set("tasks", &ended.tasks);
-    print_run(&ended);
-    match ended.run.state.as_str() {
-        "completed" => Ok(()),
-        state => Err(anyhow!("the run of {name} ended as {}", underscores_to_spaces(state)).into()),
+    print_run(&ended.run, &ended.tasks);
+    if ended.run.state == RunState::Completed {
+        return Ok(());
     }
+    Err(anyhow!("the run of {name} ended as {}", underscores_to_spaces(&ended.run.state)).into())
+}
+
+/// A `RunWithTasks` whose tasks are printed as JSON.
+#[derive(Deserialize)]
+struct ChosenRun {
+    run: Run,
+    tasks: Vec<Received<VpsTask>>,
+}
+
+/// The JSON result of `show`.
+#[derive(Serialize)]
+struct ShownJob<'a> {
+    job: &'a Received<Schedule>,
+    runs: &'a [Received<Run>],
+    tasks: &'a [Received<VpsTask>],
 }
 
 fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Result<(), Failure> {
-    let (job, listed) = (ask(host, "GET", path, None)?, ask(host, "GET", &format!("{path}/runs"), None)?);
-    let runs: Vec<Run> = parse_items(items(&listed))?;
-    let newest = runs.iter().find(|run| run.state != "skipped").map(|run| run.id.as_str());
-    let chosen = run
-        .or(newest)
-        .map(|run| ask(host, "GET", &format!("{path}{}", resource_path("runs", run)), None))
-        .transpose()?;
+    let job: Received<Schedule> = get(host, path)?;
+    let runs: Vec<Received<Run>> = get_items(host, &format!("{path}/runs"))?;
+    let newest = runs.iter().find(|run| run.state != RunState::Skipped).map(|run| run.id.as_str());
+    let fetch = |run| get::<ChosenRun>(host, &format!("{path}{}", resource_path("runs", run)));
+    let chosen = run.or(newest).map(fetch).transpose()?;
     if format == Format::Json {
-        let tasks = chosen.map_or(json!([]), |chosen| chosen["tasks"].clone());
-        output::indented(&json!({ "job": job, "runs": items(&listed), "tasks": tasks }));
+        let tasks = chosen.map(|chosen| chosen.tasks).unwrap_or_default();
+        output::indented(&ShownJob { job: &job, runs: &runs, tasks: &tasks });
         return Ok(());
     }
-    let job: Schedule = parse_response(&job)?;
     let servers: Vec<String> = job.vps.iter().map(|vps| plain(&vps.name)).collect();
     print_name_value_rows(&[
         ("job", plain(&job.name)),
@@ -301,23 +319,25 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
         ("warning", format_warnings(&job)),
     ]);
     println!("");
-    RUN_TABLE.print_text(runs.chunks(MAX_RUNS_SHOWN).next().unwrap_or_default());
-    if let Some(chosen) = chosen {
+    RUN_TABLE.print(runs.chunks(MAX_RUNS_SHOWN).next().unwrap_or_default(), format);
+    if let Some(ChosenRun { run, tasks }) = chosen {
         println!("");
-        print_run(&parse_response(&chosen)?);
+        print_run(&run, &Vec::from_iter(tasks.into_iter().map(|task| task.typed)));
     }
     Ok(())
 }
 
-fn print_run(RunWithTasks { run, tasks }: &RunWithTasks) {
+fn print_run(run: &Run, tasks: &[VpsTask]) {
     let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
     println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), format_millis(run.duration_ms));
     COPY_TASK_TABLE.print_text(tasks);
     for task in tasks {
-        let check = task.check.as_ref().map(|check| match check.state.as_str() {
-            "passed" => "its copy passed the check".to_owned(),
-            "failed" => format!("its copy failed the check: {}", problem_text(check.problem.as_ref())),
-            _ => String::new(),
+        let check = task.check.as_ref().map(|check| match check.state {
+            CheckState::Passed => "its copy passed the check".to_owned(),
+            CheckState::Failed => {
+                format!("its copy failed the check: {}", problem_text(check.problem.as_ref()))
+            }
+            CheckState::Running | CheckState::Other(_) => String::new(),
         });
         let notes = [
             problem_text(task.problem.as_ref()),
@@ -332,11 +352,6 @@ fn print_run(RunWithTasks { run, tasks }: &RunWithTasks) {
     if let Some(rate) = run.rate.as_ref().filter(|rate| rate.warning.is_some()) {
         println!("{} {}", text_or_empty(rate.warning.as_ref()), text_or_empty(rate.cause.as_ref()));
     }
-}
-
-/// Turns an API identifier such as `too_late` into words: `too late`.
-fn underscores_to_spaces(name: &str) -> String {
-    plain(name).replace('_', " ")
 }
 
 fn format_target(job: &Schedule) -> String {

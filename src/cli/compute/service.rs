@@ -1,21 +1,20 @@
 //! The service of a virtual server: the options for its check, its rows in `vps show`, and
 //! `vps phones`.
 
-use api::compute::{Phone, PhoneList, Service, Vps};
+use api_types::compute::{PatchVps, Phone, PhoneList, Service, Vps, WantedState};
 use clap::Args;
 use log_format::event::ServiceCheck;
-use serde_json::{Value, json};
 
-use super::rows::TableLayout;
-use super::{NameArguments, format_time, get, resource_path};
+use super::{NameArguments, format_time, is_on, resource_path};
+use crate::ask::get;
 use crate::print::{counted, plain};
-use crate::untyped::all_pages;
+use crate::table::{Table, all_pages};
 use crate::{Failure, Format};
 
 /// The ids of the options in [`Checks`].
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
 
-const PHONE_TABLE: TableLayout<Phone, 5> = TableLayout {
+const PHONE_TABLE: Table<Phone, 5> = Table {
     headings: ["ACCOUNT", "ADDRESS", "STATE", "UNTIL", "USER AGENT"],
     row: |phone| {
         let state = match (phone.blocked, phone.registered) {
@@ -50,9 +49,12 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    pub(super) fn add_to(&self, form: &mut Value) {
-        form["check"] = json!(self.check.as_ref().map(ToString::to_string));
-        form["restart_when_silent"] = json!(self.restart_when_silent.as_ref().map(|word| word == "on"));
+    pub(super) fn add_to(&self, form: PatchVps) -> PatchVps {
+        PatchVps {
+            check: self.check.as_ref().map(ToString::to_string),
+            restart_when_silent: is_on(&self.restart_when_silent),
+            ..form
+        }
     }
 }
 
@@ -63,7 +65,7 @@ pub(super) fn list_phones(
     let path = format!("{}/phones", resource_path("vps", name));
     let (first, phones) = (get::<PhoneList>(host, &format!("{path}?per=1"))?, all_pages(host, &path, "")?);
     if first.complete || !phones.is_empty() {
-        PHONE_TABLE.print(&phones, format)?;
+        PHONE_TABLE.print(&phones, format);
     }
     if !first.complete {
         let which = if phones.is_empty() { "its phones are" } else { "further phones are" };
@@ -79,7 +81,8 @@ pub(super) fn list_phones(
 pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let restarts = if vps.restart_when_silent { ", restarted when silent" } else { "" };
     let check = format!("{}{restarts}", plain(&vps.check));
-    let mut rows = Vec::from_iter((vps.wanted == "running").then(|| ("service", in_words(&vps.service))));
+    let mut rows =
+        Vec::from_iter((vps.wanted == WantedState::Running).then(|| ("service", in_words(&vps.service))));
     rows.extend(vps.service.trunks.iter().map(|trunk| {
         let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
         (
@@ -109,7 +112,7 @@ fn in_words(service: &Service) -> String {
     let at = addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
     let blocked = service.blocked_addresses.filter(|count| 0 < *count);
     let parts = [
-        Some(plain(&service.state)),
+        Some(plain(service.state.as_str())),
         Some(count(service.phones, "phone", "phones") + &at.unwrap_or_default()),
         Some(count(service.calls, "call", "calls")),
         service

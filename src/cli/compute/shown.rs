@@ -3,23 +3,26 @@
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
-use api::compute::{Lack, Point, Vps, VpsNic, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage};
+use api_types::compute::{
+    BackupExclusion, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Vps, VpsNic, VpsProcess,
+    VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
+};
 use engine_protocol::bytes_in_words;
-use serde_json::Value;
 
-use super::rows::TableLayout;
 use super::tasks::poll;
 use super::{
-    format_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time, get,
+    format_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
+use crate::ask::{Received, get};
 use crate::print::plain;
+use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for a started server to answer.
 const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(15);
 
-pub(super) const SERVER_TABLE: TableLayout<Vps, 11> = TableLayout {
+pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
     headings: [
         "NAME",
         "STATE",
@@ -38,9 +41,9 @@ pub(super) const SERVER_TABLE: TableLayout<Vps, 11> = TableLayout {
             plain(&vps.name),
             vps.taken_over_by
                 .as_ref()
-                .map_or_else(|| plain(&vps.state), |site| format!("{}, at site {site}", vps.state)),
+                .map_or_else(|| plain(vps.state.as_str()), |site| format!("{}, at site {site}", vps.state)),
             plain(&vps.host.name),
-            plain(&vps.engine),
+            plain(vps.engine.as_str()),
             format_addresses(vps.address.as_ref(), all_addresses(vps)),
             text_or_empty(vps.mac.as_ref()),
             bytes_in_words(vps.memory_bytes),
@@ -53,17 +56,19 @@ pub(super) const SERVER_TABLE: TableLayout<Vps, 11> = TableLayout {
     empty: "no virtual servers; `palisade vps create NAME` makes one",
 };
 
-pub(super) const POINT_TABLE: TableLayout<Point, 9> = TableLayout {
+pub(super) const POINT_TABLE: Table<Point, 9> = Table {
     headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS", "SIZE", "CHECK"],
     row: |point| {
-        let kept = match point.kind.as_str() {
-            "replica" => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
-            "backup" => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
-            "snapshot" => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
-            "sent_to_site" => format!("base of the next copy to {}", text_or_empty(point.keeper.as_ref())),
-            "from_site" => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
-            "base" => "base of the next copy".to_owned(),
-            _ => "data left behind on a former host".to_owned(),
+        let kept = match point.kind {
+            PointKind::Replica => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::Backup => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::Snapshot => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::SentToSite => {
+                format!("base of the next copy to {}", text_or_empty(point.keeper.as_ref()))
+            }
+            PointKind::FromSite => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::Base => "base of the next copy".to_owned(),
+            PointKind::Diverged | PointKind::Other(_) => "data left behind on a former host".to_owned(),
         };
         let name = plain(&point.vps.name);
         [
@@ -81,7 +86,7 @@ pub(super) const POINT_TABLE: TableLayout<Point, 9> = TableLayout {
     empty: "none yet",
 };
 
-const PROCESS_TABLE: TableLayout<VpsProcess, 4> = TableLayout {
+const PROCESS_TABLE: Table<VpsProcess, 4> = Table {
     headings: ["PID", "CPU", "MEMORY", "PROCESS"],
     row: |process| {
         let cpu = format!("{:.1} %", process.cpu_percent);
@@ -182,13 +187,13 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         + &some(storage.exclusive_bytes, "not shared")
         + &some(storage.provisioned_bytes, "at most");
     let in_use = some(load.as_ref().and_then(|load| load.memory_bytes), "in use");
-    let modes = vps.rules.iter().map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str().unwrap_or(""))));
+    let modes = vps.rules.iter().map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str())));
     let limit = vps.bad_registrations_per_minute.map(|limit| format!("{limit} bad registrations a minute"));
-    let excluded = Some(&vps.exclude_from_backup).filter(|when| *when != "never");
+    let excluded = Some(&vps.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
     let first = vec![
         ("name", plain(&vps.name)),
         ("id", plain(&vps.id)),
-        ("state", format!("{} since {}", plain(&vps.state), format_time(&vps.since))),
+        ("state", format!("{} since {}", plain(vps.state.as_str()), format_time(&vps.since))),
         ("problem", problem_text(vps.problem.as_ref())),
         ("taken over", format_takeover(vps)),
     ];
@@ -198,13 +203,13 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
             "failover",
             vps.failover
                 .as_ref()
-                .map(|own| format!("{}: {}", plain(&own.state), plain(&own.detail)))
+                .map(|own| format!("{}: {}", plain(own.state.as_str()), plain(&own.detail)))
                 .unwrap_or_default(),
         ),
         ("task", vps.task.as_deref().map(short_id).unwrap_or_default()),
         ("host", plain(&vps.host.name)),
         ("partition", plain(&vps.partition)),
-        ("engine", format!("{}, from {}", plain(&vps.engine), plain(&vps.template))),
+        ("engine", format!("{}, from {}", plain(vps.engine.as_str()), plain(&vps.template))),
         ("memory", format!("{}{in_use}", bytes_in_words(vps.memory_bytes))),
         ("processors", vps.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),
         (
@@ -213,7 +218,7 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
         ),
     ];
     let last = vec![
-        ("firmware", vps.firmware.as_deref().map(plain).unwrap_or_default()),
+        ("firmware", text_or_empty(vps.firmware.as_ref())),
         ("ISO", vps.iso.as_deref().map(plain).unwrap_or_default()),
         ("time zone", text_or_empty(vps.time_zone.as_ref())),
         ("grace period", format!("{} s", vps.grace_seconds)),
@@ -248,28 +253,43 @@ pub(super) fn print_vps_details(VpsWithUsage { vps, storage, load }: &VpsWithUsa
 pub(super) fn wait_until_settled(host: &Host, vps: &str) -> Result<Vps, Failure> {
     let booted_at = OnceCell::new();
     let waiting = |vps: &Vps| {
-        let is_open = match vps.state.as_str() {
-            "starting" if vps.booted => booted_at.get_or_init(Instant::now).elapsed() < FIRST_ANSWER_WAIT,
-            "running" | "not_answering" | "paused" | "keeps_ending" | "stopped" | "failed" => false,
-            _ => true,
+        let is_open = match vps.state {
+            ServerState::Starting if vps.booted => {
+                booted_at.get_or_init(Instant::now).elapsed() < FIRST_ANSWER_WAIT
+            }
+            ServerState::Running
+            | ServerState::NotAnswering
+            | ServerState::Paused
+            | ServerState::KeepsEnding
+            | ServerState::Stopped
+            | ServerState::Failed => false,
+            ServerState::Creating
+            | ServerState::Starting
+            | ServerState::Stopping
+            | ServerState::Moving
+            | ServerState::Deleting
+            | ServerState::Unknown
+            | ServerState::Other(_) => true,
         };
-        ((is_open || !vps.settled) && vps.state != "unknown")
-            .then(|| format!("{} is {}", plain(&vps.name), plain(&vps.state)).into())
+        ((is_open || !vps.settled) && vps.state != ServerState::Unknown)
+            .then(|| format!("{} is {}", plain(&vps.name), plain(vps.state.as_str())).into())
     };
     let vps = poll(host, &format!("{}?usage=false", resource_path("vps", vps)), waiting)?;
     output::push("servers", &vps);
     let name = plain(&vps.name);
-    match vps.state.as_str() {
-        "failed" | "paused" | "keeps_ending" if vps.problem.is_some() => {
-            Err(anyhow::anyhow!("{name}: {}", problem_text(vps.problem.as_ref())).into())
-        }
-        "unknown" => Err(anyhow::anyhow!(
+    let has_failed =
+        matches!(vps.state, ServerState::Failed | ServerState::Paused | ServerState::KeepsEnding);
+    if has_failed && vps.problem.is_some() {
+        return Err(anyhow::anyhow!("{name}: {}", problem_text(vps.problem.as_ref())).into());
+    }
+    if vps.state == ServerState::Unknown {
+        return Err(anyhow::anyhow!(
             "host {} or its engine service does not answer; it follows this order for {name} when it is back",
             plain(&vps.host.name)
         )
-        .into()),
-        _ => Ok(vps),
+        .into());
     }
+    Ok(vps)
 }
 
 /// Waits until a running container has its new addresses and options. The returned flag is false
@@ -277,7 +297,7 @@ pub(super) fn wait_until_settled(host: &Host, vps: &str) -> Result<Vps, Failure>
 pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Vps, bool), Failure> {
     let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
     output::push("servers", &vps);
-    match (vps.wanted == "running", vps.engine == "lxc") {
+    match (vps.wanted == WantedState::Running, vps.engine == EngineKind::Lxc) {
         (true, true) => Ok((wait_until_settled(host, name)?, true)),
         (is_on, _) => Ok((vps, !is_on)),
     }
@@ -288,7 +308,7 @@ pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Vps
 pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(), Failure> {
     let vps = wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
     println!("{}", format_location(&vps));
-    if task.kind == "restore" && vps.network.is_some() {
+    if task.kind == TaskKind::Restore && vps.network.is_some() {
         match [vps.replication_jobs, vps.backup_jobs].concat().join(",") {
             none if none.is_empty() => {
                 println!("no job copies it; it takes the place of its original in jobs once that is deleted")
@@ -303,13 +323,20 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
 }
 
 pub(super) fn format_location(vps: &Vps) -> String {
-    let (does, but) = match vps.state.as_str() {
-        "running" => ("runs", ""),
-        "starting" => ("starts", "; it has not answered yet"),
-        "not_answering" => ("runs", "; it does not answer"),
-        "paused" => ("is paused", ""),
-        "keeps_ending" => ("keeps ending", "; `palisade vps logs` shows its output"),
-        _ => ("is stopped", ""),
+    let (does, but) = match vps.state {
+        ServerState::Running => ("runs", ""),
+        ServerState::Starting => ("starts", "; it has not answered yet"),
+        ServerState::NotAnswering => ("runs", "; it does not answer"),
+        ServerState::Paused => ("is paused", ""),
+        ServerState::KeepsEnding => ("keeps ending", "; `palisade vps logs` shows its output"),
+        ServerState::Creating
+        | ServerState::Stopping
+        | ServerState::Stopped
+        | ServerState::Failed
+        | ServerState::Moving
+        | ServerState::Deleting
+        | ServerState::Unknown
+        | ServerState::Other(_) => ("is stopped", ""),
     };
     let card = match &vps.address {
         None => "without a network".to_owned(),
@@ -323,13 +350,13 @@ pub(super) fn format_location(vps: &Vps) -> String {
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
-pub(super) fn print_vps_list(servers: &[Value], lack: Option<&Lack>, format: Format) -> Result<(), Failure> {
+pub(super) fn print_vps_list(servers: &[Received<Vps>], lack: Option<&Lack>, format: Format) {
     if let Some(lack) = lack.filter(|_| servers.is_empty() && format == Format::Text) {
         println!(
             "no virtual servers, and this host is not ready for one: {}",
             format_missing_prerequisite(lack)
         );
-        return Ok(());
+        return;
     }
-    SERVER_TABLE.print(servers, format)
+    SERVER_TABLE.print(servers, format);
 }

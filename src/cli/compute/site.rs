@@ -3,14 +3,16 @@
 mod servers;
 mod shown;
 
-use api::compute::{Site, SiteInvitation, SiteRemoval};
+use api_types::compute::{
+    PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, Site, SiteInvitation, SiteRemoval,
+};
 use clap::{ArgGroup, Args, Subcommand};
-use serde_json::json;
 
-use super::{List, format_time, get, parse_response, parse_size_or_zero, resource_path, send};
+use super::{List, format_time, parse_size_or_zero, resource_path, submit, submit_empty};
+use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
-use crate::{Failure, Format, Host, ask, output, secret};
+use crate::{Failure, Format, Host, output, secret};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -129,27 +131,23 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Invite(arguments) => invite(arguments)?,
         Command::Add(SiteArguments { name, host }) => {
-            send(
-                host,
-                "POST",
-                "/sites",
-                json!({ "name": name, "invitation": secret::read("invitation", None)? }),
-            )?;
+            let form = PostSite { name: name.clone(), invitation: secret::read("invitation", None)? };
+            submit(host, "POST", "/sites", &form)?;
             println!(
                 "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` copies there"
             );
         }
         Command::List(List { format, host }) => shown::print_sites(host, *format)?,
         Command::Show { site, format } => {
-            let found = ask(&site.host, "GET", &site.path(), None)?;
+            let found: Received<Site> = get(&site.host, &site.path())?;
             match format {
-                Format::Text => shown::print_site(&parse_response(&found)?),
+                Format::Text => shown::print_site(&found),
                 Format::Json => output::indented(&found),
             }
         }
         Command::Set { site, terms } => {
-            let form = json!({ "quota_bytes": terms.quota, "keep_days": terms.keep_days });
-            send(&site.host, "PATCH", &site.path(), form)?;
+            let form = PatchSite { quota_bytes: terms.quota, keep_days: terms.keep_days };
+            submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
             let (used, keeps) =
@@ -163,7 +161,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Servers(command) => servers::run(command)?,
         Command::Remove { site, with_points } => {
             let (name, path) = (&site.name, format!("{}?with_points={with_points}", site.path()));
-            match parse_response::<SiteRemoval>(&ask(&site.host, "DELETE", &path, None)?)?.points_kept {
+            match send_empty::<SiteRemoval>(&site.host, "DELETE", &path)?.points_kept {
                 0 => println!("removed the site {name}"),
                 kept => println!(
                     "{name} can send no more copies; it stays listed with {}, until `palisade site remove {name} --with-points`",
@@ -178,11 +176,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 fn invite(
     Invite { site: SiteArguments { name, host }, terms, partition, on, address }: &Invite,
 ) -> Result<(), Failure> {
-    let form = json!({
-        "name": name, "quota_bytes": terms.quota, "keep_days": terms.keep_days,
-        "partition": partition, "host": on, "address": address,
-    });
-    let made: SiteInvitation = parse_response(&send(host, "POST", "/site-invitations", form)?)?;
+    let form = PostSiteInvitation {
+        name: name.clone(),
+        quota_bytes: terms.quota,
+        keep_days: terms.keep_days,
+        partition: partition.clone(),
+        host: on.clone(),
+        address: address.clone(),
+    };
+    let made: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
     crate::print::secret(format_args!("{}", plain(&made.invitation)));
     let until =
         made.valid_until.as_ref().map(|end| format!(", until {}", format_time(end))).unwrap_or_default();
@@ -196,11 +198,11 @@ fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Fail
     let (name, path) = (&site.name, site.path() + &resource_path("networks", network));
     match to {
         Some(to) => {
-            send(&site.host, "PUT", &path, json!({ "to": to }))?;
+            submit(&site.host, "PUT", &path, &PutSiteNetwork { to: to.to_owned() })?;
             println!("after a takeover, the servers in {network} of {name} run in {to}");
         }
         None => {
-            ask(&site.host, "DELETE", &path, None)?;
+            submit_empty(&site.host, "DELETE", &path)?;
             println!("no network stands for {network} of {name} now");
         }
     }

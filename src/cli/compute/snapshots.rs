@@ -2,14 +2,13 @@
 
 use std::io::IsTerminal;
 
-use api::compute::VpsTask;
+use api_types::compute::{PostVpsRollback, PostVpsSnapshot, TaskStep, VpsTask};
 use clap::Subcommand;
-use serde_json::json;
 
 use super::vps::VpsWaitArguments;
-use super::{NameArguments, resource_path, shown, tasks, text_or_empty};
+use super::{NameArguments, shown, submit_empty, tasks, text_or_empty};
 use crate::client::{escaped, named};
-use crate::{Failure, Host, ask};
+use crate::{Failure, Host};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -41,22 +40,17 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Snapshot { target, label, remove: true } => {
             let NameArguments { name, host } = &target.vps;
-            ask(
-                host,
-                "DELETE",
-                &format!("{}/snapshots/{}", resource_path("vps", name), escaped(label)),
-                None,
-            )?;
+            submit_empty(host, "DELETE", &target.path(&format!("snapshots/{}", escaped(label))))?;
             println!("removed the snapshot {label} of {name}");
         }
         Command::Snapshot { target, label, remove: false } => {
-            if target.start_task("snapshots", json!({ "label": label }))?.is_some() {
+            if target.start_task("snapshots", &PostVpsSnapshot { label: label.clone() })?.is_some() {
                 println!("took the snapshot {label} of {}", target.vps.name);
             }
         }
         Command::Rollback { target, label, yes } => {
             confirm_rollback(&target.vps.name, label, *yes)?;
-            if let Some(task) = target.start_task("rollback", json!({ "to": label }))? {
+            if let Some(task) = target.start_task("rollback", &PostVpsRollback { to: label.clone() })? {
                 print_rollback(&target.vps.host, &task)?;
             }
         }
@@ -78,7 +72,7 @@ pub(super) fn confirm_rollback(server: &str, point: &str, is_sure: bool) -> Resu
 
 pub(super) fn print_rollback(host: &Host, task: &VpsTask) -> Result<(), Failure> {
     let name = tasks::server_name(task);
-    match task.steps.iter().any(|step| step == "last_snapshot") {
+    match task.steps.contains(&TaskStep::LastSnapshot) {
         true => println!(
             "rolled {name} back; the replaced data is the snapshot {}",
             text_or_empty(task.label.as_ref())

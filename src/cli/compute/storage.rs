@@ -7,26 +7,27 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use api::compute::{HostName, HostStorage, Pool, Template, TemplateList};
+use api_types::cluster::HostName;
+use api_types::compute::{
+    HostStorage, PatchPool, Pool, PoolKind, PostPool, Template, TemplateList, VpsTaskStarted,
+};
 use clap::{Args, Subcommand};
 use config::Config;
 use engine_protocol::{EngineRequest, EngineResponse, bytes_in_words};
 use engines::Client;
 use log_format::event::HostCapabilities;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use super::adoption::{self, Adopt};
-use super::rows::TableLayout;
 use super::tasks::Wait;
 use super::{
-    List, format_bytes, format_missing_prerequisite, parse_items, parse_response, parse_size, resource_path,
-    send,
+    List, WithItems, format_bytes, format_missing_prerequisite, get_items, parse_size, resource_path, word,
 };
+use crate::ask::{Received, get, send, send_empty};
 use crate::client::{escaped, named};
 use crate::print::plain;
-use crate::untyped::items;
-use crate::{Failure, Format, Host, ask, block_on, output};
+use crate::table::Table;
+use crate::{Failure, Format, Host, block_on, output};
 
 /// The engine service's systemd unit from the package, and the directory that the unit uses.
 const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
@@ -34,18 +35,26 @@ const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/v
 const STARTUP_POLL_COUNT_AND_INTERVAL: (u32, Duration) = (150, Duration::from_millis(200));
 
 /// A storage pool together with its host: one row of `palisade storage list`.
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct PoolOfHost {
-    host: HostName,
     #[serde(flatten)]
-    pool: Pool,
+    pool: Received<Pool>,
+    host: HostName,
 }
 
-const POOL_TABLE: TableLayout<PoolOfHost, 7> = TableLayout {
+/// A host whose pools are printed as JSON. They are missing in `rest`.
+#[derive(Deserialize)]
+struct HostWithPools {
+    pools: Vec<Received<Pool>>,
+    #[serde(flatten)]
+    rest: HostStorage,
+}
+
+const POOL_TABLE: Table<PoolOfHost, 7> = Table {
     headings: ["HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM"],
     row: |PoolOfHost { host, pool }| {
         let [host, name, kind, location] =
-            [&host.name, &pool.name, &pool.kind, &pool.location].map(|text| plain(text));
+            [host.name.as_str(), &pool.name, pool.kind.as_str(), &pool.location].map(plain);
         let nearly_full = pool.nearly_full.then(|| "nearly full".to_owned());
         let problem =
             pool.missing.as_ref().map(format_missing_prerequisite).or(nearly_full).unwrap_or_default();
@@ -54,14 +63,18 @@ const POOL_TABLE: TableLayout<PoolOfHost, 7> = TableLayout {
     empty: "no pools",
 };
 
-const TEMPLATE_TABLE: TableLayout<Template, 3> = TableLayout {
+const TEMPLATE_TABLE: Table<Template, 3> = Table {
     headings: ["TEMPLATE", "ENGINE", "ABOUT"],
     row: |template| {
         let lack = template
             .missing
             .as_ref()
             .map(|lack| format!(" Not ready: {}", format_missing_prerequisite(lack)));
-        [plain(&template.name), plain(&template.engine), plain(&template.about) + &lack.unwrap_or_default()]
+        [
+            plain(&template.name),
+            plain(template.engine.as_str()),
+            plain(&template.about) + &lack.unwrap_or_default(),
+        ]
     },
     empty: "no templates",
 };
@@ -134,23 +147,25 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Init(arguments) => init(arguments),
         Command::Adopt(arguments) => adoption::run(arguments),
         Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
-            let form = json!({ "host": on, "loop_bytes": to });
-            let started = send(host, "PATCH", &resource_path("storage/pools", pool), form)?;
+            let form = PatchPool { host: on.clone(), loop_bytes: *to };
+            let started = send(host, "PATCH", &resource_path("storage/pools", pool), &form)?;
             wait_and_print(host, &started, &format!("grew the pool {pool} to {}", bytes_in_words(*to)))
         }
         Command::Remove(PoolArguments { pool, on, host }) => {
             let query = on.as_ref().map(|name| format!("?host={}", escaped(name))).unwrap_or_default();
-            let started = ask(host, "DELETE", &(resource_path("storage/pools", pool) + &query), None)?;
+            let started = send_empty(host, "DELETE", &(resource_path("storage/pools", pool) + &query))?;
             wait_and_print(host, &started, &format!("removed the pool {pool}"))
         }
         Command::List(List { format, host }) => {
-            let hosts = ask(host, "GET", "/storage", None)?;
-            let pools = items(&hosts)
-                .iter()
-                .flat_map(|row| items(&row["pools"]).iter().map(|pool| pool_with_host(pool, row)));
-            POOL_TABLE.print(&pools.collect::<Vec<_>>(), *format)?;
+            let hosts: Vec<HostWithPools> = get_items(host, "/storage")?;
+            let pools = hosts.iter().flat_map(|row| {
+                row.pools
+                    .iter()
+                    .map(|pool| PoolOfHost { pool: pool.clone(), host: row.rest.host.clone() }.into())
+            });
+            POOL_TABLE.print(&Vec::from_iter(pools), *format);
             if *format == Format::Text {
-                parse_items(items(&hosts))?.iter().for_each(print_host_warnings);
+                hosts.iter().for_each(|row| print_host_warnings(&row.rest));
             }
             Ok(())
         }
@@ -158,10 +173,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 pub fn templates(Templates::List(List { format, host }): &Templates) -> Result<(), Failure> {
-    let catalogue = ask(host, "GET", "/templates", None)?;
-    TEMPLATE_TABLE.print(items(&catalogue), *format)?;
+    let catalogue: WithItems<Template, TemplateList> = get(host, "/templates")?;
+    TEMPLATE_TABLE.print(&catalogue.items, *format);
     if *format == Format::Text
-        && let Some(lack) = parse_response::<TemplateList>(&catalogue)?.missing
+        && let Some(lack) = catalogue.rest.missing
     {
         println!("this host is not ready: {}", format_missing_prerequisite(&lack));
     }
@@ -169,16 +184,10 @@ pub fn templates(Templates::List(List { format, host }): &Templates) -> Result<(
 }
 
 /// Waits for a task on a pool, and prints what it has `done` on which host.
-fn wait_and_print(host: &Host, started: &Value, done: &str) -> Result<(), Failure> {
+fn wait_and_print(host: &Host, started: &VpsTaskStarted, done: &str) -> Result<(), Failure> {
     let task = Wait { no_wait: false }.wait_for_task(host, started)?;
     task.iter().for_each(|task| println!("{done} on {}", plain(&task.host.name)));
     Ok(())
-}
-
-fn pool_with_host(pool: &Value, row: &Value) -> Value {
-    let mut pool = pool.clone();
-    pool["host"] = row["host"].clone();
-    pool
 }
 
 fn print_host_warnings(row: &HostStorage) {
@@ -201,16 +210,22 @@ fn init(Init { loop_bytes, path, kind, name, on, host }: &Init) -> Result<(), Fa
             return Ok(());
         }
     }
-    let form = json!({ "loop_bytes": loop_bytes, "path": path, "kind": kind, "name": name, "host": on });
+    let form = PostPool {
+        loop_bytes: *loop_bytes,
+        path: path.clone(),
+        kind: word(kind),
+        name: name.clone(),
+        host: on.clone(),
+    };
     let Some(task) =
-        Wait { no_wait: false }.wait_for_task(host, &send(host, "POST", "/storage/pools", form)?)?
+        Wait { no_wait: false }.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
     else {
         return Ok(());
     };
     println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));
-    let hosts: Vec<HostStorage> = parse_items(items(&ask(host, "GET", "/storage", None)?))?;
+    let hosts: Vec<HostStorage> = get_items(host, "/storage")?;
     let row = hosts.into_iter().find(|row| row.host == task.host).unwrap_or_default();
-    if kind.as_deref() == Some("qcow2") {
+    if form.kind == Some(PoolKind::Qcow2) {
         row.virtualization_warning.iter().for_each(|line| println!("{line}"));
     } else if let Some(lack) = &row.missing {
         println!("before its first virtual server: {}", format_missing_prerequisite(lack));

@@ -1,19 +1,21 @@
 //! The subcommands of `palisade vps` for recovery points and for moving a server to another host.
 
-use api::compute::{HostStorage, Vps, VpsTask, VpsTaskStarted};
+use api_types::compute::{
+    HostStorage, PostHostTakeover, PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle, Vps, VpsTask,
+    VpsTaskStarted,
+};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::idle::{self, WhenIdle};
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
-use super::{
-    List, get, parse_items, parse_response, resource_path, send, shown, tasks, text_or_empty, whole_host,
-};
+use super::{List, get_items, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
+use crate::ask::{get, send};
 use crate::client::named;
 use crate::print::plain;
-use crate::untyped::{all_pages, items};
-use crate::{Failure, Format, Host, ask};
+use crate::table::all_pages;
+use crate::{Failure, Format, Host};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -109,8 +111,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let path = resource_path("vps", name);
             remove
                 .iter()
-                .try_for_each(|point| ask(host, "DELETE", &resource_path("points", point), None).map(drop))?;
-            shown::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format)?;
+                .try_for_each(|point| submit_empty(host, "DELETE", &resource_path("points", point)))?;
+            shown::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
             let vps: Vps = get(host, &format!("{path}?usage=false"))?;
             if let Some(recovery) = vps.recovery.as_ref().filter(|_| *format == Format::Text) {
                 println!(
@@ -121,38 +123,52 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Move { target: VpsWaitArguments { vps, wait }, to, live, idle } => {
-            let form = idle.add_to(json!({ "to": to, "live": live.then_some(true) }));
-            move_to_other_host(&vps.host, &vps.name, "move", form, *wait)
+            let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
+            let form = PostVpsMove { to: to.clone(), live: *live, when_idle, deadline_seconds };
+            move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
         }
         Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
-            whole_host::run(host, of, "failback", idle.add_to(json!({})), *wait)
+            whole_host::run(host, of, "failback", &idle.form(), *wait)
         }
         Command::Failback { name, idle, caller: Caller { host, wait }, .. } => {
             let name = name.as_deref().unwrap_or_default();
             idle.need_support(host, &resource_path("vps", name))?;
-            move_to_other_host(host, name, "failback", idle.add_to(json!({})), *wait)
+            move_to_other_host(host, name, "failback", &idle.form(), *wait)
         }
         Command::Takeover { all_of: Some(of), to, reason, force, caller: Caller { host, wait }, .. } => {
-            whole_host::run(
-                host,
-                of,
-                "takeover",
-                json!({ "to": to, "reason": reason, "force": force }),
-                *wait,
-            )
+            let form = PostHostTakeover {
+                to: to.clone(),
+                force: *force,
+                reason: reason.clone().unwrap_or_default(),
+            };
+            whole_host::run(host, of, "takeover", &form, *wait)
         }
         Command::Takeover { name, to, point, reason, force, caller: Caller { host, wait }, .. } => {
-            let form = json!({ "to": to, "point": point, "reason": reason, "source_is_off": force });
-            take_over(host, name.as_deref().unwrap_or_default(), form, *wait)
+            let form = PostVpsTakeover {
+                to: to.clone(),
+                point: point.clone(),
+                source_is_off: *force,
+                reason: reason.clone().unwrap_or_default(),
+            };
+            take_over(host, name.as_deref().unwrap_or_default(), &form, *wait)
         }
         Command::Drill { target, on } => {
-            target.start_task("drill", json!({ "to": on }))?.iter().for_each(print_test_boot_result);
+            target
+                .start_task("drill", &PostVpsTarget { to: on.clone() })?
+                .iter()
+                .for_each(print_test_boot_result);
             Ok(())
         }
     }
 }
 
-fn move_to_other_host(host: &Host, name: &str, verb: &str, form: Value, wait: Wait) -> Result<(), Failure> {
+fn move_to_other_host(
+    host: &Host,
+    name: &str,
+    verb: &str,
+    form: &impl Serialize,
+    wait: Wait,
+) -> Result<(), Failure> {
     let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
     shown::wait_and_print_location(host, &task)?;
@@ -165,10 +181,11 @@ fn move_to_other_host(host: &Host, name: &str, verb: &str, form: Value, wait: Wa
     Ok(())
 }
 
-fn take_over(host: &Host, name: &str, form: Value, wait: Wait) -> Result<(), Failure> {
-    let started = send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
+fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Result<(), Failure> {
+    let started: VpsTaskStarted =
+        send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
-        let id = parse_response::<VpsTaskStarted>(&started)?.task.unwrap_or_default();
+        let id = started.task.unwrap_or_default();
         let task = get(host, &resource_path("vps-tasks", &id)).ok();
         task.as_ref().and_then(tasks::format_long_wait).iter().for_each(|wait| eprintln!("{wait}"));
         return Ok(());
@@ -196,7 +213,7 @@ fn take_over(host: &Host, name: &str, form: Value, wait: Wait) -> Result<(), Fai
 
 /// Suggests a replication target for a server after a takeover, preferring its former host.
 fn suggest_replication_target(host: &Host, task: &VpsTask) -> Option<String> {
-    let all: Vec<HostStorage> = parse_items(items(&ask(host, "GET", "/storage", None).ok()?)).ok()?;
+    let all: Vec<HostStorage> = get_items(host, "/storage").ok()?;
     let is_spare =
         |row: &&HostStorage| row.active && !row.pools.is_empty() && Some(&row.host) != task.to.as_ref();
     let spare = all.iter().filter(is_spare).min_by_key(|row| row.host != task.host)?;

@@ -5,39 +5,42 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::anyhow;
-use api::compute::{TransferRate, VpsTask, VpsTaskStarted};
+use anyhow::{Context, anyhow};
+use api_types::compute::{
+    TaskKind, TaskState, TransferRate, VpsProblem, VpsProblemCode, VpsTask, VpsTaskStarted,
+};
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::rows::TableLayout;
 use super::{
-    List, format_bytes, format_millis, format_time, get, idle, parse_response, print_name_value_rows,
-    problem_text, resource_path, short_id, text_or_empty,
+    List, format_bytes, format_millis, format_time, get_items, idle, print_name_value_rows, problem_text,
+    resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
 };
+use crate::ask::get;
 use crate::client::{escaped, named};
 use crate::print::plain;
 use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
-use crate::untyped::items;
-use crate::{Failure, Host, ask, output};
+use crate::table::Table;
+use crate::{Failure, Host, output};
 
 /// The first and the longest pause between two polls of the API.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 /// How many polls in a row may fail before a command stops waiting. The host may be restarting.
 const MAX_FAILED_POLLS: u32 = 60;
 
-const TABLE: TableLayout<VpsTask, 7> = TableLayout {
+const TABLE: Table<VpsTask, 7> = Table {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
         let of = task.vps.as_ref().map(|vps| &vps.name).or(task.image.as_ref()).or(task.repository.as_ref());
         let of = plain(of.unwrap_or(&task.pool));
-        let [kind, state] = [&task.kind, &task.state].map(|name| plain(name).replace('_', " "));
+
         [
             short_id(&task.id),
-            kind,
+            underscores_to_spaces(&task.kind),
             of,
-            state,
+            underscores_to_spaces(&task.state),
             format_time(&task.started_at),
             format_millis(task.duration_ms),
             format_task_detail(task),
@@ -92,10 +95,7 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
     match command {
         None => {
             let of = vps.as_ref().map(|vps| format!("&vps={}", escaped(vps))).unwrap_or_default();
-            TABLE.print(
-                items(&ask(&list.host, "GET", &format!("/vps-tasks?per={limit}{of}"), None)?),
-                list.format,
-            )?;
+            TABLE.print(&get_items(&list.host, &format!("/vps-tasks?per={limit}{of}"))?, list.format);
         }
         Some(Command::Show(Task { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
         Some(Command::Wait(Task { id, host })) => {
@@ -107,7 +107,7 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
             show(&ended?);
         }
         Some(Command::Cancel(Task { id, host })) => {
-            ask(host, "POST", &format!("{}/cancel", resource_path("vps-tasks", id)), Some(&json!({})))?;
+            submit_empty(host, "POST", &format!("{}/cancel", resource_path("vps-tasks", id)))?;
             println!("cancelled task {id}; what it has made is being removed");
         }
     }
@@ -116,16 +116,16 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
 
 fn show(task: &VpsTask) {
     if output::is_json() {
-        return output::indented(&json!(task));
+        return output::indented(task);
     }
     let steps = task.steps.iter().enumerate().map(|(place, step)| {
-        format!("{}{}", plain(step).replace('_', " "), if place < task.steps_done { " (done)" } else { "" })
+        format!("{}{}", underscores_to_spaces(step), if place < task.steps_done { " (done)" } else { "" })
     });
     print_name_value_rows(&[
         ("task", plain(&task.id)),
-        ("kind", plain(&task.kind)),
+        ("kind", plain(task.kind.as_str())),
         ("server", server_name(task)),
-        ("state", plain(&task.state)),
+        ("state", plain(task.state.as_str())),
         ("detail", format_task_detail(task)),
         ("steps", steps.collect::<Vec<_>>().join(", ")),
         ("host", plain(&task.host.name)),
@@ -153,7 +153,7 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
     if let Some(wait) = idle::format_task_wait(task) {
         return wait;
     }
-    let is_open = task.state == "running";
+    let is_open = task.state == TaskState::Running;
     let data = match (task.done_bytes, task.total_bytes) {
         (None, _) => format_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
         (done, None) => format_bytes(done),
@@ -181,7 +181,7 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
 
 /// What a task waits for, if that may take long: calls, or the end of a lease.
 pub(super) fn format_long_wait(task: &VpsTask) -> Option<String> {
-    let lease = task.waits_for.as_ref().filter(|_| task.kind == "takeover").map(|wait| plain(wait));
+    let lease = task.waits_for.as_ref().filter(|_| task.kind == TaskKind::Takeover).map(|wait| plain(wait));
     idle::format_task_wait(task).or(lease)
 }
 
@@ -218,7 +218,7 @@ impl Status {
     pub(super) fn of(what: &str, task: &VpsTask) -> Self {
         let step = text_or_empty(task.steps.get(task.steps_done)).replace('_', " ");
         let warning = task.rate.as_ref().and_then(|rate| rate.warning.as_ref());
-        let is_plain = task.state == "running"
+        let is_plain = task.state == TaskState::Running
             && task.idle.is_none()
             && task.waits_for.is_none()
             && task.problem.is_none();
@@ -241,9 +241,10 @@ pub(super) fn poll<T: DeserializeOwned>(
     let (mut pause, mut silent) = (POLL_INTERVAL_RANGE.0, 0);
     let mut progress = Progress::new(Unit::Bytes);
     loop {
-        match ask(host, "GET", path, None) {
+        match get::<Value>(host, path) {
             Ok(answer) => {
-                let answer = parse_response(&answer)?;
+                // An answer that cannot be read is no reason to ask again.
+                let answer = T::deserialize(answer).context("read the host's answer")?;
                 match waiting(&answer) {
                     Some(Status { copy: Some((what, extent)), .. }) => progress.show(&what, extent),
                     Some(Status { line, copy: None }) => {
@@ -270,35 +271,47 @@ pub(super) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Fai
     let mut notes = Notes::default();
     let waiting = |task: &VpsTask| {
         format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
-        (task.state == "running").then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
+        (task.state == TaskState::Running).then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
     };
     let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
     output::push("tasks", &task);
-    output::update(|result| {
-        // The answer that has started the task has its state of that moment.
-        if result.get("task").is_some_and(|started| *started == task.id) {
-            result.insert("state".to_owned(), json!(task.state));
-            result.insert("problem".to_owned(), json!(task.problem));
-        }
-    });
+    update_started(&task);
     need_success(&task).map(|()| task)
+}
+
+/// The answer that has started a task has its state of that moment, and is the command's result.
+fn update_started(task: &VpsTask) {
+    #[derive(Deserialize)]
+    struct Started {
+        task: String,
+    }
+    #[derive(Serialize)]
+    struct Ended<'a> {
+        state: &'a TaskState,
+        problem: Option<&'a VpsProblem>,
+    }
+    let mut is_started = false;
+    output::update(|result| is_started = Started::deserialize(&*result).is_ok_and(|own| own.task == task.id));
+    if is_started {
+        output::merge(&Ended { state: &task.state, problem: task.problem.as_ref() });
+    }
 }
 
 /// The error of a task that has failed or was cancelled.
 pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
     let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
-    match (task.state.as_str(), task.problem.as_ref().map(|problem| problem.code.as_str())) {
-        ("completed", _) => Ok(()),
-        ("cancelled", _) => {
+    match (&task.state, task.problem.as_ref().map(|problem| &problem.code)) {
+        (TaskState::Completed, _) => Ok(()),
+        (TaskState::Cancelled, _) => {
             Err(anyhow!("task {id} was cancelled by {}", text_or_empty(task.cancelled_by.as_ref())).into())
         }
-        _ if task.kind == "drill" => {
+        _ if task.kind == TaskKind::Drill => {
             Err(anyhow!("the check of {} failed: {problem}", server_name(task)).into())
         }
-        _ if task.kind == "rollback" => Err(anyhow!("task {id} failed: {problem}").into()),
-        (_, Some("invalid")) => Err(Failure::Usage(problem)),
-        (_, Some("missing")) => Err(Failure::Refused(problem)),
-        _ if task.kind == "tidy_repository" => {
+        _ if task.kind == TaskKind::Rollback => Err(anyhow!("task {id} failed: {problem}").into()),
+        (_, Some(VpsProblemCode::Invalid)) => Err(Failure::Usage(problem)),
+        (_, Some(VpsProblemCode::Missing)) => Err(Failure::Refused(problem)),
+        _ if task.kind == TaskKind::TidyRepository => {
             Err(anyhow!("the repository cannot be used: {problem}").into())
         }
         _ => Err(anyhow!("task {id} failed and is undone: {problem}").into()),
@@ -307,8 +320,11 @@ pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
 
 impl Wait {
     /// Waits for the task named in the response `started`, and returns it; `None` with `--no-wait`.
-    pub(super) fn wait_for_task(self, host: &Host, started: &Value) -> Result<Option<VpsTask>, Failure> {
-        let started: VpsTaskStarted = parse_response(started)?;
+    pub(super) fn wait_for_task(
+        self,
+        host: &Host,
+        started: &VpsTaskStarted,
+    ) -> Result<Option<VpsTask>, Failure> {
         let id = started.task.as_deref().unwrap_or("-");
         if self.no_wait {
             println!("started task {}", short_id(id));

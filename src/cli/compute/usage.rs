@@ -1,16 +1,17 @@
 //! `palisade usage`: what the servers of customers have used in a month.
 
-use api::compute::{MonthUsage, UsageRow};
+use api_types::compute::{MonthUsage, UsageRow};
 use clap::{Args, ValueEnum};
 use engine_protocol::bytes_in_words;
+use serde::{Deserialize, Serialize};
 
-use super::rows::TableLayout;
-use super::{parse_response, query_string};
+use super::query_string;
+use crate::ask::{Received, get};
 use crate::client::named;
-use crate::untyped::items;
-use crate::{Failure, Host, ask, output};
+use crate::table::Table;
+use crate::{Failure, Host, output};
 
-const TABLE: TableLayout<UsageRow, 11> = TableLayout {
+const TABLE: Table<UsageRow, 11> = Table {
     headings: [
         "PARTITION",
         "SERVER",
@@ -70,18 +71,35 @@ enum Format {
     Json,
 }
 
+/// A month whose servers are printed as JSON. They are missing in `rest`.
+#[derive(Deserialize)]
+struct WithServers {
+    servers: Vec<Received<UsageRow>>,
+    #[serde(flatten)]
+    rest: MonthUsage,
+}
+
+/// One line of `--format jsonl`.
+#[derive(Serialize)]
+struct RowOfMonth<'a> {
+    #[serde(flatten)]
+    row: &'a Received<UsageRow>,
+    month: &'a str,
+    closed: bool,
+}
+
 pub fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(), Failure> {
     let query = query_string(&[("partition", partition.as_deref()), ("month", month.as_deref())]);
-    let answer = ask(host, "GET", &format!("/usage?{query}"), None)?;
-    let usage: MonthUsage = parse_response(&answer)?;
+    let answer: Received<WithServers> = get(host, &format!("/usage?{query}"))?;
+    let servers = answer.servers.iter().map(|row| row.typed.clone()).collect();
+    let usage = MonthUsage { servers, ..answer.rest.clone() };
     match format {
         Format::Text => print_table(&usage),
         Format::Csv => println!("{}", usage.to_csv().trim_end()),
         Format::Json => output::indented(&answer),
         Format::Jsonl => {
-            for mut row in items(&answer["servers"]).iter().cloned() {
-                (row["month"], row["closed"]) = (usage.month.as_str().into(), usage.closed.into());
-                output::item(&row);
+            for row in &answer.servers {
+                output::item(&RowOfMonth { row, month: &usage.month, closed: usage.closed });
             }
         }
     }

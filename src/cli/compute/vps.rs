@@ -1,26 +1,31 @@
 //! `palisade vps`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
 
+use std::collections::BTreeMap;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use api::compute::{TemplateList, Vps, VpsCreated, VpsTask};
+use api_types::compute::{
+    PatchVps, PostVps, PostVpsClone, PutVpsMac, PutVpsRootPassword, TemplateList, Vps, VpsCreated,
+    VpsProtection, VpsTask, VpsWithUsage,
+};
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::idle::WhenIdle;
 use super::limits::{self, Limits};
 use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, addresses, archives, copy, exec, figures, get, image, logs, parse_response,
-    parse_size, power, resource_path, send, shown, snapshots, switch,
+    List, NameArguments, addresses, archives, copy, exec, figures, image, logs, parse_size, power,
+    resource_path, shown, snapshots, submit, submit_empty, switch, word,
 };
 use crate::address::seconds;
+use crate::ask::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::plain;
-use crate::untyped::all_pages;
-use crate::{Failure, Format, ask, output, secret};
+use crate::table::all_pages;
+use crate::{Failure, Format, output, secret};
 
 const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
 
@@ -51,7 +56,7 @@ pub enum Command {
         /// Seconds until the server is killed, up to 600 [default: the server's setting, initially
         /// 60]
         #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
-        grace: Option<u64>,
+        grace: Option<u32>,
         #[command(flatten)]
         idle: WhenIdle,
         #[command(flatten)]
@@ -213,7 +218,7 @@ pub struct Create {
     checks: Checks,
     /// Seconds that the server gets to shut down before it is killed [default: 60]
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
-    grace: Option<u64>,
+    grace: Option<u32>,
     /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
     /// comes first [default: 0]
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
@@ -301,7 +306,7 @@ struct Changes {
     cpus: Option<Cpus>,
     /// Seconds that the server gets to shut down before it is killed, up to 600
     #[arg(long, value_name = "SECONDS", value_parser = parse_grace_seconds)]
-    grace: Option<u64>,
+    grace: Option<u32>,
     /// The server's place in a failover, a drain and a boot of its host, 0 to 1000; a higher one
     /// comes first
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
@@ -328,8 +333,9 @@ struct Changes {
     disallow_address: Vec<AllowedAddress>,
 }
 
-fn parse_grace_seconds(typed: &str) -> Result<u64, String> {
-    typed.parse().or_else(|_| seconds(typed))
+fn parse_grace_seconds(typed: &str) -> Result<u32, String> {
+    // The host refuses a time that is too long, and says which is the longest.
+    typed.parse().or_else(|_| seconds(typed)).map(|seconds: u64| seconds.try_into().unwrap_or(u32::MAX))
 }
 
 fn parse_priority(typed: &str) -> Result<u32, &'static str> {
@@ -350,12 +356,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let servers = all_pages(host, "/vps", &filter.unwrap_or_default())?;
             let lack =
                 if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-            shown::print_vps_list(&servers, lack.as_ref(), *format)
+            shown::print_vps_list(&servers, lack.as_ref(), *format);
+            Ok(())
         }
         Command::Show { format, vps: NameArguments { name, host } } => {
-            let vps = ask(host, "GET", &resource_path("vps", name), None)?;
+            let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
-                Format::Text => shown::print_vps_details(&parse_response(&vps)?),
+                Format::Text => shown::print_vps_details(&vps),
                 Format::Json => output::indented(&vps),
             }
             Ok(())
@@ -363,19 +370,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Start(target) => power::start(target),
         Command::Stop { grace, idle, target } => power::stop(target, *grace, *idle),
         Command::Rename { vps: NameArguments { name, host }, new } => {
-            send(host, "PATCH", &resource_path("vps", name), json!({ "name": new }))?;
+            let form = PatchVps { name: Some(new.clone()), ..PatchVps::default() };
+            submit(host, "PATCH", &resource_path("vps", name), &form)?;
             println!("{name} is now called {new}");
             Ok(())
         }
         Command::Set(arguments) => change_settings(arguments),
         Command::Address(command) => addresses::run(command),
         Command::Mac { vps: NameArguments { name, host }, mac, live } => {
-            send(
-                host,
-                "PUT",
-                &format!("{}/mac", resource_path("vps", name)),
-                json!({ "mac": mac, "live": live }),
-            )?;
+            let form = PutVpsMac { mac: mac.clone(), live: *live };
+            submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;
             let vps = if *live {
                 shown::wait_until_settled(host, name)?
             } else {
@@ -392,7 +396,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Console(vps) => exec::open(vps, Default::default()),
         Command::Password(NameArguments { name, host }) => {
             let path = format!("{}/root-password", resource_path("vps", name));
-            send(host, "PUT", &path, json!({ "root_password": secret::password()? }))?;
+            submit(host, "PUT", &path, &PutVpsRootPassword { root_password: secret::password()? })?;
             output::set("name", name);
             println!("root of {name} has the new password");
             Ok(())
@@ -410,56 +414,65 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl VpsWaitArguments {
-    fn run_task_and_print_location(&self, verb: &str, form: Value) -> Result<(), Failure> {
-        self.start_task(verb, form)?
-            .map_or(Ok(()), |task| shown::wait_and_print_location(&self.vps.host, &task))
+    /// The path of something that belongs to this server.
+    pub(super) fn path(&self, rest: &str) -> String {
+        format!("{}/{rest}", resource_path("vps", &self.vps.name))
     }
 
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
-    pub(super) fn start_task(&self, verb: &str, form: Value) -> Result<Option<VpsTask>, Failure> {
-        let NameArguments { name, host } = &self.vps;
-        self.wait.wait_for_task(
-            host,
-            &send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?,
-        )
+    pub(super) fn start_task(&self, verb: &str, form: &impl Serialize) -> Result<Option<VpsTask>, Failure> {
+        self.wait.wait_for_task(&self.vps.host, &send(&self.vps.host, "POST", &self.path(verb), form)?)
+    }
+}
+
+impl Create {
+    fn form(&self) -> Result<PostVps, Failure> {
+        let keys: Vec<_> = self.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
+        let shared = self.checks.add_to(self.limits.form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?));
+        Ok(PostVps {
+            name: self.target.vps.name.clone(),
+            template: self.template.clone(),
+            image: self.image.as_deref().map(image::name_or_source).transpose()?,
+            iso: self.iso.as_deref().map(image::name_or_source).transpose()?,
+            ssh_keys: keys.concat(),
+            env: self.env.clone(),
+            user_data: self.user_data.as_deref().map(read_user_data).transpose()?.unwrap_or_default(),
+            firmware: word(&self.firmware),
+            time_zone: self.time_zone.clone(),
+            root_password: self.root_password_stdin.then(secret::password).transpose()?,
+            network: self.card.network.clone(),
+            address: self.card.address.clone(),
+            mac: self.card.mac.clone(),
+            memory_bytes: self.memory,
+            cpus: self.cpus.map(Cpus::number),
+            grace_seconds: self.grace,
+            priority: self.priority,
+            host: self.on.clone(),
+            pool: self.pool.clone(),
+            partition: self.partition.clone(),
+            engine: word(&self.engine),
+            allow_emulation: self.allow_emulation,
+            start: Some(!self.no_start),
+            disk_bytes: shared.disk_bytes,
+            processes: shared.processes,
+            swap_bytes: shared.swap_bytes,
+            io_mbps: shared.io_mbps,
+            bandwidth_mbps: shared.bandwidth_mbps,
+            address_filter: shared.address_filter,
+            allowed_addresses: shared.allowed_addresses,
+            check: shared.check,
+            restart_when_silent: shared.restart_when_silent,
+        })
     }
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let Create { target: VpsWaitArguments { vps: NameArguments { name, host }, wait }, card, .. } = arguments;
-    let keys: Vec<_> = arguments.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
-    let mut form = json!({
-        "name": name,
-        "template": arguments.template,
-        "image": arguments.image.as_deref().map(image::name_or_source).transpose()?,
-        "iso": arguments.iso.as_deref().map(image::name_or_source).transpose()?,
-        "ssh_keys": (!keys.is_empty()).then(|| keys.concat()),
-        "env": (!arguments.env.is_empty()).then_some(&arguments.env),
-        "user_data": arguments.user_data.as_deref().map(read_user_data).transpose()?,
-        "firmware": arguments.firmware,
-        "time_zone": arguments.time_zone,
-        "root_password": arguments.root_password_stdin.then(secret::password).transpose()?,
-        "network": card.network,
-        "address": card.address,
-        "mac": card.mac,
-        "memory_bytes": arguments.memory,
-        "cpus": arguments.cpus.map(Cpus::number),
-        "grace_seconds": arguments.grace,
-        "priority": arguments.priority,
-        "host": arguments.on,
-        "pool": arguments.pool,
-        "partition": arguments.partition,
-        "engine": arguments.engine,
-        "allow_emulation": arguments.allow_emulation,
-        "start": !arguments.no_start,
-    });
-    arguments.checks.add_to(&mut form);
-    arguments.limits.add_to(&mut form, arguments.limits.allowed_after(|| Ok(Vec::new()), &[])?);
-    let answer = ask(host, "POST", "/vps", Some(&form))?;
-    let task = wait.wait_for_task(host, &answer)?;
+    let VpsWaitArguments { vps: NameArguments { name, host }, wait } = &arguments.target;
+    let created: VpsCreated = send(host, "POST", "/vps", &arguments.form()?)?;
+    let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.
-    print_accounts(&parse_response(&answer)?);
+    print_accounts(&created);
     if arguments.iso.is_some() && started.is_ok() {
         println!(
             "its installer shows in the console's tab Screen; afterwards run `palisade vps eject {name}`"
@@ -471,11 +484,11 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let Some(iso) = get::<Vps>(host, &format!("{path}?usage=false"))?.iso else {
-        output::set("ejected", &Value::Null);
+        output::set("ejected", &None::<String>);
         println!("{name} has no ISO");
         return Ok(());
     };
-    ask(host, "POST", &format!("{path}/eject"), None)?;
+    submit_empty(host, "POST", &format!("{path}/eject"))?;
     shown::wait_until_settled(host, name)?;
     output::set("ejected", &iso);
     println!("ejected {} from {name}", plain(&iso));
@@ -524,41 +537,55 @@ fn clone(
     CloneVps { target, new, card, replicate, exclude_from_backup, no_start }: &CloneVps,
 ) -> Result<(), Failure> {
     let NicArguments { network, address, mac } = card;
-    let form = json!({
-        "name": new, "network": network, "address": address, "mac": mac, "replicate": replicate,
-        "exclude_from_backup": exclude_from_backup, "start": no_start.then_some(false),
-    });
-    target.run_task_and_print_location("clone", form)
+    let form = PostVpsClone {
+        name: new.clone(),
+        network: network.clone(),
+        address: address.clone(),
+        mac: mac.clone(),
+        replicate: replicate.clone(),
+        exclude_from_backup: word(exclude_from_backup),
+        start: no_start.then_some(false),
+    };
+    let task = target.start_task("clone", &form)?;
+    task.map_or(Ok(()), |task| shown::wait_and_print_location(&target.vps.host, &task))
+}
+
+impl Changes {
+    /// The server's own rules with these changes, since a request replaces all of them.
+    fn protection(&self, vps: Vps) -> VpsProtection {
+        let mut rules = BTreeMap::from_iter(vps.rules);
+        for (rule, mode) in &self.rule {
+            match mode.as_str() {
+                "cluster" => rules.remove(rule),
+                mode => rules.insert(rule.clone(), mode.into()),
+            };
+        }
+        let limit = self.bad_registrations_per_minute.or(vps.bad_registrations_per_minute);
+        VpsProtection { rules, bad_registrations_per_minute: limit.filter(|limit| 0 < *limit) }
+    }
 }
 
 fn change_settings(
     Set { vps: NameArguments { name, host }, changes, limits, checks }: &Set,
 ) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let mut form = json!({
-        "memory_bytes": changes.memory,
-        "cpus": changes.cpus.map(Cpus::number),
-        "grace_seconds": changes.grace,
-        "priority": changes.priority,
-        "firmware": changes.firmware,
-        "time_zone": changes.time_zone,
-        "exclude_from_backup": changes.exclude_from_backup,
-    });
-    if let Some(partition) = &changes.partition {
-        form["partition"] = partition.as_str().into();
-    }
-    if !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some() {
-        let Vps { mut rules, bad_registrations_per_minute, .. } = get(host, &format!("{path}?usage=false"))?;
-        rules.extend(changes.rule.iter().map(|(rule, mode)| (rule.clone(), mode.as_str().into())));
-        rules.retain(|_, mode| *mode != "cluster");
-        let limit = changes.bad_registrations_per_minute.or(bad_registrations_per_minute);
-        form["protection"] =
-            json!({ "rules": rules, "bad_registrations_per_minute": limit.filter(|limit| 0 < *limit) });
-    }
-    let had = || Ok(get::<Vps>(host, &format!("{path}?usage=false"))?.allowed_addresses);
-    checks.add_to(&mut form);
-    limits.add_to(&mut form, limits.allowed_after(had, &changes.disallow_address)?);
-    ask(host, "PATCH", &path, Some(&form))?;
+    let present = || get::<Vps>(host, &format!("{path}?usage=false"));
+    let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
+    let protection = changes_rules.then(present).transpose()?.map(|vps| changes.protection(vps));
+    let allowed = limits.allowed_after(|| Ok(present()?.allowed_addresses), &changes.disallow_address)?;
+    let form = PatchVps {
+        partition: changes.partition.clone(),
+        memory_bytes: changes.memory,
+        cpus: changes.cpus.map(Cpus::number),
+        grace_seconds: changes.grace,
+        priority: changes.priority,
+        firmware: word(&changes.firmware),
+        time_zone: changes.time_zone.clone(),
+        exclude_from_backup: word(&changes.exclude_from_backup),
+        protection,
+        ..checks.add_to(limits.form(allowed))
+    };
+    submit(host, "PATCH", &path, &form)?;
     let is_for_engine =
         [changes.memory.is_some(), changes.cpus.is_some(), changes.time_zone.is_some()].contains(&true);
     let mut later = String::new();
@@ -591,7 +618,7 @@ fn delete(
             return Err(Failure::Refused(format!("that is not {known}, so nothing was deleted")));
         }
     }
-    if wait.wait_for_task(host, &ask(host, "DELETE", &resource_path("vps", name), None)?)?.is_some() {
+    if wait.wait_for_task(host, &send_empty(host, "DELETE", &resource_path("vps", name))?)?.is_some() {
         println!("deleted {name}");
     }
     Ok(())

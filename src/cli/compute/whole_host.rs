@@ -3,35 +3,38 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use api::compute::{HostTasksStarted, SkippedVps, VpsTask};
-use serde::Deserialize;
-use serde_json::Value;
+use api_types::List;
+use api_types::access::ProblemCode;
+use api_types::compute::{HostTasksStarted, SkippedVps, TaskState, VpsTask};
+use serde::Serialize;
 
 use super::idle::OVERDUE;
 use super::tasks::{self, Notes, Wait, poll};
-use super::{get, parse_response, resource_path, send, short_id, shown};
+use super::{resource_path, short_id, shown};
+use crate::ask::{get, send};
 use crate::print::plain;
 use crate::{Failure, Host, output};
 
 /// The tasks at work come first in this list. A task beyond its end is fetched by itself.
 const TASK_LIST: &str = "/vps-tasks?per=200";
 /// The codes with which a failback is refused while a host that has just started is not heard yet.
-const NOT_BACK_YET: [&str; 2] = ["host_inactive", "host_not_ready"];
+const NOT_BACK_YET: [ProblemCode; 2] = [ProblemCode::HostInactive, ProblemCode::HostNotReady];
 /// How often such a failback is asked for again, and the pause before that.
 const FAILBACK_REPEATS: u32 = 30;
 const FAILBACK_PAUSE: Duration = Duration::from_secs(1);
 
-#[derive(Deserialize)]
-struct TaskPage {
-    items: Vec<VpsTask>,
-}
-
 /// Runs the `verb`, takeover or failback, for the servers of the host `of`.
-pub(super) fn run(host: &Host, of: &str, verb: &str, form: Value, wait: Wait) -> Result<(), Failure> {
+pub(super) fn run(
+    host: &Host,
+    of: &str,
+    verb: &str,
+    form: &impl Serialize,
+    wait: Wait,
+) -> Result<(), Failure> {
     let path = format!("{}/{verb}", resource_path("hosts", of));
     let (of, is_takeover) = (plain(of), verb == "takeover");
     let repeats = if is_takeover || wait.no_wait { 0 } else { FAILBACK_REPEATS };
-    let HostTasksStarted { mut tasks, skipped } = start(host, &path, &form, repeats)?;
+    let HostTasksStarted { mut tasks, skipped } = start(host, &path, form, repeats)?;
     output::set("tasks", &tasks);
     if tasks.is_empty() && skipped.is_empty() {
         println!(
@@ -58,7 +61,7 @@ pub(super) fn run(host: &Host, of: &str, verb: &str, form: Value, wait: Wait) ->
         wait_for_all(host, &mut tasks)?;
         output::set("tasks", &tasks);
         failed.extend(tasks.iter().filter(|task| !print_result(host, task)).map(tasks::server_name));
-        if is_takeover && tasks.iter().any(|task| task.state == "completed") {
+        if is_takeover && tasks.iter().any(|task| task.state == TaskState::Completed) {
             println!("to go back with all new data: palisade vps failback --all-of {of}");
         }
     }
@@ -72,13 +75,13 @@ pub(super) fn run(host: &Host, of: &str, verb: &str, form: Value, wait: Wait) ->
 }
 
 fn is_not_back_yet(vps: &SkippedVps) -> bool {
-    NOT_BACK_YET.contains(&vps.code.as_str())
+    NOT_BACK_YET.contains(&vps.code.as_str().into())
 }
 
 /// Starts the tasks. While a host is not back yet, the request is repeated up to `repeats` times.
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
-fn start(host: &Host, path: &str, form: &Value, repeats: u32) -> Result<HostTasksStarted, Failure> {
-    let request = || parse_response::<HostTasksStarted>(&send(host, "POST", path, form.clone())?);
+fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result<HostTasksStarted, Failure> {
+    let request = || send::<HostTasksStarted>(host, "POST", path, form);
     let (mut all, mut notes) = (request()?, Notes::default());
     for _ in 0..repeats {
         let Some(early) = all.skipped.iter().find(|vps| is_not_back_yet(vps)) else { break };
@@ -98,8 +101,8 @@ fn start(host: &Host, path: &str, form: &Value, repeats: u32) -> Result<HostTask
 /// Replaces each task with its state at its end.
 fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
     let (mut notes, mut lost) = (Notes::default(), None);
-    poll(host, TASK_LIST, |page: &TaskPage| {
-        for task in all.iter_mut().filter(|task| task.state == "running") {
+    poll(host, TASK_LIST, |page: &List<VpsTask>| {
+        for task in all.iter_mut().filter(|task| task.state == TaskState::Running) {
             let listed = page.items.iter().find(|listed| listed.id == task.id).cloned();
             match listed.map_or_else(|| get(host, &resource_path("vps-tasks", &task.id)), Ok) {
                 Ok(newer) => *task = newer,
@@ -110,7 +113,7 @@ fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
                 notes.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
-        let open = || all.iter().filter(|task| task.state == "running");
+        let open = || all.iter().filter(|task| task.state == TaskState::Running);
         let shown =
             open().min_by_key(|task| tasks::format_long_wait(task).is_none()).filter(|_| lost.is_none())?;
         let (ended, name) = (all.len() - open().count(), tasks::server_name(shown));

@@ -6,10 +6,16 @@ use std::ffi::OsString;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use api_types::List;
+use api_types::cluster::HostName;
+use api_types::compute::{
+    Dataset, Image, Partition, Schedule, ScheduleKind, Site, Template, Vps, VpsNetwork, VpsTask,
+};
 use clap::{Args, Command, FromArgMatches};
-use cli::untyped::{all_pages, items};
-use cli::{Failure, Host, ask};
-use serde_json::Value;
+use cli::ask::get;
+use cli::table::all_pages;
+use cli::{Failure, Host};
+use serde::de::DeserializeOwned;
 
 /// How long a key press may wait for a host.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -95,27 +101,37 @@ fn expanded(typed: &str) -> String {
 }
 
 fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
-    let whole = |path| ask(host, "GET", path, None).map(|list| items(&list).to_vec());
-    let jobs = |of: &str| {
-        let is_wanted = |job: &Value| job.get("kind").is_some_and(|kind| kind == of);
-        whole("/schedules").map(|all| all.into_iter().filter(is_wanted).collect())
+    let jobs = |of: ScheduleKind| {
+        let all = get::<List<Schedule>>(host, "/schedules")?.items;
+        Ok(all.into_iter().filter(|job| job.kind == of).map(|job| job.name).collect())
     };
-    let rows = match kind {
-        Kind::Servers => all_pages(host, "/vps", ""),
-        Kind::Hosts => whole("/hosts"),
-        Kind::ReplicationJobs => jobs("replication"),
-        Kind::BackupJobs => jobs("backup"),
-        Kind::Tasks => whole("/vps-tasks?per=20"),
-        Kind::Datasets => whole("/datasets"),
-        Kind::Networks => all_pages(host, "/networks", ""),
-        Kind::Templates => whole("/templates"),
-        Kind::Images => all_pages(host, "/images", ""),
-        Kind::Partitions => whole("/partitions"),
-        Kind::Sites => whole("/sites"),
-    }?;
-    let name = |row: &Value| match kind == Kind::Tasks {
-        true => Some(format!("{:.8}", row.get("id")?.as_str()?)),
-        false => Some(row.get("name")?.as_str()?.to_owned()),
-    };
-    Ok(rows.iter().filter_map(name).collect())
+    match kind {
+        Kind::Servers => on_all_pages(host, "/vps", |vps: Vps| vps.name),
+        Kind::Hosts => on_one_page(host, "/hosts", |host: HostName| host.name),
+        Kind::ReplicationJobs => jobs(ScheduleKind::Replication),
+        Kind::BackupJobs => jobs(ScheduleKind::Backup),
+        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: VpsTask| format!("{:.8}", task.id)),
+        Kind::Datasets => on_one_page(host, "/datasets", |dataset: Dataset| dataset.name),
+        Kind::Networks => on_all_pages(host, "/networks", |network: VpsNetwork| network.name),
+        Kind::Templates => on_one_page(host, "/templates", |template: Template| template.name),
+        Kind::Images => on_all_pages(host, "/images", |image: Image| image.name),
+        Kind::Partitions => on_one_page(host, "/partitions", |partition: Partition| partition.name),
+        Kind::Sites => on_one_page(host, "/sites", |site: Site| site.name),
+    }
+}
+
+fn on_one_page<T: DeserializeOwned>(
+    host: &Host,
+    path: &str,
+    name: fn(T) -> String,
+) -> Result<Vec<String>, Failure> {
+    Ok(get::<List<T>>(host, path)?.items.into_iter().map(name).collect())
+}
+
+fn on_all_pages<T: DeserializeOwned>(
+    host: &Host,
+    path: &str,
+    name: fn(T) -> String,
+) -> Result<Vec<String>, Failure> {
+    Ok(all_pages(host, path, "")?.into_iter().map(name).collect())
 }

@@ -1,15 +1,19 @@
 //! `palisade site drill`, `takeover` and `failback`: a task for each chosen server.
 
 use anyhow::anyhow;
-use api::compute::{SiteTasksStarted, TakeoverChange, VpsTask};
+use api_types::access::ProblemCode;
+use api_types::compute::{
+    PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange, TaskStep, VpsTask,
+};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::SiteArguments;
 use crate::Failure;
+use crate::ask::send;
 use crate::client::named;
 use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
-use crate::compute::{parse_response, send, short_id, shown, switch};
+use crate::compute::{short_id, shown, switch};
 use crate::print::{counted, plain};
 
 #[derive(Subcommand)]
@@ -58,7 +62,7 @@ pub struct Chosen {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Drill(chosen) => {
-            let started = chosen.start("drill", json!({}))?;
+            let started = chosen.start("drill", &chosen.form())?;
             chosen.follow("drill", &started, |task| {
                 switch::print_test_boot_result(task);
                 Ok(())
@@ -70,11 +74,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         ))),
         Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
         Command::Failback(chosen) => {
-            let started = chosen.start("failback", json!({}))?;
+            let started = chosen.start("failback", &chosen.form())?;
             chosen.follow("failback", &started, |task| {
                 shown::wait_and_print_location(&chosen.site.host, task)?;
                 if let Some(label) =
-                    task.label.as_ref().filter(|_| task.steps.iter().any(|step| step == "last_snapshot"))
+                    task.label.as_ref().filter(|_| task.steps.contains(&TaskStep::LastSnapshot))
                 {
                     println!("the data that {} had here is the snapshot {}", server_name(task), plain(label));
                 }
@@ -85,7 +89,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
-    let started = chosen.start("takeover", json!({ "source_is_off": true, "point": point }))?;
+    let PostSiteServers { vps, all } = chosen.form();
+    let form = PostSiteTakeover { vps, all, source_is_off: true, point: point.map(str::to_owned) };
+    let started = chosen.start("takeover", &form)?;
     let (name, mut runs_any) = (plain(&chosen.site.name), false);
     if 0 < started.allowed {
         let entries = counted(started.allowed as u64, "entry", "entries");
@@ -118,9 +124,12 @@ fn print_change(TakeoverChange { vps, former_name, former_mac, former_addresses 
 }
 
 impl Chosen {
-    fn start(&self, verb: &str, mut form: Value) -> Result<SiteTasksStarted, Failure> {
-        (form["vps"], form["all"]) = (json!(self.vps), json!(self.all));
-        parse_response(&send(&self.site.host, "POST", &format!("{}/{verb}", self.site.path()), form)?)
+    fn form(&self) -> PostSiteServers {
+        PostSiteServers { vps: self.vps.clone(), all: self.all }
+    }
+
+    fn start(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
+        send(&self.site.host, "POST", &format!("{}/{verb}", self.site.path()), form)
     }
 
     /// Waits for each task, and calls `print` for those that complete. The tasks run side by side.
@@ -141,7 +150,10 @@ impl Chosen {
             println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
         }
         // A repeated takeover finds the servers that the first one has started.
-        let refused = started.skipped.iter().filter(|vps| verb != "takeover" || vps.code != "taken_over");
+        let refused = started
+            .skipped
+            .iter()
+            .filter(|vps| verb != "takeover" || vps.code != ProblemCode::TakenOver.as_str());
         let mut failed = Vec::from_iter(refused.map(|vps| plain(&vps.name)));
         for task in &started.tasks {
             if self.wait.no_wait {

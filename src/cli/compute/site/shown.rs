@@ -1,25 +1,25 @@
 //! Formats sites and their recovery points as text.
 
-use api::compute::{Site, SitePoint, SitePoints, SiteServer};
+use api_types::List;
+use api_types::compute::{Site, SitePoint, SitePoints, SiteRole, SiteServer};
 use engine_protocol::bytes_in_words;
-use serde_json::Value;
 
-use crate::compute::rows::TableLayout;
+use crate::ask::{Received, get};
 use crate::compute::{
-    format_seconds, format_time, parse_items, parse_response, print_name_value_rows, problem_text,
-    resource_path, short_id, text_or_empty,
+    WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text, resource_path,
+    short_id, text_or_empty,
 };
 use crate::print::{counted, plain};
-use crate::untyped::{items, pages};
-use crate::{Failure, Format, Host, ask};
+use crate::table::{Table, pages};
+use crate::{Failure, Format, Host};
 
-const SITE_TABLE: TableLayout<Site, 8> = TableLayout {
+const SITE_TABLE: Table<Site, 8> = Table {
     headings: ["SITE", "ROLE", "STATE", "ADDRESS", "JOBS", "SERVERS", "NEWEST POINT", "USED"],
     row: |site| {
         [
             plain(&site.name),
-            plain(&site.role),
-            plain(&site.state),
+            plain(site.role.as_str()),
+            plain(site.state.as_str()),
             text_or_empty(site.address.as_ref()),
             plain(&site.jobs.join(",")),
             site.servers.len().to_string(),
@@ -30,7 +30,7 @@ const SITE_TABLE: TableLayout<Site, 8> = TableLayout {
     empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the copies",
 };
 
-const SERVER_TABLE: TableLayout<SiteServer, 5> = TableLayout {
+const SERVER_TABLE: Table<SiteServer, 5> = Table {
     headings: ["SERVER", "NEWEST POINT", "POINTS", "DRILL", "TAKEN OVER"],
     row: |vps| {
         let taken_over = match &vps.running_as {
@@ -48,7 +48,7 @@ const SERVER_TABLE: TableLayout<SiteServer, 5> = TableLayout {
     empty: "no servers yet",
 };
 
-const POINT_TABLE: TableLayout<SitePoint, 7> = TableLayout {
+const POINT_TABLE: Table<SitePoint, 7> = Table {
     headings: ["POINT", "SITE", "SERVER", "TAKEN", "AGE", "HELD UNTIL", "DRILL"],
     row: |point| {
         [
@@ -77,19 +77,19 @@ pub(super) fn format_keeps(site: &Site) -> String {
 }
 
 pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
-    let listed = ask(host, "GET", "/sites", None)?;
-    SITE_TABLE.print(items(&listed), format)?;
+    let sites = get_items(host, "/sites")?;
+    SITE_TABLE.print(&sites, format);
     if format == Format::Text {
-        parse_items(items(&listed))?.iter().for_each(print_attention);
+        sites.iter().for_each(|site| print_attention(site));
     }
     Ok(())
 }
 
 pub(super) fn print_site(site: &Site) {
-    let role = match site.role.as_str() {
-        "target" => "target: it keeps copies of this cluster".to_owned(),
-        "source" => "source: it sends its copies here".to_owned(),
-        newer => plain(newer),
+    let role = match &site.role {
+        SiteRole::Target => "target: it keeps copies of this cluster".to_owned(),
+        SiteRole::Source => "source: it sends its copies here".to_owned(),
+        SiteRole::Other(newer) => plain(newer),
     };
     let until =
         site.invited_until.as_ref().map(|end| format!(" until {}", format_time(end))).unwrap_or_default();
@@ -98,7 +98,7 @@ pub(super) fn print_site(site: &Site) {
     print_name_value_rows(&[
         ("site", plain(&site.name)),
         ("role", role),
-        ("state", plain(&site.state) + &until),
+        ("state", plain(site.state.as_str()) + &until),
         ("address", text_or_empty(site.address.as_ref())),
         ("jobs", plain(&site.jobs.join(","))),
         ("host", text_or_empty(site.host.as_ref().map(|host| &host.name))),
@@ -126,9 +126,9 @@ pub(super) fn print_attention(site: &Site) {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
     let taken = Vec::from_iter(site.servers.iter().filter(|vps| vps.taken_over).map(|vps| plain(&vps.name)));
-    match (taken.join(", "), site.role.as_str()) {
+    match (taken.join(", "), &site.role) {
         (none, _) if none.is_empty() => {}
-        (taken, "target") => {
+        (taken, SiteRole::Target) => {
             println!("{name} has taken over {taken}; to go back: palisade site failback {name} --all")
         }
         (taken, _) => println!("taken over from {name}: {taken}"),
@@ -139,10 +139,7 @@ pub(super) fn print_attention(site: &Site) {
 pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> Result<(), Failure> {
     let names = match site {
         Some(name) => vec![name.to_owned()],
-        None => parse_items::<Site>(items(&ask(host, "GET", "/sites", None)?))?
-            .into_iter()
-            .map(|site| site.name)
-            .collect(),
+        None => get_items::<Site>(host, "/sites")?.into_iter().map(|site| site.name).collect(),
     };
     let (mut points, mut uses, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for name in names {
@@ -155,7 +152,7 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
         }
     }
     if !uses.is_empty() || failures.is_empty() {
-        POINT_TABLE.print(&points, format)?;
+        POINT_TABLE.print(&points, format);
     }
     uses.iter().filter(|_| format == Format::Text).for_each(|line| println!("{line}"));
     let last = failures.pop();
@@ -164,13 +161,13 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
 }
 
 /// All points of a site, and the room that they take.
-fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Value>, String), Failure> {
+fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, String), Failure> {
     let used = std::cell::Cell::new(String::new());
     let points = pages(|page| {
-        let answer = ask(host, "GET", &format!("{}/points?{page}", resource_path("sites", name)), None)?;
-        let SitePoints { used_bytes, quota_bytes, .. } = parse_response(&answer)?;
-        used.set(format_use(Some(used_bytes), quota_bytes));
-        Ok(answer)
+        let path = format!("{}/points?{page}", resource_path("sites", name));
+        let WithItems::<SitePoint, SitePoints> { items, rest } = get(host, &path)?;
+        used.set(format_use(Some(rest.used_bytes), rest.quota_bytes));
+        Ok(List { items, total: rest.total, as_of: 0, now: String::new() })
     })?;
     Ok((points, used.into_inner()))
 }
