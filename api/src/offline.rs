@@ -6,6 +6,7 @@ mod hosting;
 
 use std::net::IpAddr;
 
+use api_types::protection::{Backtested, Explanation};
 use log_format::ids::{ClusterId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use projections::backtest::{Backtest, Penalties};
@@ -16,14 +17,14 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 pub use self::changes::changes;
-use crate::dto::attack::Attack;
-use crate::dto::backtest::Backtested;
-use crate::dto::block::{Block, Facts, Surroundings, actor_name, address_text};
-use crate::dto::endpoint::Endpoint;
-use crate::dto::explanation::{Explained, Naming, Note};
+use crate::dto::attack::attack;
+use crate::dto::backtest;
+use crate::dto::block::{Facts, Surroundings, actor_name, address_text, block};
+use crate::dto::endpoint::endpoint;
+use crate::dto::explanation::{Naming, explanation, note};
 use crate::dto::host::Excluded;
 use crate::dto::membership::JoinToken;
-use crate::dto::settings::FirewallSettings;
+use crate::dto::settings::firewall_settings;
 use crate::dto::shown;
 use crate::dto::summary::Summary;
 use crate::ports::{ClusterView, HostView, Role};
@@ -58,40 +59,27 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
     let around = Surroundings { threshold, view: &cluster };
     Some(match name {
         "summary" => serde_json::to_value(Summary::new(views, &cluster, now)),
-        "blocks" => list(views.denylist.rows(now).map(|row| Block::new(Facts::of_row(&row), around))),
+        "blocks" => list(views.denylist.rows(now).map(|row| block(Facts::of_row(&row), around))),
         "allowed" => list(views.denylist.allowed(now).map(|(network, row)| allowed(network, row))),
         "attacks" => {
             let newest = views.attacks.clone().into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
-            list(newest.map(|row| Attack::new(&row, &cluster, &views.endpoints, &views.circumstances)))
+            list(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.circumstances)))
         }
-        "notes" => list(views.notes.newest_first(now).map(|row| Note::new(row, &cluster))),
+        "notes" => list(views.notes.newest_first(now).map(|row| note(row, &cluster))),
         "history" => list(views.history.counts().map(|count| {
             let (day, host) = (count.day.to_string(), count.host.to_string());
             json!({ "day": day, "host": host, "type": count.attack.name(), "count": count.count })
         })),
         "hosts" => list(views.hosts.rows().map(host)),
-        "settings" => serde_json::to_value(FirewallSettings::at(views.settings.current(), now)),
-        "endpoints" => list(views.endpoints.iter().map(Endpoint::new)),
+        "settings" => serde_json::to_value(firewall_settings(views.settings.current(), now)),
+        "endpoints" => list(views.endpoints.iter().map(endpoint)),
         "join-tokens" => list(views.join_tokens.open(now).map(|(token, open)| JoinToken::new(token, open))),
         _ => return hosting::view(name, views, now),
     })
 }
 
 /// Why an address was blocked at `now`, or why not, like `GET /ip/{address}?at=`.
-pub fn explain(
-    views: &ReadModels,
-    (address, port): (IpAddr, Option<u16>),
-    now: Timestamp,
-) -> serde_json::Result<Value> {
-    serde_json::to_value(explanation(views, (address, port), now))
-}
-
-/// The same, not yet as a value.
-pub(crate) fn explanation(
-    views: &ReadModels,
-    (address, port): (IpAddr, Option<u16>),
-    now: Timestamp,
-) -> Explained {
+pub fn explain(views: &ReadModels, (address, port): (IpAddr, Option<u16>), now: Timestamp) -> Explanation {
     let cluster = cluster(views);
     let around = Surroundings { threshold: views.settings.current().block_threshold, view: &cluster };
     let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
@@ -100,16 +88,13 @@ pub(crate) fn explanation(
         Naming::By(Vec::new())
     };
     let explained = (&views.explain(address, port, now), None, feeds);
-    Explained::new(explained, views, around)
+    explanation(explained, views, around)
 }
 
 /// The sources that other settings treat differently, like `POST /settings/firewall/preview`, but
 /// without registrations.
-pub fn backtested(
-    judged: (&Penalties, &Backtest),
-    times: (Timestamp, Timestamp),
-) -> serde_json::Result<Value> {
-    serde_json::to_value(Backtested::new(judged, times, None))
+pub fn backtested(judged: (&Penalties, &Backtest), times: (Timestamp, Timestamp)) -> Backtested {
+    backtest::backtested(judged, times, None)
 }
 
 fn list<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {

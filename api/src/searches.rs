@@ -4,11 +4,11 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use api_types::protection::BlockedCountry;
 use ipnet::IpNet;
 use projections::read::BlockKey;
 use tokio::sync::OnceCell;
 
-use crate::dto::block::BlockedCountry;
 use crate::error::ApiError;
 
 /// Results of each kind that are kept. One has some 40 bytes for each row.

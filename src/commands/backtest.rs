@@ -126,7 +126,7 @@ fn offline(arguments: &Arguments, data: &Path, other: &Other) -> Result<Value, F
     check_reached(&log, arguments.since, "--since")?;
     let judged = judge(&log, arguments.since, other)?;
     let compared = api::offline::backtested((&judged.was, &judged.would), (judged.since, judged.until));
-    Ok(compared.context("write the result")?)
+    Ok(serde_json::to_value(compared).context("write the result")?)
 }
 
 struct Judged {

@@ -64,7 +64,7 @@ fn then(arguments: &Arguments, at: Until) -> Result<Value, Failure> {
     check_reached(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
     let asked = (arguments.address, arguments.port);
-    let explained = api::offline::explain(&replayed.folded.views, asked, replayed.now);
+    let explained = serde_json::to_value(api::offline::explain(&replayed.folded.views, asked, replayed.now));
     Ok(explained.context("write the explanation")?)
 }
 

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use api_types::Time;
+use api_types::protection::Block;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
@@ -12,100 +14,9 @@ use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
 use projections::host_status::FirewallMode;
 use projections::read::{AttackReason, DenylistRow, Reason, attacker_user_agent, network_of};
-use serde::{Deserialize, Serialize};
 
 use super::shown;
 use crate::ports::ClusterView;
-
-/// A blocked address.
-#[derive(Debug, Clone, Default, Serialize)]
-pub(crate) struct Block {
-    pub(crate) address: String,
-    /// `None` where it is not looked up.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) country: Option<Option<String>>,
-    pub(crate) block_id: String,
-    pub(crate) since: String,
-    pub(crate) until: Option<String>,
-    pub(crate) sanction: &'static str,
-    pub(crate) scope: &'static str,
-    /// The port, if the scope is address-port.
-    pub(crate) port: Option<u16>,
-    #[serde(rename = "type")]
-    pub(crate) attack: Option<&'static str>,
-    pub(crate) rule: Option<&'static str>,
-    pub(crate) evidence: Option<&'static str>,
-    pub(crate) user_agent: Option<String>,
-    pub(crate) known_user_agent: bool,
-    pub(crate) count: u32,
-    pub(crate) victim: Option<String>,
-    pub(crate) strikes: u32,
-    pub(crate) threshold: u32,
-    pub(crate) by: Option<String>,
-    pub(crate) note: Option<String>,
-    pub(crate) log_index: u64,
-    /// `None` for the past: the log does not have what hosts enforced.
-    pub(crate) enforced_on: Option<Vec<String>>,
-}
-
-/// `POST /blocks`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostBlock {
-    pub(crate) address: String,
-    pub(crate) seconds: Option<u64>,
-    #[serde(default)]
-    pub(crate) note: String,
-    /// Block even the address from which the request comes.
-    #[serde(default)]
-    pub(crate) confirm: bool,
-}
-
-/// `POST /blocks/batch`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostBatch {
-    pub(crate) items: Vec<PostBlock>,
-}
-
-/// The answer to `POST /blocks/batch`.
-#[derive(Debug, Serialize)]
-pub(crate) struct BatchBlocked {
-    /// In the order of the items.
-    pub(crate) block_ids: Vec<String>,
-    pub(crate) log_index: u64,
-}
-
-/// The answer to `POST /blocks`.
-#[derive(Debug, Serialize)]
-pub(crate) struct Blocked {
-    pub(crate) block_id: String,
-    pub(crate) log_index: u64,
-}
-
-/// `POST /blocks/remove`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostUnblocked {
-    pub(crate) addresses: Vec<String>,
-}
-
-/// The answer to `POST /blocks/remove`.
-#[derive(Debug, Serialize)]
-pub(crate) struct Unblocked {
-    /// `None`: none of them was blocked.
-    pub(crate) log_index: Option<u64>,
-    /// Those that were not blocked any more, as the request has them.
-    pub(crate) missing: Vec<String>,
-}
-
-/// The number of blocked addresses of one country.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct BlockedCountry {
-    /// Two letters; `None`: the addresses of unknown origin.
-    pub(crate) country: Option<String>,
-    pub(crate) addresses: usize,
-}
 
 /// The data of a [`Block`], from an event or from a row of the denylist.
 #[derive(Debug, Clone, Copy)]
@@ -242,52 +153,50 @@ impl<'a> Why<'a> {
     }
 }
 
-impl Block {
-    /// The block as JSON.
-    pub(crate) fn new(facts: Facts<'_>, around: Surroundings<'_>) -> Self {
-        let Facts { network, block, since, until, sanction, scope, why, strikes, index } = facts;
-        let mut shown = Self {
-            address: address_text(network),
-            block_id: block.to_string(),
-            since: since.to_string(),
-            until: until.map(|until| until.to_string()),
-            sanction: sanction.name(),
-            scope: scope.name(),
-            port: match scope {
-                Scope::AddressPort(port) => Some(port),
-                Scope::Address | Scope::Prefix(_) => None,
-            },
-            strikes,
-            threshold: around.threshold,
-            log_index: index.get(),
-            enforced_on: enforced_on(around.view, index),
-            ..Self::default()
-        };
-        shown.explain(why);
-        shown
-    }
+/// The block as JSON.
+pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
+    let Facts { network, block, since, until, sanction, scope, why, strikes, index } = facts;
+    let mut shown = Block {
+        address: address_text(network),
+        block_id: block.to_string(),
+        since: since.into(),
+        until: until.map(Time::from),
+        sanction: sanction.name().into(),
+        scope: scope.name().into(),
+        port: match scope {
+            Scope::AddressPort(port) => Some(port),
+            Scope::Address | Scope::Prefix(_) => None,
+        },
+        strikes,
+        threshold: around.threshold,
+        log_index: index.get(),
+        enforced_on: enforced_on(around.view, index),
+        ..Block::default()
+    };
+    explain(&mut shown, why);
+    shown
+}
 
-    /// Adds the country of the address, or of the network's first address.
-    pub(crate) fn locate(&mut self, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
-        let first = self.address.split('/').next().and_then(|first| first.parse().ok());
-        self.country = Some(first.and_then(country_of).map(|country| country.to_string()));
-    }
+/// Adds the country of the address, or of the network's first address.
+pub(crate) fn locate(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
+    let first = block.address.split('/').next().and_then(|first| first.parse().ok());
+    block.country = Some(first.and_then(country_of).map(|country| country.to_string()));
+}
 
-    fn explain(&mut self, why: Why<'_>) {
-        match why {
-            Why::Attack { rule, attack, evidence, count, victim, user_agent, known_user_agent } => {
-                self.attack = Some(attack.name());
-                self.rule = Some(rule.name());
-                self.evidence = Some(evidence.name());
-                self.count = count;
-                self.victim = victim.map(|victim| victim.to_string());
-                self.user_agent = Some(user_agent.map(shown).unwrap_or_default());
-                self.known_user_agent = known_user_agent;
-            }
-            Why::Manual { by, note } => {
-                self.by = Some(actor_name(by));
-                self.note = Some(note.as_note());
-            }
+fn explain(block: &mut Block, why: Why<'_>) {
+    match why {
+        Why::Attack { rule, attack, evidence, count, victim, user_agent, known_user_agent } => {
+            block.attack = Some(attack.name().into());
+            block.rule = Some(rule.name().into());
+            block.evidence = Some(evidence.name().into());
+            block.count = count;
+            block.victim = victim.map(|victim| victim.to_string());
+            block.user_agent = Some(user_agent.map(shown).unwrap_or_default());
+            block.known_user_agent = known_user_agent;
+        }
+        Why::Manual { by, note } => {
+            block.by = Some(actor_name(by));
+            block.note = Some(note.as_note());
         }
     }
 }

@@ -2,204 +2,74 @@
 
 use std::net::IpAddr;
 
+use api_types::Time;
+use api_types::protection::{self, Imported, LeftOut, LeftOutKind, Listed, PostItem, PutListed};
 use ipnet::IpNet;
 use log_format::event::Text;
 use log_format::time::Timestamp;
 use projections::decide::{Expiry, ListItem};
 use projections::read::{ListRow, Shadow};
-use serde::{Deserialize, Serialize};
 
 use super::block::{actor_name, address_text};
 use crate::error::ApiError;
 
-/// A network on a list.
-#[derive(Debug, Serialize)]
-pub(crate) struct Listed {
-    network: String,
-    /// A power of two, so that also a JavaScript number holds it exactly.
-    addresses: u128,
-    note: String,
-    by: String,
-    since: String,
-    expires: Option<String>,
-    source: &'static str,
-    shadowed_by: Option<ShadowedBy>,
-    log_index: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct ShadowedBy {
-    network: String,
-    extent: &'static str,
-}
-
-impl Listed {
-    /// The row as JSON.
-    pub(crate) fn new(row: &ListRow<'_>, shadow: Option<Shadow>) -> Self {
-        let ListRow { network, since, until, source, by, note, log_index } = row;
-        Self {
-            network: address_text(*network),
-            addresses: 1 << (network.max_prefix_len() - network.prefix_len()),
-            note: note.map(Text::as_note).unwrap_or_default(),
-            by: actor_name(by),
-            since: since.to_string(),
-            expires: until.map(|until| until.to_string()),
-            source: source.name(),
-            shadowed_by: shadow.map(|Shadow { network, extent }| ShadowedBy {
-                network: address_text(network),
-                extent: extent.name(),
-            }),
-            log_index: log_index.get(),
-        }
+/// The row as JSON.
+pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
+    let ListRow { network, since, until, source, by, note, log_index } = row;
+    Listed {
+        network: address_text(*network),
+        addresses: 1 << (network.max_prefix_len() - network.prefix_len()),
+        note: note.map(Text::as_note).unwrap_or_default(),
+        by: actor_name(by),
+        since: (*since).into(),
+        expires: until.map(Time::from),
+        source: source.name().into(),
+        shadowed_by: shadow.map(|Shadow { network, extent }| protection::Shadow {
+            network: address_text(network),
+            extent: extent.name().into(),
+        }),
+        log_index: log_index.get(),
     }
 }
 
-/// `POST /lists/{list}`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostListed {
-    pub(crate) items: Vec<PostItem>,
-    /// Deny the network even if it contains the client's own address.
-    #[serde(default)]
-    pub(crate) confirm: bool,
+/// Reads the entry; `place` is the prefix of its field names.
+pub(crate) fn posted_item(posted: &PostItem, place: &str) -> Result<ListItem, ApiError> {
+    let PostItem { network, seconds, note } = posted;
+    Ok(ListItem {
+        network: parse_network(&format!("{place}network"), network)?,
+        expiry: seconds.map_or(Expiry::Never, Expiry::After),
+        note: Text::note(note),
+    })
 }
 
-/// One network of the request.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostItem {
-    network: String,
-    seconds: Option<u64>,
-    #[serde(default)]
-    note: String,
+/// Reads the entry.
+pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiError> {
+    let PutListed { expires, note, confirm: _ } = put;
+    let until = expires.as_ref().map(|Time(text)| {
+        let advice = format!("'{text}' is not a time such as 2026-01-02T03:04:05Z");
+        Timestamp::parse(text).ok_or_else(|| ApiError::invalid_field("expires", advice))
+    });
+    let expiry = until.transpose()?.map_or(Expiry::Never, Expiry::At);
+    Ok(ListItem { network, expiry, note: Text::note(note) })
 }
 
-impl PostItem {
-    /// Reads the entry; `place` is the prefix of its field names.
-    pub(crate) fn item(&self, place: &str) -> Result<ListItem, ApiError> {
-        let Self { network, seconds, note } = self;
-        Ok(ListItem {
-            network: parse_network(&format!("{place}network"), network)?,
-            expiry: seconds.map_or(Expiry::Never, Expiry::After),
-            note: Text::note(note),
-        })
-    }
-}
+/// Lines that are listed: enough to see what is wrong with a file.
+const MOST_NAMED: usize = 100;
 
-/// `POST /lists/{list}/remove`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostRemoved {
-    pub(crate) items: Vec<PostRemovedItem>,
-    /// Remove them even if that blocks the client's own address.
-    #[serde(default)]
-    pub(crate) confirm: bool,
-}
-
-/// One network of the request.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostRemovedItem {
-    pub(crate) network: String,
-}
-
-/// `PUT /lists/{list}/{network}`: the whole entry.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PutListed {
-    expires: Option<String>,
-    #[serde(default)]
-    note: String,
-    /// Deny the network even if it contains the client's own address.
-    #[serde(default)]
-    pub(crate) confirm: bool,
-}
-
-impl PutListed {
-    /// Reads the entry.
-    pub(crate) fn item(&self, network: IpNet) -> Result<ListItem, ApiError> {
-        let Self { expires, note, confirm: _ } = self;
-        let until = expires.as_deref().map(|text| {
-            let advice = format!("'{text}' is not a time such as 2026-01-02T03:04:05Z");
-            Timestamp::parse(text).ok_or_else(|| ApiError::invalid_field("expires", advice))
-        });
-        let expiry = until.transpose()?.map_or(Expiry::Never, Expiry::At);
-        Ok(ListItem { network, expiry, note: Text::note(note) })
-    }
-}
-
-/// What an import does, or would do, with the lines of a file.
-#[derive(Debug, Clone, Default, Serialize)]
-pub(crate) struct Imported {
-    pub(crate) dry_run: bool,
-    /// The form of the file; `None` if it is no list.
-    pub(crate) form: Option<String>,
-    /// Assumptions that a person should check.
-    pub(crate) remarks: Vec<String>,
-    pub(crate) lines: usize,
-    pub(crate) new: usize,
-    pub(crate) changed: usize,
-    pub(crate) unchanged: usize,
-    invalid: usize,
-    repeated: usize,
-    too_wide: usize,
-    never_block: usize,
-    allowlisted: usize,
-    skipped: usize,
-    pub(crate) doubtful: usize,
-    /// The first lines that are left out.
-    left_out: Vec<LeftOut>,
-    /// Whether it would block the caller or a virtual server.
-    pub(crate) would_lock_out: bool,
-    #[serde(skip)]
-    pub(crate) blocks_caller: bool,
-    /// The first virtual server that it would block.
-    pub(crate) server: Option<super::endpoint::OwnServer>,
-    pub(crate) log_index: Option<u64>,
-}
-
-/// A line that is left out.
-#[derive(Debug, Clone, Serialize)]
-struct LeftOut {
-    line: usize,
-    kind: ProblemKind,
-    reason: String,
-}
-
-/// Why a line is left out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum ProblemKind {
-    Invalid,
-    Repeated,
-    TooWide,
-    NeverBlock,
-    Allowlisted,
-    /// It is understood, and not meant for this list.
-    Skipped,
-    /// It needs a confirmation.
-    Doubtful,
-}
-
-impl Imported {
-    /// Lines that are listed: enough to see what is wrong with a file.
-    const MOST_NAMED: usize = 100;
-
-    /// Counts a line that is left out, and lists it if it is one of the first.
-    pub(crate) fn leave_out(&mut self, line: usize, kind: ProblemKind, reason: impl Into<String>) {
-        let count = match kind {
-            ProblemKind::Invalid => &mut self.invalid,
-            ProblemKind::Repeated => &mut self.repeated,
-            ProblemKind::TooWide => &mut self.too_wide,
-            ProblemKind::NeverBlock => &mut self.never_block,
-            ProblemKind::Allowlisted => &mut self.allowlisted,
-            ProblemKind::Skipped => &mut self.skipped,
-            ProblemKind::Doubtful => &mut self.doubtful,
-        };
-        *count += 1;
-        if self.left_out.len() < Self::MOST_NAMED {
-            self.left_out.push(LeftOut { line, kind, reason: reason.into() });
-        }
+/// Counts a line that is left out, and lists it if it is one of the first.
+pub(crate) fn leave_out(answer: &mut Imported, line: usize, kind: LeftOutKind, reason: impl Into<String>) {
+    let count = match kind {
+        LeftOutKind::Invalid | LeftOutKind::Other(_) => &mut answer.invalid,
+        LeftOutKind::Repeated => &mut answer.repeated,
+        LeftOutKind::TooWide => &mut answer.too_wide,
+        LeftOutKind::NeverBlock => &mut answer.never_block,
+        LeftOutKind::Allowlisted => &mut answer.allowlisted,
+        LeftOutKind::Skipped => &mut answer.skipped,
+        LeftOutKind::Doubtful => &mut answer.doubtful,
+    };
+    *count += 1;
+    if answer.left_out.len() < MOST_NAMED {
+        answer.left_out.push(LeftOut { line, kind, reason: reason.into() });
     }
 }
 

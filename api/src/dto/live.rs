@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api_types::protection::{Attack, Block};
 use log_format::envelope::Envelope;
 use log_format::event::{
     AddressAllowed, AddressDelisted, AddressReleased, AttackEvent, Country, DenylistEvent, Event,
@@ -13,8 +14,8 @@ use projections::read::AttackRow;
 use projections::read::Circumstances;
 use serde::Serialize;
 
-use super::attack::Attack;
-use super::block::{Block, Entry, Facts, Surroundings, actor_name, address_text};
+use super::attack::attack;
+use super::block::{Entry, Facts, Surroundings, actor_name, address_text, block, locate};
 
 /// One message.
 #[derive(Debug, Serialize)]
@@ -33,7 +34,7 @@ impl Message {
     /// Adds the country of a block.
     pub(crate) fn locate(&mut self, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
         match self {
-            Self::Block(block) | Self::Denied(block) => block.locate(country_of),
+            Self::Block(block) | Self::Denied(block) => locate(block, country_of),
             Self::Attack(_) | Self::Release(_) | Self::Allowed(_) | Self::Delisted(_) | Self::Settings(_) => {
             }
         }
@@ -90,7 +91,7 @@ pub(crate) fn messages<'a>(
         let message = match &recorded.event {
             Event::Attack(AttackEvent::Observed(event)) => {
                 let row = AttackRow::new(position, times, host, event);
-                Some(Message::Attack(Attack::new(&row, around.view, endpoints, then)))
+                Some(Message::Attack(attack(&row, around.view, endpoints, then)))
             }
             // Strikes are too many, and the `hosts` messages show hosts.
             Event::Attack(
@@ -118,12 +119,10 @@ pub(crate) fn messages<'a>(
 fn listed(event: &DenylistEvent, entry: Entry<'_>, around: Surroundings<'_>) -> Message {
     match event {
         DenylistEvent::AddressBlocked(event) => {
-            Message::Block(Block::new(Facts::of_blocked(event, entry), around))
+            Message::Block(block(Facts::of_blocked(event, entry), around))
         }
         DenylistEvent::AddressReleased(event) => Message::Release(release(event, entry.index)),
-        DenylistEvent::AddressDenied(event) => {
-            Message::Denied(Block::new(Facts::of_denied(event, entry), around))
-        }
+        DenylistEvent::AddressDenied(event) => Message::Denied(block(Facts::of_denied(event, entry), around)),
         DenylistEvent::AddressAllowed(event) => Message::Allowed(allow(event, entry.index)),
         DenylistEvent::AddressDelisted(event) => Message::Delisted(delist(event, entry.index)),
     }

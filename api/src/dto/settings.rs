@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api_types::protection::{
+    self, FirewallSettings, Ports, PutFirewallSettings, PutGeo, PutPorts, PutPreset,
+};
 use log_format::event::{
     BlockScope, Country, EnforcementMode, GeoPolicy, GeoProtection, PortRange, Rule, RuleMode, SettingChange,
     Text,
@@ -9,128 +12,16 @@ use log_format::event::{
 use log_format::time::Timestamp;
 use projections::decide::{Preset, Settings};
 use projections::url::WebUrl;
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::error::{ApiError, Code};
 
-/// `GET /settings/firewall`.
-#[derive(Debug, Serialize)]
-pub(crate) struct FirewallSettings {
-    pub(crate) sip_ports: Vec<Ports>,
-    pub(crate) bad_registrations_per_minute: u32,
-    pub(crate) block_seconds: Vec<u64>,
-    pub(crate) block_threshold: u32,
-    pub(crate) blocked_user_agents: Vec<String>,
-    pub(crate) mode: &'static str,
-    pub(crate) block_scope: &'static str,
-    pub(crate) geo: Geo,
-    pub(crate) feed_quorum: u32,
-    /// The URL that gets incidents; empty: none.
-    pub(crate) webhook: String,
-    /// Every rule's mode, by the rule's name.
-    pub(crate) rules: BTreeMap<&'static str, &'static str>,
-    /// The preset that equals these settings.
-    pub(crate) preset: Option<&'static str>,
-    pub(crate) version: u64,
-}
-
-/// Blocked or allowed countries.
-#[derive(Debug, Serialize)]
-pub(crate) struct Geo {
-    pub(crate) enabled: bool,
-    pub(crate) policy: &'static str,
-    pub(crate) countries: Vec<String>,
-    /// When the previous countries return, unless these are confirmed.
-    pub(crate) confirm_until: Option<String>,
-    /// The seconds until then.
-    pub(crate) confirm_seconds: Option<u64>,
-}
-
-/// `PUT /settings/firewall`. Numbers have 64 bits, so that one too large gets an error of its own.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PutFirewallSettings {
-    sip_ports: Vec<PutPorts>,
-    bad_registrations_per_minute: u64,
-    block_seconds: Vec<u64>,
-    block_threshold: u64,
-    blocked_user_agents: Vec<String>,
-    mode: String,
-    /// Unchanged if absent.
-    #[serde(default)]
-    block_scope: Option<String>,
-    /// Unchanged if absent.
-    #[serde(default)]
-    geo: Option<PutGeo>,
-    /// Unchanged if absent.
-    #[serde(default)]
-    feed_quorum: Option<u64>,
-    /// Unchanged if absent.
-    #[serde(default)]
-    webhook: Option<String>,
-    /// Absent rules keep their mode.
-    #[serde(default)]
-    rules: BTreeMap<String, String>,
-    /// Ignored: accepted so that settings can be sent back as they were read.
-    #[serde(default, rename = "preset")]
-    _preset: Option<String>,
-    /// Must equal `If-Match` if present.
-    version: Option<u64>,
-}
-
-/// Blocked or allowed countries, as a client wants them.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PutGeo {
-    enabled: bool,
-    policy: String,
-    countries: Vec<String>,
-    /// Ignored, like the next.
-    #[serde(default, rename = "confirm_until")]
-    _confirm_until: Option<String>,
-    #[serde(default, rename = "confirm_seconds")]
-    _confirm_seconds: Option<u64>,
-}
-
-/// `PUT /settings/firewall/preset`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PutPreset {
-    preset: String,
-}
-
-impl PutPreset {
-    /// The preset of this name.
-    pub(crate) fn preset(&self) -> Result<Preset, ApiError> {
-        Preset::from_name(&self.preset).ok_or_else(|| {
-            let names = Preset::ALL.map(Preset::name).join(" or ");
-            ApiError::invalid_field("preset", format!("'{}' is not a preset; use {names}", self.preset))
-        })
-    }
-}
-
-/// An inclusive range.
-#[derive(Debug, Serialize)]
-pub(crate) struct Ports {
-    first: u16,
-    last: u16,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutPorts {
-    first: u64,
-    last: u64,
-}
-
-/// The answer to a change.
-#[derive(Debug, Serialize)]
-pub(crate) struct Changed {
-    /// The new version of the settings.
-    pub(crate) version: u64,
-    /// The entry with the change; without a change, the last entry that this host has applied.
-    pub(crate) log_index: u64,
+/// The preset of this name.
+pub(crate) fn parse_preset(PutPreset { preset }: &PutPreset) -> Result<Preset, ApiError> {
+    Preset::from_name(preset.as_str()).ok_or_else(|| {
+        let names = Preset::ALL.map(Preset::name).join(" or ");
+        ApiError::invalid_field("preset", format!("'{preset}' is not a preset; use {names}"))
+    })
 }
 
 /// All settings, as a client wants them.
@@ -149,78 +40,76 @@ pub(crate) struct Wanted {
     rules: BTreeMap<Rule, RuleMode>,
 }
 
-impl FirewallSettings {
-    /// The settings as JSON, at this time.
-    pub(crate) fn at(settings: &Settings, now: Timestamp) -> Self {
-        let Settings {
-            version,
-            sip_ports,
-            bad_registrations_per_minute,
-            block_seconds,
-            block_threshold,
-            blocked_user_agents,
-            mode,
-            rule_modes: _,
-            block_scope,
-            geo: GeoProtection { is_on, policy, countries },
-            geo_trial,
-            feed_quorum,
-            geo_database: _, // `GET /geo` shows it.
-            webhook,
-        } = settings;
-        Self {
-            sip_ports: sip_ports
-                .iter()
-                .map(|PortRange { first, last }| Ports { first: *first, last: *last })
-                .collect(),
-            bad_registrations_per_minute: *bad_registrations_per_minute,
-            block_seconds: block_seconds.clone(),
-            block_threshold: *block_threshold,
-            blocked_user_agents: blocked_user_agents.iter().map(Text::visible).collect(),
-            mode: mode.name(),
-            block_scope: block_scope.name(),
-            geo: Geo {
-                enabled: *is_on,
-                policy: policy.name(),
-                countries: countries.iter().map(Country::to_string).collect(),
-                confirm_until: geo_trial.as_ref().map(|trial| trial.until.to_string()),
-                confirm_seconds: geo_trial.as_ref().map(|trial| trial.until.since(now).as_secs()),
-            },
-            feed_quorum: *feed_quorum,
-            webhook: webhook.visible(),
-            rules: Rule::ALL.into_iter().map(|rule| (rule.name(), settings.mode_of(rule).name())).collect(),
-            preset: Preset::of(settings).map(Preset::name),
-            version: *version,
-        }
+/// The settings as JSON, at this time.
+pub(crate) fn firewall_settings(settings: &Settings, now: Timestamp) -> FirewallSettings {
+    let Settings {
+        version,
+        sip_ports,
+        bad_registrations_per_minute,
+        block_seconds,
+        block_threshold,
+        blocked_user_agents,
+        mode,
+        rule_modes: _,
+        block_scope,
+        geo: GeoProtection { is_on, policy, countries },
+        geo_trial,
+        feed_quorum,
+        geo_database: _, // `GET /geo` shows it.
+        webhook,
+    } = settings;
+    FirewallSettings {
+        sip_ports: sip_ports
+            .iter()
+            .map(|PortRange { first, last }| Ports { first: *first, last: *last })
+            .collect(),
+        bad_registrations_per_minute: *bad_registrations_per_minute,
+        block_seconds: block_seconds.clone(),
+        block_threshold: *block_threshold,
+        blocked_user_agents: blocked_user_agents.iter().map(Text::visible).collect(),
+        mode: mode.name().into(),
+        block_scope: block_scope.name().into(),
+        geo: protection::GeoProtection {
+            enabled: *is_on,
+            policy: policy.name().into(),
+            countries: countries.iter().map(Country::to_string).collect(),
+            confirm_until: geo_trial.as_ref().map(|trial| trial.until.into()),
+            confirm_seconds: geo_trial.as_ref().map(|trial| trial.until.since(now).as_secs()),
+        },
+        feed_quorum: *feed_quorum,
+        webhook: webhook.visible(),
+        rules: Rule::ALL
+            .into_iter()
+            .map(|rule| (rule.name().into(), settings.mode_of(rule).name().into()))
+            .collect(),
+        preset: Preset::of(settings).map(|preset| preset.name().into()),
+        version: *version,
     }
+}
 
-    /// These settings with the members of a merge patch (RFC 7396). No setting can be removed.
-    pub(crate) fn patched(&self, patch: Map<String, Value>) -> Result<PutFirewallSettings, ApiError> {
-        let Value::Object(mut whole) = json!(self) else {
-            return Err(ApiError::new(Code::Internal, "cannot encode the settings"));
-        };
-        for (name, value) in patch {
-            match (whole.get_mut(&name), value) {
-                (Some(held), value) if *held == value => {}
-                (Some(_), _) if name == "preset" => {
-                    return Err(ApiError::invalid_field(
-                        &name,
-                        "choose one with PUT /settings/firewall/preset",
-                    ));
-                }
-                (Some(_), Value::Null) => {
-                    return Err(ApiError::invalid_field(
-                        &name,
-                        "null is not a value; send one, or leave it out",
-                    ));
-                }
-                (Some(Value::Object(held)), Value::Object(members)) => held.extend(members),
-                (_, value) => drop(whole.insert(name, value)),
+/// These settings with the members of a merge patch (RFC 7396). No setting can be removed.
+pub(crate) fn patched(
+    settings: &FirewallSettings,
+    patch: Map<String, Value>,
+) -> Result<PutFirewallSettings, ApiError> {
+    let Ok(Value::Object(mut whole)) = serde_json::to_value(settings) else {
+        return Err(ApiError::new(Code::Internal, "cannot encode the settings"));
+    };
+    for (name, value) in patch {
+        match (whole.get_mut(&name), value) {
+            (Some(held), value) if *held == value => {}
+            (Some(_), _) if name == "preset" => {
+                return Err(ApiError::invalid_field(&name, "choose one with PUT /settings/firewall/preset"));
             }
+            (Some(_), Value::Null) => {
+                return Err(ApiError::invalid_field(&name, "null is not a value; send one, or leave it out"));
+            }
+            (Some(Value::Object(held)), Value::Object(members)) => held.extend(members),
+            (_, value) => drop(whole.insert(name, value)),
         }
-        serde_json::from_value(whole.into())
-            .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))
     }
+    serde_json::from_value(whole.into())
+        .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))
 }
 
 impl TryFrom<PutFirewallSettings> for Wanted {
@@ -239,7 +128,7 @@ impl TryFrom<PutFirewallSettings> for Wanted {
             feed_quorum,
             webhook,
             rules,
-            _preset: _,
+            preset: _,
             version: _,
         } = put;
         Ok(Self {
@@ -254,28 +143,29 @@ impl TryFrom<PutFirewallSettings> for Wanted {
                 .iter()
                 .map(|agent| text("blocked_user_agents", agent))
                 .collect::<Result<_, _>>()?,
-            mode: parse_mode(&mode)?,
-            block_scope: block_scope.as_deref().map(parse_scope).transpose()?,
+            mode: parse_mode(mode.as_str())?,
+            block_scope: block_scope.map(|scope| parse_scope(scope.as_str())).transpose()?,
             geo: geo.map(parse_geo).transpose()?,
             feed_quorum: feed_quorum.map(|quorum| narrow("feed_quorum", quorum)).transpose()?,
             webhook: webhook.as_deref().map(parse_webhook).transpose()?,
-            rules: rules.iter().map(|(rule, mode)| rule_mode(rule, mode)).collect::<Result<_, _>>()?,
+            rules: rules
+                .iter()
+                .map(|(rule, mode)| rule_mode(rule, mode.as_str()))
+                .collect::<Result<_, _>>()?,
         })
     }
 }
 
-impl PutFirewallSettings {
-    /// The version in the body must not contradict the one in `If-Match`.
-    pub(crate) fn check_version(&self, expected: u64) -> Result<(), ApiError> {
-        match self.version {
-            Some(version) if version != expected => Err(ApiError::invalid_field(
-                "version",
-                format!(
-                    "{version} differs from {expected} in If-Match; send the version that you read in both, or leave it out here"
-                ),
-            )),
-            Some(_) | None => Ok(()),
-        }
+/// The version in the body must not contradict the one in `If-Match`.
+pub(crate) fn check_version(put: &PutFirewallSettings, expected: u64) -> Result<(), ApiError> {
+    match put.version {
+        Some(version) if version != expected => Err(ApiError::invalid_field(
+            "version",
+            format!(
+                "{version} differs from {expected} in If-Match; send the version that you read in both, or leave it out here"
+            ),
+        )),
+        Some(_) | None => Ok(()),
     }
 }
 
@@ -330,7 +220,7 @@ fn parse_scope(text: &str) -> Result<BlockScope, ApiError> {
 }
 
 fn parse_geo(PutGeo { enabled, policy, countries, .. }: PutGeo) -> Result<GeoProtection, ApiError> {
-    let policy = GeoPolicy::from_name(&policy).ok_or_else(|| {
+    let policy = GeoPolicy::from_name(policy.as_str()).ok_or_else(|| {
         ApiError::invalid_field("geo.policy", format!("'{policy}' is not a policy; use allow or deny"))
     })?;
     let country = |code: &String| {
@@ -394,20 +284,13 @@ mod tests {
     use super::*;
 
     fn put() -> PutFirewallSettings {
-        let shown =
-            serde_json::to_value(FirewallSettings::at(&Settings::default(), Timestamp::ZERO)).unwrap();
+        let shown = serde_json::to_value(firewall_settings(&Settings::default(), Timestamp::ZERO)).unwrap();
         serde_json::from_value(shown).unwrap()
     }
 
     fn geo(policy: &str, country: &str) -> PutGeo {
         let countries = vec![country.to_owned()];
-        PutGeo {
-            enabled: true,
-            policy: policy.to_owned(),
-            countries,
-            _confirm_until: None,
-            _confirm_seconds: None,
-        }
+        PutGeo { enabled: true, policy: policy.into(), countries, ..PutGeo::default() }
     }
 
     fn refused(change: impl FnOnce(&mut PutFirewallSettings)) -> String {
@@ -425,10 +308,30 @@ mod tests {
     }
 
     #[test]
+    fn a_request_that_keeps_the_settings_changes_nothing() {
+        let settings = Settings { feed_quorum: 3, block_threshold: 7, ..Settings::default() };
+        let kept = PutFirewallSettings::keeping(&firewall_settings(&settings, Timestamp::ZERO));
+        assert_eq!(Wanted::try_from(kept).unwrap().changes(&settings), vec![]);
+    }
+
+    #[test]
+    fn a_patch_changes_only_the_members_that_are_set() {
+        let settings = Settings::default();
+        let patch = protection::FirewallSettingsPatch {
+            feed_quorum: Some(3),
+            geo: Some(protection::GeoPatch { enabled: Some(false), ..Default::default() }),
+            ..Default::default()
+        };
+        let members = serde_json::from_value(serde_json::to_value(patch).unwrap()).unwrap();
+        let put = patched(&firewall_settings(&settings, Timestamp::ZERO), members).unwrap();
+        assert_eq!(Wanted::try_from(put).unwrap().changes(&settings), [SettingChange::FeedQuorum(3)]);
+    }
+
+    #[test]
     fn only_what_is_different_becomes_a_change() {
         let mut put = put();
         put.bad_registrations_per_minute = 5;
-        put.mode = "watch".to_owned();
+        put.mode = "watch".into();
         let changes = Wanted::try_from(put).unwrap().changes(&Settings::default());
         let expected =
             vec![SettingChange::BadRegistrationsPerMinute(5), SettingChange::Mode(EnforcementMode::Watch)];
@@ -438,10 +341,8 @@ mod tests {
     #[test]
     fn only_the_modes_of_rules_that_are_named_and_different_change() {
         let mut put = put();
-        put.rules = BTreeMap::from([
-            ("sweep".to_owned(), "observe".to_owned()),
-            ("decoy".to_owned(), "enforce".to_owned()),
-        ]);
+        put.rules =
+            BTreeMap::from([("sweep".to_owned(), "observe".into()), ("decoy".to_owned(), "enforce".into())]);
         let changes = Wanted::try_from(put).unwrap().changes(&Settings::default());
         assert_eq!(changes, [SettingChange::RuleMode { rule: Rule::Sweep, mode: RuleMode::Observe }]);
     }
@@ -454,10 +355,10 @@ mod tests {
             refused(|put| put.block_threshold = u64::MAX),
             refused(|put| put.blocked_user_agents = vec!["a\u{202e}b".to_owned()]),
             refused(|put| put.blocked_user_agents = vec!["x".repeat(257)]),
-            refused(|put| put.mode = "off".to_owned()),
-            refused(|put| drop(put.rules.insert("r1".to_owned(), "off".to_owned()))),
-            refused(|put| drop(put.rules.insert("sweep".to_owned(), "on".to_owned()))),
-            refused(|put| put.block_scope = Some("all".to_owned())),
+            refused(|put| put.mode = "off".into()),
+            refused(|put| drop(put.rules.insert("r1".to_owned(), "off".into()))),
+            refused(|put| drop(put.rules.insert("sweep".to_owned(), "on".into()))),
+            refused(|put| put.block_scope = Some("all".into())),
             refused(|put| put.geo = Some(geo("drop", "PL"))),
             refused(|put| put.geo = Some(geo("deny", "pl"))),
             refused(|put| put.webhook = Some("example.net".to_owned())),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use api_types::protection::{Attack, Block};
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::read::{self, AttackFilter, AttackOrder, DenylistCounts, KindCount, Page, ReadModels};
 use serde::Serialize;
 
-use super::attack::Attack;
-use super::block::{Block, Facts, Surroundings};
+use super::attack::attack;
+use super::block::{Facts, Surroundings, block};
 use crate::ports::ClusterView;
 
 /// Rows of each short list.
@@ -68,10 +69,10 @@ impl Summary {
             },
             attacks_per_minute: per_minute.into(),
             by_type: by_type.collect(),
-            latest_blocks: latest.iter().map(|row| Block::new(Facts::of_row(row), around)).collect(),
+            latest_blocks: latest.iter().map(|row| block(Facts::of_row(row), around)).collect(),
             latest_attacks: latest_attacks
                 .iter()
-                .map(|row| Attack::new(row, cluster, &views.endpoints, &views.circumstances))
+                .map(|row| attack(row, cluster, &views.endpoints, &views.circumstances))
                 .collect(),
         }
     }

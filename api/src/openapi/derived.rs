@@ -42,8 +42,11 @@ fn restyle(schema: &mut Schema) {
     schema.shift_remove("default");
     // The width of a Rust number is no promise of the API.
     if is("integer") {
-        schema.insert("format".to_owned(), json!("int64"));
-        schema.shift_remove("maximum");
+        let format = schema.insert("format".to_owned(), json!("int64")).unwrap_or_default();
+        let widest = [("uint8", 255), ("uint16", 65_535)].into_iter().find(|(name, _)| format == *name);
+        if widest.is_some_and(|(_, most)| schema.get("maximum") == Some(&json!(most))) {
+            schema.shift_remove("maximum");
+        }
     } else if is("number") {
         schema.shift_remove("format");
     }

@@ -1,5 +1,6 @@
 //! The attack log: page by page, by source, and as a file.
 
+use api_types::protection::Attack;
 use log_format::event::Privilege;
 use projections::read::{AttackOrder, Found};
 use serde::Deserialize;
@@ -9,7 +10,7 @@ use super::attack_query::AttackQuery;
 use super::call::Call;
 use super::respond;
 use super::route::Route;
-use crate::dto::attack::{Attack, AttackSource, CSV_HEADING};
+use crate::dto::attack::{CSV_HEADING, attack, attack_source, write_csv};
 use crate::dto::page;
 use crate::error::ApiError;
 
@@ -41,10 +42,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (page, order) = (page::parse(page, per)?, order(sort.as_deref())?);
     let search = attacks.ask(move |log, filter| (log.find(filter, order, page), log.count(filter)));
     let (rows, total) = search.await?;
-    context.json(&attacks.list(
-        rows.iter().map(|row| Attack::new(row, &attacks.cluster, &attacks.endpoints, &attacks.then)),
-        total,
-    ))
+    context.json(
+        &attacks.list(
+            rows.iter().map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.then)),
+            total,
+        ),
+    )
 }
 
 #[derive(Deserialize)]
@@ -60,7 +63,7 @@ async fn sources(mut call: Call) -> Result<Response, ApiError> {
     let SourcesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let Found { items, total } = attacks.ask(move |log, filter| log.by_source(filter, page)).await?;
-    context.json(&attacks.list(items.iter().map(AttackSource::new), total))
+    context.json(&attacks.list(items.iter().map(attack_source), total))
 }
 
 #[derive(Deserialize)]
@@ -89,7 +92,7 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         Some(_) => return Err(ApiError::invalid_parameter("format", "choose csv or json")),
     };
     let rows = attacks.into_rows(filter, order(sort.as_deref())?);
-    let attacks = rows.map(move |row| Attack::new(&row, &cluster, &endpoints, &then));
+    let attacks = rows.map(move |row| attack(&row, &cluster, &endpoints, &then));
     Ok(context.stamp(respond::file(media_type, pieces(format, attacks))))
 }
 
@@ -106,7 +109,7 @@ fn pieces(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterato
         for _ in 0..ROWS_AT_ONCE {
             let Some(attack) = attacks.next() else { break };
             match format {
-                Format::Csv => attack.write_csv(&mut text),
+                Format::Csv => write_csv(&attack, &mut text),
                 Format::Json => text.push_str(&serde_json::to_string(&attack).unwrap_or_default()),
             }
             let has_comma = format == Format::Json && attacks.peek().is_some();

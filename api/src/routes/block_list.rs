@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_types::protection::{Block, BlockList, BlockedCountry};
 use ipnet::IpNet;
 use log_format::event::{AttackKind, Country, Privilege, Sanction};
 use log_format::ids::LogIndex;
@@ -13,14 +14,14 @@ use projections::read::{
     BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder, TextFilter,
     page_of,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::block::{Block, BlockedCountry, Facts, Surroundings};
-use crate::dto::page::{self, Behind, List};
+use crate::dto::block::{Facts, Surroundings, block, locate};
+use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -119,14 +120,6 @@ fn parse_sanction(name: Option<&str>) -> Result<Option<Sanction>, ApiError> {
     })
 }
 
-/// The answer to `GET /blocks`.
-#[derive(Serialize)]
-struct Blocks {
-    #[serde(flatten)]
-    list: List<Block>,
-    behind: Option<Behind>,
-}
-
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::of_settled_host(&mut call).await?);
     let asked: Query = call.query()?;
@@ -138,7 +131,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let show = |views: &ReadModels, found: &Found<BlockKey>| {
         let around = Surroundings { threshold: views.settings.current().block_threshold, view: &cluster };
         let rows = views.denylist.rows_of_keys(found).items;
-        rows.iter().map(|row| Block::new(Facts::of_row(row), around)).collect::<Vec<Block>>()
+        rows.iter().map(|row| block(Facts::of_row(row), around)).collect::<Vec<Block>>()
     };
     let newest = context.view(|views| {
         let query = wanted.query(as_of, page);
@@ -155,9 +148,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             (context.view(|views| show(views, &found)), found.total)
         }
     };
-    items.iter_mut().for_each(|block| block.locate(|address| context.country_of(address)));
+    items.iter_mut().for_each(|block| locate(block, |address| context.country_of(address)));
     let list = List { items, total, as_of: as_of.get(), now: now.to_string() };
-    context.json(&Blocks { list, behind: context.behind() })
+    context.json(&BlockList { list, behind: context.behind() })
 }
 
 #[derive(Deserialize)]

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::protection::{
+    BatchBlocked, Blocked, OwnServer, PostBatch, PostBlock, PostUnblocked, Unblocked,
+};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, DenylistEvent, Event, Privilege};
@@ -17,8 +20,6 @@ use super::call::Call;
 use super::route::Route;
 use super::{consistency, lock_out, past, respond};
 use crate::app::App;
-use crate::dto::block::{BatchBlocked, Blocked, PostBatch, PostBlock, PostUnblocked, Unblocked};
-use crate::dto::endpoint::OwnServer;
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
 use crate::ports::{At, EntryQuery, Reads, Tail};

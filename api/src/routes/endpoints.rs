@@ -1,6 +1,7 @@
 //! The names of telephone systems.
 
 use api_types::compute::ServiceState;
+use api_types::protection::PutEndpoint;
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{EndpointNamed, EndpointUnnamed, Privilege};
@@ -15,7 +16,7 @@ use super::compute::phones::fetch_health;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
-use crate::dto::endpoint::{Endpoint, PutEndpoint};
+use crate::dto::endpoint::endpoint;
 use crate::dto::list_entry::parse_network;
 use crate::dto::page::{self, List};
 use crate::dto::settings::text;
@@ -55,8 +56,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
         let found = views.endpoints.find(&EndpointQuery { text: text.as_ref(), sort, order, as_of, page });
-        let row = |(network, endpoint): (IpNet, _)| {
-            let mut row = Endpoint::new((network, endpoint));
+        let row = |(network, named): (IpNet, _)| {
+            let mut row = endpoint((network, named));
             let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
             let best = seen.max_by_key(|service| (service.state == ServiceState::Answering, service.phones));
             let is_shown = is_present && views.compute.sender_of(network.addr()).is_none();

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api_types::protection::Explanation;
 use log_format::event::{Privilege, RuleMode};
 use projections::read::LocalFacts;
 use projections::read::PartitionView;
@@ -15,7 +16,7 @@ use super::route::Route;
 use crate::app::App;
 use crate::dto::block::Surroundings;
 use crate::dto::compute::partition_address;
-use crate::dto::explanation::{Explained, Naming};
+use crate::dto::explanation::{Naming, explanation};
 use crate::error::ApiError;
 use crate::offline;
 
@@ -38,7 +39,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let address = parse_address("address", call.path_value("address"))?;
     let now = context.now();
     if let Some(views) = context.past() {
-        return context.json(&offline::explanation(views, (address, port), now));
+        return context.json(&offline::explain(views, (address, port), now));
     }
     let reads = &call.app.ports.reads;
     let (cluster, named, spared) = (reads.cluster(), reads.named_by(address), reads.spared(address));
@@ -55,9 +56,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         });
         let partitions = ruled.collect();
         let around = Surroundings { threshold: settings.block_threshold, view: &cluster };
-        let explanation = views.explain_with((address, port), here, now);
-        let explained = (&explanation, spared, Naming::By(named));
-        Explained::new(explained, views, around).by_host(context.behind()).in_partitions(partitions)
+        let found = views.explain_with((address, port), here, now);
+        let explained = (&found, spared, Naming::By(named));
+        Explanation { partitions, behind: context.behind(), ..explanation(explained, views, around) }
     });
     context.json(&explained)
 }

@@ -1,5 +1,6 @@
 //! Blocklists of others that the cluster follows, and the one that it publishes.
 
+use api_types::protection::{Feed, PostFeed};
 use http::StatusCode;
 use http::header::{ETAG, HeaderValue};
 use log_format::event::{FeedEvent, FeedSubscribed, FeedUnsubscribed, Privilege, RuleMode};
@@ -12,7 +13,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::{Audit, Route};
 use crate::authorize::Permission;
-use crate::dto::feeds::{Feed, PostFeed};
+use crate::dto::feeds::feed;
 use crate::dto::page::List;
 use crate::dto::settings::text;
 use crate::entity_tag;
@@ -32,7 +33,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let items: Vec<Feed> = views.feeds.iter().map(|feed| Feed::new(feed, now)).collect();
+        let items: Vec<Feed> = views.feeds.iter().map(|row| feed(row, now)).collect();
         List::whole(items, views.applied(), now)
     }))
 }
@@ -40,7 +41,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 /// Subscribes to a feed, or changes its mode.
 async fn follow(mut call: Call) -> Result<Response, ApiError> {
     let PostFeed { name, url, lasts_seconds, mode } = call.json().await?;
-    let mode = RuleMode::from_name(mode.as_deref().unwrap_or("enforce"))
+    let mode = mode
+        .map_or(Some(RuleMode::Enforce), |mode| RuleMode::from_name(mode.as_str()))
         .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?;
     let subscribed = FeedSubscribed {
         feed: text("name", &name)?,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api_types::protection::{Geo, GeoChosen};
 use http::StatusCode;
 use log_format::event::{GeoDatabaseChosen, Privilege};
 use projections::decide::CommandBody;
@@ -14,7 +15,7 @@ use super::respond;
 use super::route::Route;
 use crate::app::App;
 use crate::auth::digest;
-use crate::dto::geo::{self, Chosen, GeoDatabase};
+use crate::dto::geo;
 use crate::error::{ApiError, Code};
 use crate::ports::{GeoSource, OnDoubt};
 
@@ -33,9 +34,8 @@ struct UpdateQuery {
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let database =
-        context.view(|views| views.settings.current().geo_database.as_ref().map(GeoDatabase::from));
-    context.json(&geo::Geo { database, attribution: geo::ATTRIBUTION })
+    let database = context.view(|views| views.settings.current().geo_database.as_ref().map(geo::database));
+    context.json(&Geo { database, attribution: geo::attribution() })
 }
 
 /// The body is the file.
@@ -82,5 +82,5 @@ async fn choose(call: Call, source: GeoSource, doubts: OnDoubt) -> Result<Respon
     let prepared = prepared.map_err(|refusal| ApiError::rejected(&refusal))?;
     let chosen = GeoDatabaseChosen { file: prepared.file, built_at: prepared.built_at, by };
     let index = write.submit(ports, CommandBody::ChooseGeoDatabase(chosen.clone())).await?;
-    respond::json(StatusCode::OK, &Chosen { database: (&chosen).into(), log_index: index.get() })
+    respond::json(StatusCode::OK, &GeoChosen { database: geo::database(&chosen), log_index: index.get() })
 }

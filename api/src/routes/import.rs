@@ -10,6 +10,7 @@ mod file;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::protection::{Imported, LeftOutKind};
 use http::StatusCode;
 use log_format::event::{AddressList, Privilege, Text};
 use log_format::time::Timestamp;
@@ -27,7 +28,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::list_entry::{Imported, ProblemKind, is_same_end};
+use crate::dto::list_entry::{is_same_end, leave_out};
 use crate::error::{ApiError, Code};
 use crate::list_file::{self, Format};
 use crate::request::Request;
@@ -64,7 +65,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     let takes_doubtful = doubtful.unwrap_or(confirm);
     let options = Options { list, set, is_plain: plain, takes_doubtful, now: app.ports.reads.now() };
     let (file, hash) = read(&app, &mut call.request, options).await?;
-    let mut answer = compare(&app, &file, remote).await?;
+    let Compared { mut answer, blocks_caller } = compare(&app, &file, remote).await?;
     if dry_run {
         answer.dry_run = true;
         return respond::json(StatusCode::OK, &answer);
@@ -73,7 +74,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         let is_more = doubtful.is_none() && 0 < answer.doubtful;
         let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
         let harm = format!("the file denies {remote}, from which you are connected");
-        let own = answer.blocks_caller.then_some((remote, harm));
+        let own = blocks_caller.then_some((remote, harm));
         lock_out::check(own, answer.server.clone(), &format!("import it anyway{more}"))?;
     }
     call.set_body_hash(hash);
@@ -109,33 +110,40 @@ enum Effect {
     New(ListItem),
     Changed(ListItem),
     Unchanged,
-    LeftOut(ProblemKind, String),
+    LeftOut(LeftOutKind, String),
+}
+
+/// What an import would do.
+struct Compared {
+    answer: Imported,
+    /// Whether it would block the address from which the request comes.
+    blocks_caller: bool,
 }
 
 /// Counts what an import would do with every entry.
-async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<Imported, ApiError> {
-    let (list, mut answer) = (file.list, file.answer.clone());
+async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<Compared, ApiError> {
+    let (list, mut compared) = (file.list, Compared { answer: file.answer.clone(), blocks_caller: false });
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
-        count(&mut answer, batch, (&*app.ports.reads.views(), list), (remote, now));
+        count(&mut compared, batch, (&*app.ports.reads.views(), list), (remote, now));
         tokio::task::yield_now().await;
     }
     let now = app.ports.reads.now();
     let taken = app.ports.reads.views().denylist.listed(list, now).count();
     let free = capacity(list).saturating_sub(taken);
-    if free < answer.new {
+    if free < compared.answer.new {
         let advice = format!(
             "the file has {} new networks, but the {}list has room for {free} more; remove entries first",
-            answer.new,
+            compared.answer.new,
             list.name()
         );
         return Err(ApiError::new(Code::ListFull, advice));
     }
-    Ok(answer)
+    Ok(compared)
 }
 
 fn count(
-    answer: &mut Imported,
+    Compared { answer, blocks_caller }: &mut Compared,
     batch: &[(usize, FileEntry)],
     (views, list): (&ReadModels, AddressList),
     (remote, now): (IpAddr, Timestamp),
@@ -150,7 +158,7 @@ fn count(
                 continue;
             }
             Effect::LeftOut(kind, reason) => {
-                answer.leave_out(*line, kind, reason);
+                leave_out(answer, *line, kind, reason);
                 continue;
             }
         };
@@ -158,10 +166,10 @@ fn count(
         networks.push(item.network);
     }
     if list == AddressList::Deny {
-        answer.blocks_caller |= views.would_drop(remote, (list, &networks), now);
+        *blocks_caller |= views.would_drop(remote, (list, &networks), now);
         answer.server =
             answer.server.take().or_else(|| lock_out::dropped_server(views, (list, &networks), now));
-        answer.would_lock_out = answer.blocks_caller || answer.server.is_some();
+        answer.would_lock_out = *blocks_caller || answer.server.is_some();
     }
 }
 
@@ -193,21 +201,21 @@ fn effect(entry: &FileEntry, (views, list): (&ReadModels, AddressList), now: Tim
     if let Some(until) = until {
         if until <= now {
             let reason = format!("it expired at {until}; use a later time");
-            return Effect::LeftOut(ProblemKind::Invalid, reason);
+            return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }
         if MAX_BLOCK_SECONDS < until.since(now).as_secs() {
             let reason = format!("it expires at {until}, more than a year from now; use an earlier time");
-            return Effect::LeftOut(ProblemKind::Invalid, reason);
+            return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }
     }
     if list == AddressList::Deny {
         if let Some(why) = views.never_within(&network) {
             let reason = format!("{network} is or holds {why}, which is never blocked");
-            return Effect::LeftOut(ProblemKind::NeverBlock, reason);
+            return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
         if views.denylist.place(AddressList::Allow, network, now).is_some() {
             let reason = format!("{network} is on the allowlist, which wins; remove it there first");
-            return Effect::LeftOut(ProblemKind::Allowlisted, reason);
+            return Effect::LeftOut(LeftOutKind::Allowlisted, reason);
         }
     }
     let note = if is_same_note { held_note.cloned() } else { entry.note.clone() };

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::protection::{AddressListPage, PostListed, PostRemoved, PostRemovedItem, PutListed};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, Privilege};
@@ -20,9 +21,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::list_entry::{
-    Listed, PostListed, PostRemoved, PostRemovedItem, PutListed, is_same_end, parse_network,
-};
+use crate::dto::list_entry::{is_same_end, listed, parse_network, posted_item, put_item};
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
@@ -59,8 +58,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let as_of = as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<IpNet>| {
         let rows = views.denylist.rows_of_networks(list, found, now).items;
-        let listed = rows.iter().map(|row| Listed::new(row, views.denylist.shadow(list, row, now)));
-        (listed.collect(), found.total)
+        let items = rows.iter().map(|row| listed(row, views.denylist.shadow(list, row, now)));
+        (items.collect(), found.total)
     };
     let newest = context.view(|views| {
         let query = ListQuery { text: text.as_ref(), sort, order, as_of, page };
@@ -80,14 +79,15 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             context.view(|views| show(views, &found))
         }
     };
-    context.json(&List { items, total, as_of: as_of.get(), now: now.to_string() })
+    context.json(&AddressListPage { list: List { items, total, as_of: as_of.get(), now: now.to_string() } })
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let PostListed { items, confirm } = call.json().await?;
     check_length(items.len(), "import them as a file")?;
-    let items = items.iter().enumerate().map(|(place, posted)| posted.item(&format!("items[{place}].")));
+    let items =
+        items.iter().enumerate().map(|(place, posted)| posted_item(posted, &format!("items[{place}].")));
     let items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
     if !confirm && list == AddressList::Deny {
         let networks: Vec<IpNet> = items.iter().map(|item| item.network).collect();
@@ -101,7 +101,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let (list, network) = (parse_list(&call)?, parse_network("network", call.path_value("network"))?);
     let put: PutListed = call.json().await?;
-    let item = put.item(network)?;
+    let item = put_item(&put, network)?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
     let held = {

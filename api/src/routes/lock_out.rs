@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use api_types::protection::OwnServer;
 use ipnet::IpNet;
 use log_format::event::AddressList;
 use log_format::time::Timestamp;
 use projections::read::ReadModels;
 
-use crate::dto::endpoint::OwnServer;
+use crate::dto::endpoint::own_server;
 use crate::error::{ApiError, Code};
 
 /// A virtual server that would be dropped with these networks denied, or no longer allowed.
@@ -21,7 +22,7 @@ pub(super) fn dropped_server(
     let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
     let mut held = networks.iter().flat_map(|network| servers.range(network.network()..=network.broadcast()));
     let (address, vps) = held.find(|(address, _)| views.would_drop(**address, (list, networks), now))?;
-    Some(OwnServer::new(*address, vps))
+    Some(own_server(*address, vps))
 }
 
 /// Refuses a change that would block the caller, given with the words for that, or a server.
@@ -31,22 +32,22 @@ pub(super) fn check(
     server: Option<OwnServer>,
     action: &str,
 ) -> Result<(), ApiError> {
-    let refusal = |address: IpAddr, harm: String| {
+    let refusal = |address: String, harm: String| {
         let advice = format!("{harm}; repeat with confirm to {action}");
-        ApiError::new(Code::WouldLockOut, advice).with("address", address.to_string())
+        ApiError::new(Code::WouldLockOut, advice).with("address", address)
     };
     let cut_off = |OwnServer { name, address }: &OwnServer| {
         format!("cut off this cluster's virtual server {name} at {address} from its phones")
     };
     match (own, server) {
         (None, None) => Ok(()),
-        (Some((address, harm)), None) => Err(refusal(address, harm)),
+        (Some((address, harm)), None) => Err(refusal(address.to_string(), harm)),
         // One confirmation covers both, so the refusal names both.
         (Some((address, harm)), Some(server)) => {
-            Err(refusal(address, format!("{harm}, and it would {}", cut_off(&server))))
+            Err(refusal(address.to_string(), format!("{harm}, and it would {}", cut_off(&server))))
         }
         (None, Some(server)) => {
-            Err(refusal(server.address, format!("that would {}", cut_off(&server)))
+            Err(refusal(server.address.clone(), format!("that would {}", cut_off(&server)))
                 .with("server", server.name))
         }
     }

@@ -14,7 +14,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::dto::page::{self, List};
-use crate::dto::standing::Standing;
+use crate::dto::standing::standing;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -43,7 +43,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let found = views.find_standing(StandingQuery { text: text.as_ref(), kind, page }, now);
         List {
-            items: found.items.iter().map(|row| Standing::new(row, &views.endpoints)).collect(),
+            items: found.items.iter().map(|row| standing(row, &views.endpoints)).collect(),
             total: found.total,
             as_of: views.applied().get(),
             now: now.to_string(),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_types::protection::PutFirewallSettings;
 use http::StatusCode;
 use log_format::event::Privilege;
 use projections::backtest::{Backtest, model_of, standing};
@@ -12,8 +13,8 @@ use super::call::Call;
 use super::route::{Audit, Route};
 use super::settings::check_countries_exist;
 use super::{past, respond};
-use crate::dto::backtest::Backtested;
-use crate::dto::settings::{PutFirewallSettings, Wanted};
+use crate::dto::backtest::backtested;
+use crate::dto::settings::Wanted;
 use crate::error::ApiError;
 use crate::ports::{At, Backtested as Judged};
 
@@ -51,6 +52,6 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let Judged { tests, since, until } = reads.backtest(tests, since).await.map_err(past::problem)?;
     let [was, would] = &tests;
     let is_registered = |address| reads.has_registered(address);
-    let judged = Backtested::new((was.penalties(), would), (since, until), Some(&is_registered));
+    let judged = backtested((was.penalties(), would), (since, until), Some(&is_registered));
     respond::json(StatusCode::OK, &judged)
 }

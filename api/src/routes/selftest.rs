@@ -1,6 +1,7 @@
 //! Tests of protection: another host sends requests to telephone systems whose host is to drop
 //! them.
 
+use api_types::protection::{PostSelfTest, SelfTest};
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::HostId;
@@ -12,7 +13,7 @@ use super::membership::parse_host;
 use super::respond;
 use super::route::{Audit, Route};
 use crate::app::App;
-use crate::dto::selftest::{PostSelfTest, SelfTest};
+use crate::dto::selftest::self_test;
 use crate::error::ApiError;
 use crate::ports::TestStep;
 
@@ -45,5 +46,5 @@ async fn test(app: &App, host: Option<String>, step: TestStep) -> Result<SelfTes
     let host: Option<HostId> = host.map(|host| parse_host("host", &host)).transpose()?;
     let host = host.unwrap_or_else(|| app.ports.reads.cluster().this);
     let test = app.ports.submit.test_protection(host, step).await;
-    test.map(|test| SelfTest::new(host, test)).map_err(|refusal| ApiError::rejected(&refusal))
+    test.map(|test| self_test(host, test)).map_err(|refusal| ApiError::rejected(&refusal))
 }

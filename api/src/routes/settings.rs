@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use api_types::protection::{PutFirewallSettings, SettingsChanged};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
 use log_format::event::{GeoProtection, Privilege, SettingChange};
@@ -17,7 +18,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::settings::{Changed, FirewallSettings, PutFirewallSettings, PutPreset, Wanted};
+use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_preset, patched};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -32,7 +33,7 @@ pub(super) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
-    let settings = context.view(|views| FirewallSettings::at(views.settings.current(), now));
+    let settings = context.view(|views| firewall_settings(views.settings.current(), now));
     tagged(context.json(&settings)?, settings.version)
 }
 
@@ -47,7 +48,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let (ChangeQuery { confirm }, remote) = (call.query()?, call.request.address());
     let expected = expected_version(&call.request.headers)?;
     let put: PutFirewallSettings = call.json().await?;
-    put.check_version(expected)?;
+    check_version(&put, expected)?;
     let wanted = Wanted::try_from(put)?;
     let app = Arc::clone(&call.app);
     submit(call, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
@@ -65,8 +66,8 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
         app.ports.reads.views().settings.current().version
     };
     submit(call, expected, |current| {
-        let put = FirewallSettings::at(current, app.ports.reads.now()).patched(patch)?;
-        put.check_version(expected)?;
+        let put = patched(&firewall_settings(current, app.ports.reads.now()), patch)?;
+        check_version(&put, expected)?;
         changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
     })
     .await
@@ -90,7 +91,7 @@ fn changes(
 
 async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     let expected = expected_version(&call.request.headers)?;
-    let preset = call.json::<PutPreset>().await?.preset()?;
+    let preset = parse_preset(&call.json().await?)?;
     submit(call, expected, |current| Ok(preset.changes(current))).await
 }
 
@@ -185,13 +186,13 @@ async fn submit(
     let is_new = expected == current.version;
     let changes = if is_new { changes(&current)? } else { Vec::new() };
     if is_new && changes.is_empty() {
-        let unchanged = Changed { version: expected, log_index: applied.get() };
+        let unchanged = SettingsChanged { version: expected, log_index: applied.get() };
         return tagged(respond::json(StatusCode::OK, &unchanged)?, expected);
     }
     let command = CommandBody::ChangeSettings { expected_version: expected, changes };
     let index = write.submit(&call.app.ports, command).await?;
     let version = expected.saturating_add(1);
-    tagged(respond::json(StatusCode::OK, &Changed { version, log_index: index.get() })?, version)
+    tagged(respond::json(StatusCode::OK, &SettingsChanged { version, log_index: index.get() })?, version)
 }
 
 /// The changes can only be worked out from the version that the caller saw.

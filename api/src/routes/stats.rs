@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_types::protection::{CountryCount, CustomerCount, EndpointCount, RateBucket};
 use log_format::event::{Privilege, Text};
 use projections::decide::Endpoints;
 use projections::read::{Bucket, Dimension, Shared};
@@ -11,8 +12,7 @@ use warp::reply::Response;
 use super::attack_query::AttackQuery;
 use super::call::Call;
 use super::route::Route;
-use crate::dto::attack::{CountryCount, RateBucket};
-use crate::dto::endpoint::{CustomerCount, EndpointCount, Named};
+use crate::dto::endpoint::Named;
 use crate::dto::{page, shown};
 use crate::error::ApiError;
 
@@ -110,6 +110,6 @@ async fn rate(mut call: Call) -> Result<Response, ApiError> {
     }
     let buckets = attacks.ask(move |log, filter| log.rate(filter, Duration::from_secs(seconds))).await?;
     let total = buckets.len();
-    let show = |Bucket { since, attacks }| RateBucket { since: since.to_string(), attacks };
+    let show = |Bucket { since, attacks }| RateBucket { since: since.into(), attacks };
     context.json(&attacks.list(buckets.into_iter().map(show), total))
 }

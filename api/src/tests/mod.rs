@@ -35,6 +35,7 @@ mod past;
 mod people;
 mod preview;
 mod projections;
+mod protection_words;
 mod rations;
 mod reads;
 mod reference;

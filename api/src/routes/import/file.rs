@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api_types::protection::{Imported, LeftOutKind};
 use ipnet::IpNet;
 use log_format::event::{AddressList, Text};
 use log_format::time::Timestamp;
@@ -9,7 +10,7 @@ use projections::decide::{MAX_ALLOWED, MAX_DENIED, too_wide};
 use projections::lists::{self, AddressRange, End, Entry, Found, Wanted};
 
 use crate::dto::block::address_text;
-use crate::dto::list_entry::{Imported, ProblemKind};
+use crate::dto::list_entry::leave_out;
 use crate::error::{ApiError, Code};
 
 /// Maximum lines of a file: the longest list with three comments for each network. Also the maximum
@@ -87,7 +88,7 @@ impl File {
             Err(unreadable) => {
                 file = Self::new(*list);
                 file.answer.lines = lines;
-                file.answer.leave_out(1, ProblemKind::Invalid, unreadable.to_string());
+                leave_out(&mut file.answer, 1, LeftOutKind::Invalid, unreadable.to_string());
             }
         }
         Ok(file)
@@ -115,8 +116,8 @@ impl File {
             _ if self.is_too_long() => return,
             Ok(entry) => entry,
             Err(skip) => {
-                let kind = if skip.is_unread() { ProblemKind::Invalid } else { ProblemKind::Skipped };
-                return self.answer.leave_out(line, kind, skip.to_string());
+                let kind = if skip.is_unread() { LeftOutKind::Invalid } else { LeftOutKind::Skipped };
+                return leave_out(&mut self.answer, line, kind, skip.to_string());
             }
         };
         self.networks += range.networks().count();
@@ -125,15 +126,17 @@ impl File {
             End::Never => Some(None),
             End::At(until) | End::Local(until) => Some(Some(until)),
             End::After(left) => Some(Some(options.now.after(left))),
-            End::Unreadable(reason) => return self.answer.leave_out(line, ProblemKind::Invalid, reason),
+            End::Unreadable(reason) => {
+                return leave_out(&mut self.answer, line, LeftOutKind::Invalid, reason);
+            }
         };
         if let Some((network, shortest)) = range.networks().find_map(|one| Some((one, too_wide(&one)?))) {
             let reason = format!("{network} is wider than /{shortest}; use smaller networks");
-            return self.answer.leave_out(line, ProblemKind::TooWide, reason);
+            return leave_out(&mut self.answer, line, LeftOutKind::TooWide, reason);
         }
         let is_new = range.networks().any(|network| !self.seen.contains_key(&network));
         if let Some(reason) = self.doubt(range).filter(|_| is_new && !options.takes_doubtful) {
-            return self.answer.leave_out(line, ProblemKind::Doubtful, reason);
+            return leave_out(&mut self.answer, line, LeftOutKind::Doubtful, reason);
         }
         self.cut_notes += usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
         let note = note.map(Text::note);
@@ -163,7 +166,7 @@ impl File {
             earlier.until = entry.until;
             reason.push_str("; it gets the later end of this line");
         }
-        self.answer.leave_out(line, ProblemKind::Repeated, reason);
+        leave_out(&mut self.answer, line, LeftOutKind::Repeated, reason);
     }
 
     /// Why a person must confirm a range.
