@@ -2,6 +2,7 @@
 //!
 //! Webhooks get them as JSON, so members and kinds keep their meaning.
 
+use api_types::cluster::{ClusterAlert, HostName};
 use log_format::envelope::Envelope;
 use log_format::event::{Event, MailEvent, SubjectKind, Topic};
 use log_format::ids::{HostId, LogIndex};
@@ -11,9 +12,8 @@ use projections::decide::Message;
 use projections::incidents::{self, IncidentKind, incident};
 use serde::Serialize;
 
-use crate::dto::alert::Alert;
+use crate::dto::alert::for_reader;
 use crate::dto::block::address_text;
-use crate::dto::compute::HostName;
 use crate::ports::ClusterView;
 
 /// An incident.
@@ -36,7 +36,7 @@ pub struct Incident {
     pub text: String,
     /// The alert that has begun or ended, if the incident is one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub alert: Option<Alert>,
+    pub alert: Option<ClusterAlert>,
 }
 
 impl Incident {
@@ -44,12 +44,12 @@ impl Incident {
     pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
         let DirectMessage { alert, is_end, at, .. } = message;
         let host = alert.host.map(|id| HostName { id: id.to_string(), name: alert.subject.name.clone() });
-        let alert = Alert::new(alert, host, is_end.then_some(*at), |_| true);
+        let alert = for_reader(alert, host, is_end.then_some(*at), |_| true);
         Self::about(alert, &format!("{}-{}", message.alert.id, at.nanos()), *at, cluster)
     }
 
     /// The incident of an alert's beginning, or of its end if it has one.
-    fn about(alert: Alert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
+    fn about(alert: ClusterAlert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
         let (kind, text) = match alert.ended_at {
             None => (alert.kind.clone(), alert.text.clone()),
             Some(_) => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
@@ -144,7 +144,7 @@ fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterV
     };
     let found = alerts.get(usize::from(place))?;
     let host = found.host.map(|host| HostName { id: host.to_string(), name: name_of(host, cluster) });
-    let alert = Alert::new(found, host, ended_at, |_| true);
+    let alert = for_reader(found, host, ended_at, |_| true);
     let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
     let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
     let back = is_back.then(|| format!("{} answers again", alert.subject.name));

@@ -47,12 +47,12 @@ mod tls;
 mod visibility;
 mod write;
 
+pub use api_types::cluster::ClusterAlert as Alert;
 use api_types::csv;
 pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};
 pub use console::{ConsoleFile, ConsoleFiles};
-pub use dto::alert::Alert;
 pub use dto::compute;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};

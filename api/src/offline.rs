@@ -22,11 +22,11 @@ use crate::dto::backtest;
 use crate::dto::block::{Facts, Surroundings, actor_name, address_text, block};
 use crate::dto::endpoint::endpoint;
 use crate::dto::explanation::{Naming, explanation, note};
-use crate::dto::host::Excluded;
-use crate::dto::membership::JoinToken;
+use crate::dto::host::excluded;
+use crate::dto::membership::join_token;
 use crate::dto::settings::firewall_settings;
 use crate::dto::shown;
-use crate::dto::summary::Summary;
+use crate::dto::summary::summary;
 use crate::ports::{ClusterView, HostView, Role};
 
 /// The names that [`view`] accepts.
@@ -58,7 +58,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
     let threshold = views.settings.current().block_threshold;
     let around = Surroundings { threshold, view: &cluster };
     Some(match name {
-        "summary" => serde_json::to_value(Summary::new(views, &cluster, now)),
+        "summary" => serde_json::to_value(summary(views, &cluster, now)),
         "blocks" => list(views.denylist.rows(now).map(|row| block(Facts::of_row(&row), around))),
         "allowed" => list(views.denylist.allowed(now).map(|(network, row)| allowed(network, row))),
         "attacks" => {
@@ -73,7 +73,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
         "hosts" => list(views.hosts.rows().map(host)),
         "settings" => serde_json::to_value(firewall_settings(views.settings.current(), now)),
         "endpoints" => list(views.endpoints.iter().map(endpoint)),
-        "join-tokens" => list(views.join_tokens.open(now).map(|(token, open)| JoinToken::new(token, open))),
+        "join-tokens" => list(views.join_tokens.open(now).map(|(token, open)| join_token(token, open))),
         _ => return hosting::view(name, views, now),
     })
 }
@@ -132,7 +132,7 @@ fn host(row: &HostRow) -> Value {
         "status": status,
         "since": since.to_string(),
         "log_index": log_index.get(),
-        "excluded": exclusion.as_ref().map(Excluded::new),
+        "excluded": exclusion.as_ref().map(excluded),
     })
 }
 

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use api_types::Time;
+use api_types::cluster::{Allowed, Delisted, EndCause, Released, SettingsChanged};
 use api_types::protection::{Attack, Block};
 use log_format::envelope::Envelope;
 use log_format::event::{
@@ -23,11 +25,11 @@ use super::block::{Entry, Facts, Surroundings, actor_name, address_text, block, 
 pub(crate) enum Message {
     Attack(Attack),
     Block(Block),
-    Release(Release),
+    Release(Released),
     Denied(Block),
     Allowed(Allowed),
     Delisted(Delisted),
-    Settings(Settings),
+    Settings(SettingsChanged),
 }
 
 impl Message {
@@ -39,42 +41,6 @@ impl Message {
             }
         }
     }
-}
-
-/// An address is no longer blocked.
-#[derive(Debug, Serialize)]
-pub(crate) struct Release {
-    address: IpAddr,
-    cause: &'static str,
-    by: Option<String>,
-    log_index: u64,
-}
-
-/// An address or network was added to the allowlist.
-#[derive(Debug, Serialize)]
-pub(crate) struct Allowed {
-    network: String,
-    until: Option<String>,
-    by: String,
-    note: String,
-    log_index: u64,
-}
-
-/// An address or network was removed from a list.
-#[derive(Debug, Serialize)]
-pub(crate) struct Delisted {
-    list: &'static str,
-    network: String,
-    cause: &'static str,
-    by: Option<String>,
-    log_index: u64,
-}
-
-/// The settings were changed.
-#[derive(Debug, Serialize)]
-pub(crate) struct Settings {
-    by: String,
-    log_index: u64,
 }
 
 /// The messages of one entry, each with the position of its event.
@@ -108,9 +74,10 @@ pub(crate) fn messages<'a>(
             | Event::Compute(_)
             | Event::Erased(_) => None,
             Event::Denylist(event) => Some(listed(event, entry, around)),
-            Event::Settings(event) => {
-                Some(Message::Settings(Settings { by: actor_name(event.by()), log_index: index.get() }))
-            }
+            Event::Settings(event) => Some(Message::Settings(SettingsChanged {
+                by: actor_name(event.by()),
+                log_index: index.get(),
+            })),
         };
         message.map(|message| (position, message))
     })
@@ -128,27 +95,33 @@ fn listed(event: &DenylistEvent, entry: Entry<'_>, around: Surroundings<'_>) -> 
     }
 }
 
-fn release(AddressReleased { source, cause }: &AddressReleased, index: LogIndex) -> Release {
+fn release(AddressReleased { source, cause }: &AddressReleased, index: LogIndex) -> Released {
     let (cause, by) = cause_and_actor(cause);
-    Release { address: *source, cause, by, log_index: index.get() }
+    Released { address: source.to_string(), cause, by, log_index: index.get() }
 }
 
 fn delist(AddressDelisted { list, network, cause }: &AddressDelisted, index: LogIndex) -> Delisted {
     let (cause, by) = cause_and_actor(cause);
-    Delisted { list: list.name(), network: address_text(*network), cause, by, log_index: index.get() }
+    Delisted {
+        list: list.name().to_owned(),
+        network: address_text(*network),
+        cause,
+        by,
+        log_index: index.get(),
+    }
 }
 
-fn cause_and_actor(cause: &ReleaseCause) -> (&'static str, Option<String>) {
+fn cause_and_actor(cause: &ReleaseCause) -> (EndCause, Option<String>) {
     match cause {
-        ReleaseCause::Expired => ("expired", None),
-        ReleaseCause::Manual { by } => ("manual", Some(actor_name(by))),
+        ReleaseCause::Expired => (EndCause::Expired, None),
+        ReleaseCause::Manual { by } => (EndCause::Manual, Some(actor_name(by))),
     }
 }
 
 fn allow(AddressAllowed { network, until, by, note }: &AddressAllowed, index: LogIndex) -> Allowed {
     Allowed {
         network: address_text(*network),
-        until: until.map(|until| until.to_string()),
+        until: until.map(Time::from),
         by: actor_name(by),
         note: super::shown(note),
         log_index: index.get(),

@@ -18,14 +18,11 @@ pub(crate) mod list_entry;
 pub(crate) mod live;
 pub(crate) mod membership;
 pub(crate) mod page;
-pub(crate) mod projection;
 pub(crate) mod selftest;
 pub(crate) mod session;
 pub(crate) mod settings;
-pub(crate) mod setup;
 pub(crate) mod standing;
 pub(crate) mod summary;
-pub(crate) mod task;
 pub(crate) mod user;
 
 pub(crate) use api_types::access::Written;

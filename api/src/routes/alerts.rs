@@ -1,5 +1,6 @@
 //! The list of alerts, and their silences.
 
+use api_types::cluster::PutSilence;
 use http::StatusCode;
 use log_format::event::{AlertSilenced, Privilege};
 use projections::decide::{CommandBody, Refused};
@@ -33,14 +34,6 @@ struct Query {
     all: bool,
     page: Option<usize>,
     per: Option<usize>,
-}
-
-#[derive(Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PutSilence {
-    /// For how long from now, up to 30 days.
-    seconds: u32,
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use api_types::cluster::{Hello, Resync};
 use futures_util::stream;
 use log_format::envelope::Envelope;
 use log_format::event::Privilege;
@@ -19,7 +20,6 @@ use log_format::ids::{LogIndex, Position};
 use projections::decide::{Endpoints, Rights};
 use projections::read::Circumstances;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use warp::reply::{Reply, Response};
@@ -184,11 +184,8 @@ impl EventStream {
     /// Sends `hello`, and finds where to begin: after the last message that the client saw, or now.
     async fn begin(&mut self, resume: Option<String>) -> Result<LogIndex, Ended> {
         let applied = *self.applied.borrow_and_update();
-        let hello = json!({
-            "build": self.app.build,
-            "as_of": applied.get(),
-            "now": self.app.ports.reads.now().to_string(),
-        });
+        let now = self.app.ports.reads.now().into();
+        let hello = Hello { build: self.app.build.to_owned(), as_of: applied.get(), now };
         self.send(message("hello", &hello)).await?;
         let Some(text) = resume else { return Ok(applied) };
         // An index that this cluster has not reached comes from another cluster.
@@ -235,7 +232,7 @@ impl EventStream {
     /// Has the client reload its lists.
     async fn resync(&self) -> Result<LogIndex, Ended> {
         let applied = *self.applied.borrow();
-        let message = message("resync", &json!({ "as_of": applied.get() }));
+        let message = message("resync", &Resync { as_of: applied.get() });
         self.send(message.id(applied.to_string())).await?;
         Ok(applied)
     }

@@ -1,5 +1,6 @@
 //! The cluster's hosts, as this one sees them.
 
+use api_types::cluster::{Cluster, PutHostMode};
 use http::StatusCode;
 use log_format::event::{HostModeSet, Privilege};
 use projections::decide::{CommandBody, HostState};
@@ -12,7 +13,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::dto::compute::ComputeView;
-use crate::dto::host::{self, Cluster, PutMode};
+use crate::dto::host;
 use crate::dto::page::List;
 use crate::dto::settings::{parse_mode, text};
 use crate::error::{ApiError, Code};
@@ -38,8 +39,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 /// Excludes a host from protection, or includes it again.
 async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
-    let PutMode { mode, note } = call.json().await?;
-    let (mode, note, by) = (parse_mode(&mode)?, text("note", &note)?, call.actor()?);
+    let PutHostMode { mode, note } = call.json().await?;
+    let (mode, note, by) = (parse_mode(mode.as_str())?, text("note", &note)?, call.actor()?);
     let order = HostModeSet { host, mode, by, note };
     let index = call.submit(CommandBody::SetHostMode(order)).await?;
     respond::written(StatusCode::OK, index)
@@ -73,10 +74,10 @@ async fn cluster(mut call: Call) -> Result<Response, ApiError> {
         term: view.term.get(),
         commit: view.commit.get(),
         applied: view.applied.get(),
-        state_hash: state_hash.map(Into::into),
+        state_hash: state_hash.map(host::state_hash),
         diverged: reads.diverged(),
         as_of: view.applied.get(),
-        now: now.to_string(),
+        now: now.into(),
         hosts: context.view(|views| host::hosts(view, ComputeView::new(views, now))),
     })
 }

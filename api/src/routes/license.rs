@@ -1,7 +1,8 @@
 //! The cluster's licence. It limits which hosts may join, so it has the privilege of joining.
 
+use api_types::cluster::{FetchLicense, LicenseApplied, PutLicense};
 use http::StatusCode;
-use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Privilege};
+use log_format::event::{self, LicenseEvent, LicenseRemoved, Privilege};
 use projections::decide::{CommandBody, Rejection};
 use projections::license::{LicenseFile, LicenseRefused, read_key};
 use warp::reply::Response;
@@ -11,7 +12,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::license::{Applied, FetchLicense, Licensing, PutLicense, active_hosts};
+use crate::dto::license::{active_hosts, licensing};
 use crate::dto::shown;
 use crate::error::{ApiError, Code};
 use crate::ports::LicenseFetchError;
@@ -32,7 +33,7 @@ struct Wish {
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
-    context.json(&context.view(|views| Licensing::new(views, now)))
+    context.json(&context.view(|views| licensing(views, now)))
 }
 
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
@@ -73,13 +74,13 @@ async fn apply(call: Call, file: LicenseFile, Wish { key, force }: Wish) -> Resu
         return Err(Rejection::from(LicenseRefused::OtherKey { wanted, found: terms.key }).into());
     }
     let before = call.app.ports.reads.views().license.current().cloned();
-    let wanted = LicenseApplied { terms, file: file.to_string(), forced: force, by: call.actor()? };
+    let wanted = event::LicenseApplied { terms, file: file.to_string(), forced: force, by: call.actor()? };
     let index = call.submit(command(wanted)).await?;
     let reads = &call.app.ports.reads;
     let (now, this) = (reads.now(), reads.cluster().this);
     let views = reads.views();
-    let applied = Applied {
-        licensing: Licensing::new(&views, now),
+    let applied = LicenseApplied {
+        licensing: licensing(&views, now),
         changed: before.as_ref() != views.license.current(),
         host: views.hosts.get(this).map_or_else(|| format!("host {this}"), |row| shown(&row.name)),
         active_hosts: active_hosts(&views),

@@ -2,20 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use api_types::cluster::EntryList;
 use http::StatusCode;
 use http::header::HeaderValue;
 use ipnet::IpNet;
 use log_format::event::{Kind, Privilege};
 use log_format::ids::{CommandId, HostId, LogIndex};
 use projections::read::EntryFilter;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
 use super::consistency::{self, LOG_INDEX};
 use super::route::Route;
 use super::{past, respond};
-use crate::dto::entry::Entry;
+use crate::dto::entry::entry;
 use crate::dto::list_entry::read_network;
 use crate::dto::page;
 use crate::error::ApiError;
@@ -40,15 +41,6 @@ struct Query {
     only_matching: bool,
 }
 
-/// The matching entries, and the index at which the next page begins.
-#[derive(Debug, Serialize)]
-struct Entries {
-    items: Vec<Entry>,
-    next: Option<u64>,
-    as_of: u64,
-    now: String,
-}
-
 /// `at` only bounds the entries here: no read model is needed.
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let at = consistency::wait(&call.app, &mut call.request).await?;
@@ -64,7 +56,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let place = |name, text: Option<String>| text.map(|text| past::parse_at(name, &text)).transpose();
     let (since, until) = (place("since", since)?, place("until", until)?);
     let reads = &call.app.ports.reads;
-    let now = reads.now().to_string();
+    let now = reads.now().into();
     let query = EntryQuery { since, until, at, order, most: page.take, filter: filter.clone() };
     let EntriesFound { mut entries, next, as_of } = reads.entries(query).await.map_err(past::problem)?;
     let items = {
@@ -79,9 +71,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             }
             is_shown
         });
-        entries.iter().map(|(index, envelope)| Entry::new(*index, envelope, &views.hosts)).collect()
+        entries.iter().map(|(index, envelope)| entry(*index, envelope, &views.hosts)).collect()
     };
-    let entries = Entries { items, next: next.map(LogIndex::get), as_of: as_of.get(), now };
+    let entries = EntryList { items, next: next.map(LogIndex::get), as_of: as_of.get(), now };
     let mut response = respond::json(StatusCode::OK, &entries)?;
     response.headers_mut().insert(LOG_INDEX, HeaderValue::from(as_of.get()));
     Ok(response)

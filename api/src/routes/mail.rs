@@ -1,5 +1,8 @@
 //! Routes that configure the mail server, test it and the webhook, and preview mails.
 
+use api_types::cluster::{
+    self, Letter, MailSettings, PostLoginMail, PostMailTest, PutMailServer, PutOauth, Trial,
+};
 use http::StatusCode;
 use log_format::event::{
     Encryption, LoginMailOrdered, MailOauth, MailServer, MailServerSet, OauthProvider, Privilege,
@@ -7,8 +10,6 @@ use log_format::event::{
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
 use projections::mail_secret::GoogleSecret;
 use projections::mail_text::{DayOfAttacks, EXAMPLES, RenderedMail, Writer};
-use serde::Deserialize;
-use serde_json::json;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -42,88 +43,64 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn show_mail_server(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let server = context.view(|views| views.mail.server.clone()).map(|server| {
-        let MailServer { host, port, encryption, user, password, from, may_be_inside: _, ehlo_name, oauth } = server;
-        let oauth = oauth.map(|oauth| {
- let MailOauth { provider, token_url, client_id } = *oauth;
-            let tenant = token_url.strip_prefix(MICROSOFT_TOKENS.0).and_then(|rest| rest.strip_suffix(MICROSOFT_TOKENS.1));
-            json!({ "provider": provider.name(), "tenant": tenant.unwrap_or_default(), "client_id": client_id, "token_url": token_url })
-        });
-        let (encryption, has_password) = (encryption.name(), password.is_some());
-        json!({
-            "host": host, "port": port, "encryption": encryption, "user": user, "has_password": has_password,
-            "from": from, "ehlo_name": ehlo_name, "oauth": oauth,
-        })
+    let server = context.view(|views| views.mail.server.clone());
+    context.json(&MailSettings { server: server.map(without_password) })
+}
+
+fn without_password(server: MailServer) -> cluster::MailServer {
+    let MailServer { host, port, encryption, user, password, from, may_be_inside: _, ehlo_name, oauth } =
+        server;
+    let oauth = oauth.map(|oauth| {
+        let MailOauth { provider, token_url, client_id } = *oauth;
+        let tenant =
+            token_url.strip_prefix(MICROSOFT_TOKENS.0).and_then(|rest| rest.strip_suffix(MICROSOFT_TOKENS.1));
+        let tenant = tenant.unwrap_or_default().to_owned();
+        cluster::MailOauth { provider: provider.name().into(), tenant, client_id, token_url }
     });
-    context.json(&json!({ "server": server }))
+    let (encryption, has_password) = (encryption.name().into(), password.is_some());
+    cluster::MailServer { host, port, encryption, user, has_password, from, ehlo_name, oauth }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutServer {
-    host: String,
-    port: u16,
-    encryption: String,
-    #[serde(default)]
-    user: String,
-    password: Option<String>,
-    from: String,
-    ehlo_name: Option<String>,
-    oauth: Option<PutOauth>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutOauth {
-    provider: String,
-    tenant: Option<String>,
-    client_id: Option<String>,
-    token_url: Option<String>,
-}
-
-impl PutOauth {
-    fn read(self) -> Result<MailOauth, ApiError> {
-        let Self { provider, tenant, client_id, token_url } = self;
-        let refuse = |field, typed: &str, form| {
-            ApiError::invalid_field(field, format!("'{}' is not {form}", typed.escape_debug()))
-        };
-        let provider = OauthProvider::from_name(&provider)
-            .ok_or_else(|| refuse("provider", &provider, "microsoft or google"))?;
-        let [tenant, client_id, token_url] =
-            [tenant, client_id, token_url].map(|text| text.unwrap_or_default().trim().to_owned());
-        let is_tenant = !tenant.is_empty()
-            && tenant.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-        let token_url = match provider {
-            _ if !token_url.is_empty() => token_url,
-            OauthProvider::Google => GOOGLE_TOKENS.to_owned(),
-            OauthProvider::Microsoft if is_tenant => {
-                format!("{}{tenant}{}", MICROSOFT_TOKENS.0, MICROSOFT_TOKENS.1)
-            }
-            OauthProvider::Microsoft => {
-                return Err(refuse(
-                    "tenant",
-                    &tenant,
-                    "a tenant's ID or domain, such as example.onmicrosoft.com",
-                ));
-            }
-        };
-        Ok(MailOauth { provider, token_url, client_id })
-    }
+fn read_oauth(PutOauth { provider, tenant, client_id, token_url }: PutOauth) -> Result<MailOauth, ApiError> {
+    let refuse = |field, typed: &str, form| {
+        ApiError::invalid_field(field, format!("'{}' is not {form}", typed.escape_debug()))
+    };
+    let provider = OauthProvider::from_name(provider.as_str())
+        .ok_or_else(|| refuse("provider", provider.as_str(), "microsoft or google"))?;
+    let [tenant, client_id, token_url] =
+        [tenant, client_id, token_url].map(|text| text.unwrap_or_default().trim().to_owned());
+    let is_tenant = !tenant.is_empty()
+        && tenant.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    let token_url = match provider {
+        _ if !token_url.is_empty() => token_url,
+        OauthProvider::Google => GOOGLE_TOKENS.to_owned(),
+        OauthProvider::Microsoft if is_tenant => {
+            format!("{}{tenant}{}", MICROSOFT_TOKENS.0, MICROSOFT_TOKENS.1)
+        }
+        OauthProvider::Microsoft => {
+            return Err(refuse(
+                "tenant",
+                &tenant,
+                "a tenant's ID or domain, such as example.onmicrosoft.com",
+            ));
+        }
+    };
+    Ok(MailOauth { provider, token_url, client_id })
 }
 
 async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
-    let PutServer { host, port, encryption, user, password, from, ehlo_name, oauth } =
+    let PutMailServer { host, port, encryption, user, password, from, ehlo_name, oauth } =
         call.secret_json().await?;
-    let oauth = oauth.map(PutOauth::read).transpose()?.map(Box::new);
+    let oauth = oauth.map(read_oauth).transpose()?.map(Box::new);
     if let Some(secret) = &password
         && oauth.as_ref().is_some_and(|oauth| oauth.provider == OauthProvider::Google)
     {
         GoogleSecret::read(secret).map_err(|advice| ApiError::invalid_field("password", advice))?;
     }
-    let encryption = Encryption::from_name(&encryption).ok_or_else(|| {
+    let encryption = Encryption::from_name(encryption.as_str()).ok_or_else(|| {
         ApiError::invalid_field(
             "encryption",
-            format!("'{}' is not tls, starttls or none", encryption.escape_debug()),
+            format!("'{}' is not tls, starttls or none", encryption.as_str().escape_debug()),
         )
     })?;
     let password = match password {
@@ -171,15 +148,8 @@ fn stored_mail_server(call: &Call) -> impl Future<Output = Result<MailServer, Re
     }
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PostTest {
-    to: Option<String>,
-    example: Option<String>,
-}
-
 async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
-    let PostTest { to, example } = call.json().await?;
+    let PostMailTest { to, example } = call.json().await?;
     call.confirm_caller().await?;
     let server = stored_mail_server(&call).await?;
     let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
@@ -204,7 +174,7 @@ fn delivery_test_response(
     DeliveryTest { dialogue, error }: DeliveryTest,
 ) -> Result<Response, ApiError> {
     let answer =
-        json!({ "accepted": error.is_none(), "to": to, "host": host, "error": error, "dialogue": dialogue });
+        Trial { accepted: error.is_none(), to: to.to_owned(), host: host.to_owned(), error, dialogue };
     respond::json(StatusCode::OK, &answer)
 }
 
@@ -243,21 +213,12 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
 
 /// Responds with a mail's subject, text and HTML as JSON.
 pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Response, ApiError> {
-    respond::json(
-        StatusCode::OK,
-        &json!({ "subject": letter.subject, "text": letter.text(), "html": letter.html() }),
-    )
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PostLogin {
-    /// The path of the user's login link, as returned when the user or a new link was created.
-    link: Option<String>,
+    let answer = Letter { subject: letter.subject.clone(), text: letter.text(), html: letter.html() };
+    respond::json(StatusCode::OK, &answer)
 }
 
 async fn send_login_mail(mut call: Call) -> Result<Response, ApiError> {
-    let PostLogin { link } = call.secret_json().await?;
+    let PostLoginMail { link } = call.secret_json().await?;
     let user = call.path_user()?;
     stored_mail_server(&call).await?;
     let mut ordered = LoginMailOrdered { user: user.person(), link: None };

@@ -1,7 +1,8 @@
 //! Who belongs to the cluster: join tokens, hosts that are removed, authorities, and who leads.
 
+use api_types::cluster::{HostRole, PostJoinToken, PostTransfer, Rotated, Transferred};
 use http::StatusCode;
-use log_format::event::{HostRole, Privilege};
+use log_format::event::{self, Privilege};
 use log_format::ids::{HostId, JoinTokenId};
 use projections::decide::CommandBody;
 use warp::reply::Response;
@@ -11,7 +12,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::{Audit, Route};
 use crate::dto::host::hex;
-use crate::dto::membership::{JoinToken, PostJoinToken, PostTransfer, Rotated, Transferred};
+use crate::dto::membership::join_token;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 use crate::ports::SubmitError;
@@ -33,7 +34,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let items: Vec<_> =
-            views.join_tokens.open(now).map(|(token, open)| JoinToken::new(token, open)).collect();
+            views.join_tokens.open(now).map(|(token, open)| join_token(token, open)).collect();
         List::whole(items, views.applied(), now)
     }))
 }
@@ -42,10 +43,12 @@ async fn issue(mut call: Call) -> Result<Response, ApiError> {
     let wanted: PostJoinToken = call.json().await?;
     let token = parse_token("id", &wanted.id)?;
     let verifier = parse_verifier(&wanted.verifier)?;
-    let role = match wanted.role.as_str() {
-        "voter-capable" => HostRole::VoterCapable,
-        "sensor-only" => HostRole::SensorOnly,
-        _ => return Err(ApiError::invalid_field("role", "choose voter-capable or sensor-only")),
+    let role = match wanted.role {
+        HostRole::VoterCapable => event::HostRole::VoterCapable,
+        HostRole::SensorOnly => event::HostRole::SensorOnly,
+        HostRole::Other(_) => {
+            return Err(ApiError::invalid_field("role", "choose voter-capable or sensor-only"));
+        }
     };
     let seconds = Some(wanted.seconds);
     let index = call.submit(CommandBody::IssueJoinToken { token, verifier, role, seconds }).await?;

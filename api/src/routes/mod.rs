@@ -62,8 +62,6 @@ use http::{HeaderMap, Method};
 use warp::Filter;
 use warp::reply::Response;
 
-#[cfg(test)]
-pub(crate) use self::alerts::PutSilence;
 use self::dispatch::dispatch;
 #[cfg(test)]
 pub(crate) use self::route::Audit;

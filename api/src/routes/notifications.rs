@@ -1,10 +1,9 @@
 //! Which notifications the cluster sends, and which of them a user wants.
 
+use api_types::cluster::{self, ClusterSends, MailChoiceShown, PutNotifications};
 use http::StatusCode;
 use log_format::event::{MailChoice, MailChosen, Notifications, NotificationsSet, Privilege, WebhookForm};
 use projections::decide::{CommandBody, User, plain_email};
-use serde::Deserialize;
-use serde_json::json;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -30,34 +29,17 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (set, has_server) =
         context.view(|views| (views.mail.notifications.clone(), views.mail.server.is_some()));
-    context.json(&json!({
-        "enabled": set.is_enabled,
-        "recipients": set.recipients,
-        "each_attack": set.each_attack,
-        "daily_summary": set.daily_summary,
-        "daily_at": set.daily_at(),
-        "time_zone": set.time_zone,
-        "console_url": set.console_url,
-        "webhook_form": set.webhook_form.name(),
-        "has_mail_server": has_server,
-    }))
-}
-
-/// Fields that are left out stay as they are.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutNotifications {
-    enabled: Option<bool>,
-    recipients: Option<Vec<String>>,
-    each_attack: Option<bool>,
-    daily_summary: Option<bool>,
-    daily_at: Option<String>,
-    time_zone: Option<String>,
-    console_url: Option<String>,
-    webhook_form: Option<String>,
-    /// Accepted, so that an answer can be sent back.
-    #[serde(rename = "has_mail_server")]
-    _has_mail_server: Option<bool>,
+    context.json(&cluster::Notifications {
+        daily_at: set.daily_at(),
+        enabled: set.is_enabled,
+        recipients: set.recipients,
+        each_attack: set.each_attack,
+        daily_summary: set.daily_summary,
+        time_zone: set.time_zone,
+        console_url: set.console_url,
+        webhook_form: set.webhook_form.name().into(),
+        has_mail_server: has_server,
+    })
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -77,7 +59,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         daily_minute: form.daily_at.as_deref().map_or(Ok(old.daily_minute), minute_of)?,
         time_zone: text(form.time_zone, old.time_zone),
         console_url: text(form.console_url, old.console_url),
-        webhook_form: form.webhook_form.as_deref().map_or(Ok(old.webhook_form), form_of)?,
+        webhook_form: form.webhook_form.map_or(Ok(old.webhook_form), |new| form_of(new.as_str()))?,
     };
     respond::written(
         StatusCode::OK,
@@ -114,26 +96,22 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
     context.json(&context.view(|views| {
         let (choice, set) = (views.mail.choice_of(&user), &views.mail.notifications);
         let is_on = set.is_enabled && views.mail.server.is_some();
-        json!({
-            "each_attack": choice.each_attack,
-            "daily_summary": choice.daily_summary,
-            "has_mail_server": views.mail.server.is_some(),
-            "may_choose": views.accounts.rights_of(&user, None).need_in_own(Privilege::SipRead).is_ok(),
-            "cluster_sends": { "each_attack": is_on && set.each_attack, "daily_summary": is_on && set.daily_summary },
-        })
+        MailChoiceShown {
+            each_attack: choice.each_attack,
+            daily_summary: choice.daily_summary,
+            has_mail_server: views.mail.server.is_some(),
+            may_choose: views.accounts.rights_of(&user, None).need_in_own(Privilege::SipRead).is_ok(),
+            cluster_sends: ClusterSends {
+                each_attack: is_on && set.each_attack,
+                daily_summary: is_on && set.daily_summary,
+            },
+        }
     }))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutChoice {
-    each_attack: bool,
-    daily_summary: bool,
 }
 
 async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
     let user = subject(&call)?.person();
-    let PutChoice { each_attack, daily_summary } = call.json().await?;
+    let cluster::MailChoice { each_attack, daily_summary } = call.json().await?;
     let chosen = MailChosen { user, choice: MailChoice { each_attack, daily_summary } };
     respond::written(StatusCode::OK, call.submit(CommandBody::mail(chosen)).await?)
 }

@@ -2,12 +2,13 @@
 
 use std::cmp::Reverse;
 
+use api_types::Time;
+use api_types::cluster::{MessageState, Outbox, OutboxMessage, OutboxQueue};
 use http::StatusCode;
 use log_format::event::{MessagesRetried, Privilege, Text};
 use projections::decide::{Channel, CommandBody, Message, Queue};
 use projections::read::ReadModels;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -56,38 +57,38 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
         all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
         let rows = all.iter().skip(page.skip).take(page.take);
-        let items: Value = rows.map(|(channel, state, message)| row(views, *channel, *state, message)).collect();
+        let items = rows.map(|(channel, state, message)| row(views, *channel, *state, message)).collect();
         let [mail, webhook] = Channel::ALL.map(queue).map(|queue| {
             let error = queue.error().map(Text::visible);
-            json!({ "waiting": queue.waiting().len(), "failed": queue.failed().len(), "error": error })
+            OutboxQueue { waiting: queue.waiting().len(), failed: queue.failed().len(), error }
         });
         let (total, as_of) = (all.len(), views.applied().get());
-        json!({ "items": items, "total": total, "mail": mail, "webhook": webhook, "as_of": as_of, "now": now.to_string() })
+        Outbox { items, total, mail, webhook, as_of, now: now.into() }
     }))
 }
 
-fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) -> Value {
+fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) -> OutboxMessage {
     let next = message.due.max(views.mail.outbox.queue(channel).paused_until());
     let (state, next, ended) = match state {
-        State::Waiting if message.claim.is_some() => ("sending", None, None),
-        State::Waiting => ("waiting", Some(next), None),
-        State::Failed => ("failed", None, Some(message.due)),
-        State::Sent => ("sent", None, Some(message.due)),
+        State::Waiting if message.claim.is_some() => (MessageState::Sending, None, None),
+        State::Waiting => (MessageState::Waiting, Some(next), None),
+        State::Failed => (MessageState::Failed, None, Some(message.due)),
+        State::Sent => (MessageState::Sent, None, Some(message.due)),
     };
-    json!({
-        "id": message.number.get(),
-        "channel": channel.name(),
-        "kind": message.topic.name(),
-        "to": message.to,
-        "state": state,
-        "queued_at": message.queued_at.to_string(),
-        "attempts": message.attempts,
-        "host": message.claim.and_then(|claim| views.hosts.get(claim.host)).map(|host| host.name.visible()),
-        "next_attempt_at": next.map(|at| at.to_string()),
-        "ended_at": ended.map(|at| at.to_string()),
-        "error": message.error.as_ref().map(Text::visible),
-        "log_index": message.index.get(),
-    })
+    OutboxMessage {
+        id: message.number.get(),
+        channel: channel.name().into(),
+        kind: message.topic.name().to_owned(),
+        to: message.to.clone(),
+        state,
+        queued_at: message.queued_at.into(),
+        attempts: message.attempts,
+        host: message.claim.and_then(|claim| views.hosts.get(claim.host)).map(|host| host.name.visible()),
+        next_attempt_at: next.map(Time::from),
+        ended_at: ended.map(Time::from),
+        error: message.error.as_ref().map(Text::visible),
+        log_index: message.index.get(),
+    }
 }
 
 async fn letter(call: Call) -> Result<Response, ApiError> {

@@ -1,5 +1,6 @@
 //! The processes of this host.
 
+use api_types::cluster::{Guard, Process};
 use log_format::event::Privilege;
 use warp::reply::Response;
 
@@ -8,6 +9,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use crate::dto::page::List;
 use crate::error::ApiError;
+use crate::ports::{self, ProcessView};
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/processes", |call| Box::pin(list(call))).may(Privilege::HostRead)];
@@ -16,5 +18,15 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the processes that run now";
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
-    context.json(&List::whole(reads.processes(), reads.cluster().applied, context.now()))
+    let items = reads.processes().into_iter().map(process).collect();
+    context.json(&List::whole(items, reads.cluster().applied, context.now()))
+}
+
+fn process(ProcessView { name, id, capabilities, seccomp, landlock }: ProcessView) -> Process {
+    let [seccomp, landlock] = [seccomp, landlock].map(|guard| match guard {
+        ports::Guard::InForce => Guard::InForce,
+        ports::Guard::Unavailable => Guard::Unavailable,
+        ports::Guard::Unused => Guard::Unused,
+    });
+    Process { name, id, capabilities, seccomp, landlock }
 }

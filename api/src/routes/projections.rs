@@ -1,5 +1,6 @@
 //! The projections of this host.
 
+use api_types::cluster::{Projection, Rebuild, RebuildEnded, RebuildOutcome, Rebuilding};
 use http::StatusCode;
 use log_format::event::Privilege;
 use warp::reply::Response;
@@ -8,9 +9,10 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::{Audit, Route};
+use crate::dto::host::hex;
 use crate::dto::page::List;
-use crate::dto::projection::{Projection, Rebuilding};
 use crate::error::{ApiError, Code};
+use crate::ports::{ProjectionView, RebuildEnd, RebuildView};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/projections", |call| Box::pin(list(call))).may(Privilege::HostRead),
@@ -26,11 +28,35 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let views = reads.projections().await.ok_or_else(|| {
         ApiError::new(Code::Busy, "this host did not hash its state in time; try again").retry_soon()
     })?;
-    let items: Vec<Projection> = views.into_iter().map(Projection::from).collect();
+    let items: Vec<Projection> = views.into_iter().map(projection).collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
 async fn rebuild(call: Call) -> Result<Response, ApiError> {
     let number = call.app.ports.submit.rebuild();
     respond::json(StatusCode::ACCEPTED, &Rebuilding { number })
+}
+
+fn projection(view: ProjectionView) -> Projection {
+    let ProjectionView { progress, lag, checkpoint, rebuild, last_rebuild, diverged_at } = view;
+    Projection {
+        name: progress.name.to_owned(),
+        version: progress.version,
+        applied: progress.applied.get(),
+        lag,
+        state_hash: hex(&progress.state_hash),
+        checkpoint: checkpoint.map(|index| index.get()),
+        rebuild: rebuild.map(|RebuildView { number, folded }| Rebuild { number, folded: folded.get() }),
+        last_rebuild: last_rebuild.map(|(number, end)| ended(number, end)),
+        diverged_at: diverged_at.map(|index| index.get()),
+    }
+}
+
+fn ended(number: u64, end: RebuildEnd) -> RebuildEnded {
+    let (outcome, index, detail) = match end {
+        RebuildEnd::Equal { index } => (RebuildOutcome::Equal, Some(index.get()), String::new()),
+        RebuildEnd::Differed { index } => (RebuildOutcome::Differed, Some(index.get()), String::new()),
+        RebuildEnd::Failed { detail } => (RebuildOutcome::Failed, None, detail),
+    };
+    RebuildEnded { number, outcome, index, detail }
 }

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
+use api_types::cluster::{Device, Listener, Setup};
 use http::HeaderMap;
-use log_format::event::Privilege;
+use log_format::event::{Privilege, Text};
 use projections::decide::precedence::Held;
 use projections::decide::{Verdict, precedence};
 use warp::reply::Response;
@@ -11,9 +12,9 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::setup::{Device, Listener, Setup};
+use crate::dto::shown;
 use crate::error::ApiError;
-use crate::ports::{DeviceView, ExemptBecause, MachineView};
+use crate::ports::{DeviceView, ExemptBecause, MachineView, SipListener};
 use crate::request::is_proxied;
 
 pub(super) const ROUTES: &[Route] =
@@ -29,9 +30,19 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&Setup {
         caller: caller(remote, &held, &call.request.headers, &devices).map(|address| address.to_string()),
         caller_spared: is_spared(&held, spared.as_ref()),
-        devices: devices.into_iter().map(Device::from).collect(),
-        listeners: listeners.into_iter().map(Listener::from).collect(),
+        devices: devices.into_iter().map(device).collect(),
+        listeners: listeners.into_iter().map(listener).collect(),
     })
+}
+
+fn device(DeviceView { name, addresses, is_watched, seen_on }: DeviceView) -> Device {
+    let addresses = addresses.iter().map(ToString::to_string).collect();
+    Device { name, addresses, watched: is_watched, seen_on }
+}
+
+fn listener(SipListener { port, protocol, program }: SipListener) -> Listener {
+    let program = program.map(|name| shown(&Text::new(name.as_bytes())));
+    Listener { port, protocol: protocol.name().into(), program }
 }
 
 /// The address that a block would lock out; `None` for one of this machine, one that the rules

@@ -6,7 +6,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::summary::Summary;
+use crate::dto::summary::summary;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] =
@@ -15,5 +15,5 @@ pub(super) const ROUTES: &[Route] =
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let (cluster, now) = (context.cluster(), context.now());
-    context.json(&context.view(|views| Summary::new(views, &cluster, now)))
+    context.json(&context.view(|views| summary(views, &cluster, now)))
 }

@@ -1,5 +1,7 @@
 //! The background tasks of this host.
 
+use api_types::Time;
+use api_types::cluster::{RunsOn, Task, TaskActivity};
 use log_format::event::Privilege;
 use warp::reply::Response;
 
@@ -7,8 +9,8 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
 use crate::dto::page::List;
-use crate::dto::task::Task;
 use crate::error::ApiError;
+use crate::ports::{self, TaskView};
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/tasks", |call| Box::pin(list(call))).may(Privilege::HostRead)];
@@ -17,6 +19,24 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; the host's log has the problems of earlier runs";
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
-    let items: Vec<Task> = reads.tasks().into_iter().map(Task::from).collect();
+    let items: Vec<Task> = reads.tasks().into_iter().map(task).collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
+}
+
+fn task(TaskView { name, runs_on, activity, runs, last_run, problem }: TaskView) -> Task {
+    Task {
+        name: name.to_owned(),
+        runs_on: match runs_on {
+            ports::RunsOn::EveryHost => RunsOn::EveryHost,
+            ports::RunsOn::LeaderOnly => RunsOn::Leader,
+        },
+        activity: match activity {
+            ports::TaskActivity::Runs => TaskActivity::Running,
+            ports::TaskActivity::Waits => TaskActivity::Waiting,
+            ports::TaskActivity::StandsBy => TaskActivity::Standby,
+        },
+        runs,
+        last_run: last_run.map(Time::from),
+        problem,
+    }
 }

@@ -6,6 +6,7 @@ mod alerts;
 mod api_tokens;
 mod audit;
 mod blocks;
+mod cluster_words;
 mod compute;
 mod contract;
 mod customers;

@@ -4,7 +4,6 @@ use api_types::{List, compute};
 use schemars::SchemaGenerator;
 
 use super::AddSchema;
-use crate::dto::alert::Alert;
 
 pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<List<compute::Vps>>,
@@ -32,7 +31,6 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<List<compute::Dataset>>,
     SchemaGenerator::subschema_for::<compute::PartitionQuotas>,
     SchemaGenerator::subschema_for::<compute::ClusterCapacity>,
-    SchemaGenerator::subschema_for::<List<Alert>>,
     SchemaGenerator::subschema_for::<compute::PhoneList>,
     SchemaGenerator::subschema_for::<compute::VpsHistory>,
     SchemaGenerator::subschema_for::<compute::HostLoad>,
@@ -95,5 +93,4 @@ pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PostVpsTarget>,
     SchemaGenerator::subschema_for::<compute::PostSchedule>,
     SchemaGenerator::subschema_for::<compute::PatchSchedule>,
-    SchemaGenerator::subschema_for::<crate::routes::PutSilence>,
 ];

@@ -5,8 +5,8 @@ use api_types::protection::{
     AddressListPage, Attack, AttackSource, Backtested, BatchBlocked, BlockList, Blocked, BlockedCountry,
     CountryCount, CustomerCount, Endpoint, EndpointCount, Explanation, Feed, FirewallSettings,
     FirewallSettingsPatch, Geo, GeoChosen, Imported, PostBatch, PostFeed, PostListed, PostRemoved,
-    PostSelfTest, PostUnblocked, Protection, PutEndpoint, PutListed, PutPreset, RateBucket, SelfTest,
-    SettingsChanged, Standing, Unblocked,
+    PostSelfTest, PostUnblocked, PutEndpoint, PutListed, PutPreset, RateBucket, SelfTest, SettingsChanged,
+    Standing, Unblocked,
 };
 use schemars::SchemaGenerator;
 
@@ -36,7 +36,6 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<AddressListPage>,
     SchemaGenerator::subschema_for::<Imported>,
     SchemaGenerator::subschema_for::<SelfTest>,
-    SchemaGenerator::subschema_for::<Protection>,
 ];
 
 pub(super) const REQUESTS: &[AddSchema] = &[

@@ -1,0 +1,32 @@
+//! Background tasks.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Time;
+
+words! {
+    RunsOn { EveryHost = "every_host", Leader = "leader" }
+}
+
+words! {
+    TaskActivity { Running = "running", Waiting = "waiting", Standby = "standby" }
+}
+
+/// A background task of this host.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Task {
+    /// The task, for example webhook.
+    pub name: String,
+    /// Where the task runs.
+    pub runs_on: RunsOn,
+    /// standby: another host leads, and runs this task.
+    pub activity: TaskActivity,
+    /// Finished runs since the host's start.
+    pub runs: u64,
+    /// When the last run ended. RFC 3339 in UTC.
+    pub last_run: Option<Time>,
+    /// What went wrong in the last run; null if nothing did.
+    pub problem: Option<String>,
+}
