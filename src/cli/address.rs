@@ -1,19 +1,18 @@
 //! `palisade block`, `palisade blocks` and `palisade unblock`.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::net::IpAddr;
 
+use api_types::access::Written;
+use api_types::protection::{
+    self, BatchBlocked, Blocked, Decision, Explanation, PostBatch, PostBlock, PostUnblocked, Unblocked,
+};
 use clap::Args;
 use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::compute::own_protection::Within;
-use super::print::time;
-use super::untyped::Table;
+use super::print::or_never;
+use super::table::Table;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Args)]
@@ -63,7 +62,7 @@ pub struct List {
     host: Host,
 }
 
-const TABLE: Table<6> = Table {
+const TABLE: Table<protection::Block, 6> = Table {
     headings: ["ADDRESS", "COUNTRY", "SANCTION", "TYPE", "UNTIL", "REASON"],
     row,
     empty: "no address is blocked",
@@ -77,17 +76,25 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
 }
 
 /// A block with its reason: rule and user agent, or the person who ordered it and the note.
-fn row(block: &Value) -> [String; 6] {
-    let text = |key: &str| block[key].as_str().filter(|text| !text.is_empty());
-    let why = match text("by") {
-        Some(by) => format!("by {by}{}", text("note").map(|note| format!(": {note}")).unwrap_or_default()),
-        None => [text("rule"), text("user_agent")].into_iter().flatten().collect::<Vec<_>>().join(", "),
+fn row(block: &protection::Block) -> [String; 6] {
+    let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
+    let why = match text(&block.by) {
+        Some(by) => {
+            format!("by {by}{}", text(&block.note).map(|note| format!(": {note}")).unwrap_or_default())
+        }
+        None => {
+            [text(&block.rule), text(&block.user_agent)].into_iter().flatten().collect::<Vec<_>>().join(", ")
+        }
     };
-    let [address, country, sanction, attack] =
-        ["address", "country", "sanction", "type"].map(|key| text(key).unwrap_or_default().to_owned());
-    let port = block["port"].as_u64().map(|port| format!(" port {port}")).unwrap_or_default();
-    let until = text("until").map_or("removed".to_owned(), |_| time(&block["until"]));
-    [address + &port, country, sanction, attack, until, why]
+    let port = block.port.map(|port| format!(" port {port}")).unwrap_or_default();
+    [
+        format!("{}{port}", block.address),
+        block.country.clone().flatten().unwrap_or_default(),
+        block.sanction.to_string(),
+        block.attack.clone().unwrap_or_default(),
+        block.until.as_ref().map_or("removed".to_owned(), |until| or_never(Some(until))),
+        why,
+    ]
 }
 
 pub fn block(arguments: &Block) -> Result<(), Failure> {
@@ -96,29 +103,26 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
         let reason = format!("{count} addresses are too many for one command; give up to {MAX_BATCH}");
         return Err(Failure::Usage(reason));
     }
-    let items: Vec<Value> = arguments.addresses.iter().map(|address| item(*address, arguments)).collect();
-    let (path, body) = match items.as_slice() {
-        [item] => ("/blocks", item.clone()),
-        _ => ("/blocks/batch", json!({ "items": items })),
+    let Block { addresses, duration, note, confirm, host } = arguments;
+    let item = |address: &IpAddr| PostBlock {
+        address: address.to_string(),
+        seconds: *duration,
+        note: note.clone(),
+        confirm: *confirm,
     };
-    let answer = ask(&arguments.host, "POST", path, Some(&body))?;
-    for address in &arguments.addresses {
+    let items: Vec<PostBlock> = addresses.iter().map(item).collect();
+    let log_index = match items.as_slice() {
+        [item] => ask::send::<Blocked>(host, "POST", "/blocks", item)?.log_index,
+        _ => ask::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?.log_index,
+    };
+    for address in addresses {
         // The sentence also says how long, and whether this host drops at all. The block holds even
         // if it cannot be read.
-        let explained = explain(*address, &arguments.host);
-        let said = explained["sentence"].as_str().map(str::to_owned);
+        let said = explain(*address, host).map(|explained| explained.sentence);
         let said = said.unwrap_or_else(|| format!("{address} is blocked."));
-        println!("{said} (log index {})", answer["log_index"]);
+        println!("{said} (log index {log_index})");
     }
     Ok(())
-}
-
-fn item(address: IpAddr, arguments: &Block) -> Value {
-    let mut item = json!({ "address": address, "note": arguments.note, "confirm": arguments.confirm });
-    if let (Some(seconds), Some(fields)) = (arguments.duration, item.as_object_mut()) {
-        fields.insert("seconds".to_owned(), seconds.into());
-    }
-    item
 }
 
 pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
@@ -136,43 +140,51 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
     }
     let allow = allow_for.map(|seconds| format!("?allow_seconds={seconds}")).unwrap_or_default();
     for address in addresses {
-        let answer = ask(host, "DELETE", &format!("/blocks/{address}{allow}"), None)?;
-        say_released(*address, &answer, host);
+        let answer: Written = ask::send_empty(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
+        say_released(*address, answer.log_index, host);
     }
     Ok(())
 }
 
 /// Unblocks several addresses in one entry of the log.
 fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
-    let answer = ask(host, "POST", "/blocks/remove", Some(&json!({ "addresses": addresses })))?;
-    let missing = answer["missing"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let body = PostUnblocked { addresses: addresses.iter().map(IpAddr::to_string).collect() };
+    let Unblocked { log_index, missing } = ask::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
-        if missing.contains(&json!(address)) {
-            println!("{address} was not blocked");
-        } else {
-            say_released(*address, &answer, host);
+        match log_index.filter(|_| !missing.contains(&address.to_string())) {
+            Some(log_index) => say_released(*address, log_index, host),
+            None => println!("{address} was not blocked"),
         }
     }
     Ok(())
 }
 
-fn say_released(address: IpAddr, answer: &Value, host: &Host) {
+fn say_released(address: IpAddr, log_index: u64, host: &Host) {
     // Its country or a feed may still block it.
     let explained = explain(address, host);
-    println!("{} (log index {})", released(address, &explained), answer["log_index"]);
+    println!("{} (log index {log_index})", released(address, explained.as_ref()));
 }
 
-/// What holds for an address now, which also goes into the result; null if it cannot be read.
-fn explain(address: IpAddr, host: &Host) -> Value {
-    let explained = ask(host, "GET", &format!("/ip/{address}"), None).unwrap_or_default();
-    let (decision, sentence) = (&explained["decision"], &explained["sentence"]);
-    output::push("addresses", &json!({ "address": address, "decision": decision, "sentence": sentence }));
+/// An address in the command's result.
+#[derive(Serialize)]
+struct Decided<'a> {
+    address: IpAddr,
+    decision: Option<&'a Decision>,
+    sentence: Option<&'a str>,
+}
+
+/// What holds for an address now, which also goes into the result; `None` if it cannot be read.
+fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
+    let explained: Option<Explanation> = ask::get(host, &format!("/ip/{address}")).ok();
+    let (decision, sentence) =
+        explained.as_ref().map(|read| (&read.decision, read.sentence.as_str())).unzip();
+    output::push("addresses", &Decided { address, decision, sentence });
     explained
 }
 
-fn released(address: IpAddr, explained: &Value) -> String {
-    match (explained["decision"].as_str(), explained["sentence"].as_str()) {
-        (Some("denied" | "blocked" | "soft-blocked"), Some(why)) => {
+fn released(address: IpAddr, explained: Option<&Explanation>) -> String {
+    match explained.map(|explained| (&explained.decision, &explained.sentence)) {
+        Some((Decision::Denied | Decision::Blocked | Decision::SoftBlocked, why)) => {
             format!("its blocks are removed, but {why}")
         }
         _ => format!("{address} is not blocked on any host"),
@@ -234,37 +246,58 @@ pub fn seconds(text: &str) -> Result<u64, String> {
 
 #[cfg(test)]
 mod tests {
+    use api_types::Time;
+    use api_types::protection::Sanction;
+
     use super::*;
 
     #[test]
     fn a_row_says_who_blocked_and_why() {
-        let row = |block: Value| TABLE.lines(&[block])[1].split_whitespace().collect::<Vec<_>>().join(" ");
-        let by_hand = json!({
-            "address": "192.0.2.7", "sanction": "block", "type": null, "until": "2026-01-02T03:04:05.678901Z",
-            "by": "local", "note": "called twice", "country": "PL",
-        });
+        let row = |block| TABLE.lines(&[block])[1].split_whitespace().collect::<Vec<_>>().join(" ");
+        let block = |address: &str, sanction| protection::Block {
+            address: address.into(),
+            sanction,
+            ..Default::default()
+        };
+        let by_hand = protection::Block {
+            until: Some(Time("2026-01-02T03:04:05.678901Z".into())),
+            by: Some("local".into()),
+            note: Some("called twice".into()),
+            country: Some(Some("PL".into())),
+            ..block("192.0.2.7", Sanction::Block)
+        };
         assert_eq!(row(by_hand), "192.0.2.7 PL block - 2026-01-02 03:04:05 UTC by local: called twice");
-        let attacker = json!({
-            "address": "192.0.2.8", "sanction": "permanent", "type": "REGISTER", "until": null, "by": null,
-            "rule": "sweep", "user_agent": "sipsak",
-        });
+        let attacker = protection::Block {
+            attack: Some("REGISTER".into()),
+            rule: Some("sweep".into()),
+            user_agent: Some("sipsak".into()),
+            ..block("192.0.2.8", Sanction::Permanent)
+        };
         assert_eq!(row(attacker), "192.0.2.8 - permanent REGISTER removed sweep, sipsak");
-        let phone = json!({ "address": "192.0.2.50", "port": 5062, "sanction": "block", "rule": "sweep" });
+        let phone = protection::Block {
+            port: Some(5062),
+            rule: Some("sweep".into()),
+            ..block("192.0.2.50", Sanction::Block)
+        };
         assert_eq!(row(phone), "192.0.2.50 port 5062 - block - removed sweep");
     }
 
     #[test]
     fn an_address_that_is_blocked_for_another_reason_is_not_called_unblocked() {
         let address = IpAddr::from([203, 0, 113, 7]);
-        let free = json!({ "decision": "free", "sentence": "203.0.113.7 is not blocked." });
-        assert_eq!(released(address, &free), "203.0.113.7 is not blocked on any host");
-        let foreign =
-            json!({ "decision": "denied", "sentence": "203.0.113.7 is blocked because of its country." });
+        let explained = |decision, sentence: &str| Explanation {
+            decision,
+            sentence: sentence.into(),
+            ..Default::default()
+        };
+        let free = explained(Decision::Free, "203.0.113.7 is not blocked.");
+        assert_eq!(released(address, Some(&free)), "203.0.113.7 is not blocked on any host");
+        let foreign = explained(Decision::Denied, "203.0.113.7 is blocked because of its country.");
         assert_eq!(
-            released(address, &foreign),
+            released(address, Some(&foreign)),
             "its blocks are removed, but 203.0.113.7 is blocked because of its country."
         );
-        assert_eq!(released(address, &Value::Null), "203.0.113.7 is not blocked on any host");
+        assert_eq!(released(address, None), "203.0.113.7 is not blocked on any host");
     }
 
     #[test]

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use api_types::protection::Attack;
 use clap::Args;
-use serde_json::Value;
 
+use super::ask::Received;
 use super::client::escaped;
 use super::compute::own_protection::Within;
-use super::print::{counted, plain, text, time};
-use super::untyped::{Table, each_item};
+use super::print::{counted, or_dash, or_never, plain};
+use super::table::{Table, each_item};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, output};
 
@@ -75,7 +76,7 @@ impl Search {
     }
 }
 
-const TABLE: Table<8> = Table {
+const TABLE: Table<Attack, 8> = Table {
     headings: ["TIME", "SOURCE", "COUNTRY", "TYPE", "RULE", "TARGET", "CUSTOMER", "USER AGENT"],
     row,
     empty: "",
@@ -84,10 +85,12 @@ const TABLE: Table<8> = Table {
 pub fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
     let path = format!("/attacks?{}", search.parameters()?);
     if *format == Format::Json {
-        return each_item(host, &path, *limit, output::item).map(drop);
+        return each_item::<Received<Attack>>(host, &path, *limit, output::item).map(drop);
     }
     let mut attacks = Vec::new();
-    let total = each_item(host, &path, limit.or(Some(USUAL_LIMIT)), |attack| attacks.push(attack.clone()))?;
+    let total = each_item(host, &path, limit.or(Some(USUAL_LIMIT)), |attack: &Received<Attack>| {
+        attacks.push(attack.clone())
+    })?;
     if attacks.is_empty() {
         println!("no attack {}", search.words());
         return Ok(());
@@ -101,23 +104,24 @@ pub fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), 
     Ok(())
 }
 
-fn row(attack: &Value) -> [String; 8] {
-    let cell = |key: &str| text(&attack[key]).to_owned();
-    let target = match attack["victim_name"].as_str() {
-        Some(name) => format!("{} ({name})", cell("victim")),
-        None => cell("victim"),
+fn row(attack: &Attack) -> [String; 8] {
+    let Attack { source, victim, .. } = attack;
+    let target = match &attack.victim_name {
+        Some(name) => format!("{victim} ({name})"),
+        None => victim.clone(),
     };
-    let mut agent = cell("user_agent");
+    let mut agent = attack.user_agent.clone();
     if let Some((cut, _)) = agent.char_indices().nth(AGENT_COLUMNS) {
         agent.replace_range(cut.., "…");
     }
-    let source = match ["source_name", "source_customer"].map(|key| attack[key].as_str()) {
-        [Some(name), Some(customer)] => format!("{} ({name} of {customer})", cell("source")),
-        [Some(name), None] => format!("{} ({name})", cell("source")),
-        [None, _] => cell("source"),
+    let source = match (&attack.source_name, &attack.source_customer) {
+        (Some(name), Some(customer)) => format!("{source} ({name} of {customer})"),
+        (Some(name), None) => format!("{source} ({name})"),
+        (None, _) => source.clone(),
     };
-    let [country, kind, rule, customer] = ["country", "type", "rule", "victim_customer"].map(cell);
-    [time(&attack["at"]), source, country, kind, rule, target, customer, agent]
+    let (country, customer) = (or_dash(attack.country.as_ref()), or_dash(attack.victim_customer.as_ref()));
+    let (kind, rule) = (attack.attack.clone(), attack.rule.clone());
+    [or_never(Some(&attack.at)), source, country, kind, rule, target, customer, agent]
 }
 
 /// Reads a part of a query. The shell takes the quotes out of `customer:"City Bank"`, so they are
@@ -140,7 +144,7 @@ fn term(argument: &str) -> Result<String, &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api_types::Time;
 
     use super::*;
 
@@ -155,11 +159,17 @@ mod tests {
 
     #[test]
     fn a_row_names_the_target_and_cuts_a_long_user_agent() {
-        let attack = json!({
-            "at": "2026-01-02T03:04:05.678901Z", "source": "192.0.2.7", "country": null, "type": "REGISTER",
-            "rule": "sweep", "victim": "10.0.0.1", "victim_name": "Office", "victim_customer": "Bank",
-            "user_agent": "é".repeat(200),
-        });
+        let attack = Attack {
+            at: Time("2026-01-02T03:04:05.678901Z".into()),
+            source: "192.0.2.7".into(),
+            attack: "REGISTER".into(),
+            rule: "sweep".into(),
+            victim: "10.0.0.1".into(),
+            victim_name: Some("Office".into()),
+            victim_customer: Some("Bank".into()),
+            user_agent: "é".repeat(200),
+            ..Attack::default()
+        };
         let expected = "2026-01-02 03:04:05 UTC|192.0.2.7|-|REGISTER|sweep|10.0.0.1 (Office)|Bank|";
         assert_eq!(row(&attack).join("|"), format!("{expected}{}…", "é".repeat(AGENT_COLUMNS)));
     }

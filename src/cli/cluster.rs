@@ -235,7 +235,9 @@ pub fn server_notes(cluster: &Value) -> Vec<String> {
 
 fn print_protection(hosts: &[Value]) {
     for host in hosts {
-        for line in selftest::protection(host) {
+        for line in selftest::protection(
+            &serde_json::from_value::<Vec<_>>(host["protection"].clone()).unwrap_or_default(),
+        ) {
             println!("{}: {line}", text(&host["name"]));
         }
     }

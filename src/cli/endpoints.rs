@@ -1,16 +1,12 @@
 //! `palisade settings endpoints`: the names of telephone systems.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::access::Written;
+use api_types::protection::{Endpoint, PutEndpoint};
 use clap::{Args, Subcommand};
 use ipnet::IpNet;
-use serde_json::{Value, json};
 
 use super::lists::network;
-use super::untyped::Table;
+use super::table::Table;
 use super::{Failure, Format, Host, ask};
 
 #[derive(Args)]
@@ -68,14 +64,14 @@ pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure
     match command {
         None => show(list),
         Some(Command::Set(Set { network, name, customer, host })) => {
-            let body = json!({ "name": name, "customer": customer });
-            let answer = ask(host, "PUT", &path(network), Some(&body))?;
-            println!("{network} is named {name} (log index {})", answer["log_index"]);
+            let body = PutEndpoint { name: name.clone(), customer: customer.clone() };
+            let answer: Written = ask::send(host, "PUT", &path(network), &body)?;
+            println!("{network} is named {name} (log index {})", answer.log_index);
             Ok(())
         }
         Some(Command::Remove(Remove { network, host })) => {
-            let answer = ask(host, "DELETE", &path(network), None)?;
-            println!("{network} has no name any more (log index {})", answer["log_index"]);
+            let answer: Written = ask::send_empty(host, "DELETE", &path(network))?;
+            println!("{network} has no name any more (log index {})", answer.log_index);
             Ok(())
         }
     }
@@ -91,8 +87,8 @@ fn show(List { format, host }: &List) -> Result<(), Failure> {
     table.print_pages(host, "/endpoints?sort=network&", None, *format).map(drop)
 }
 
-fn row(endpoint: &Value) -> [String; 3] {
-    ["network", "name", "customer"].map(|field| endpoint[field].as_str().unwrap_or_default().to_owned())
+fn row(endpoint: &Endpoint) -> [String; 3] {
+    [&endpoint.network, &endpoint.name, &endpoint.customer].map(String::clone)
 }
 
 #[cfg(test)]
@@ -101,13 +97,14 @@ mod tests {
 
     #[test]
     fn a_row_has_network_name_and_customer() {
-        let row = |endpoint: Value| row(&endpoint).join(" ").trim_end().to_owned();
-        let office = json!({ "network": "10.1.2.3", "name": "Office", "customer": "City Bank", "by": "ada" });
-        assert_eq!(row(office), "10.1.2.3 Office City Bank");
-        assert_eq!(
-            row(json!({ "network": "10.1.0.0/16", "name": "Rack", "customer": "" })),
-            "10.1.0.0/16 Rack"
-        );
+        let office = Endpoint {
+            network: "10.1.2.3".into(),
+            name: "Office".into(),
+            customer: "City Bank".into(),
+            by: "ada".into(),
+            ..Endpoint::default()
+        };
+        assert_eq!(row(&office), ["10.1.2.3", "Office", "City Bank"]);
     }
 
     #[test]

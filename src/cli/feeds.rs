@@ -1,19 +1,16 @@
 //! `palisade feeds`: public blocklists to which the cluster subscribes.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::access::Written;
+use api_types::protection::{Feed, FeedFailure, FeedFile, PostFeed};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 
 use super::address::seconds;
-use super::print::{self, text, time};
-use super::untyped::Table;
+use super::ask::Received;
+use super::print::{self, or_never};
+use super::table::Table;
 use super::{Failure, Format, Host, ask};
 
-const TABLE: Table<4> = Table {
+const TABLE: Table<Feed, 4> = Table {
     headings: ["FEED", "MODE", "LAST FILE", "URL"],
     row,
     empty: "no feeds; subscribe with `palisade feeds add NAME URL`",
@@ -73,20 +70,25 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Add(Add { name, url, lasts, mode, host }) => {
-            let body = json!({ "name": name, "url": url, "lasts_seconds": lasts, "mode": mode });
-            let answer = ask(host, "POST", "/feeds", Some(&body))?;
-            println!("subscribed to {name}, fetching it now (log index {})", answer["log_index"]);
+            let body = PostFeed {
+                name: name.clone(),
+                url: url.clone(),
+                lasts_seconds: Some(*lasts),
+                mode: Some(mode.as_str().into()),
+            };
+            let answer: Written = ask::send(host, "POST", "/feeds", &body)?;
+            println!("subscribed to {name}, fetching it now (log index {})", answer.log_index);
             println!("`palisade feeds list` shows the result");
             Ok(())
         }
         Command::Remove(Named { name, host }) => {
-            let answer = ask(host, "DELETE", &path(name), None)?;
-            println!("unsubscribed from {name} (log index {})", answer["log_index"]);
+            let answer: Written = ask::send_empty(host, "DELETE", &path(name))?;
+            println!("unsubscribed from {name} (log index {})", answer.log_index);
             Ok(())
         }
         Command::Refresh(Named { name, host }) => {
-            let answer = ask(host, "POST", &format!("{}/refresh", path(name)), None)?;
-            println!("fetching {name} now (log index {})", answer["log_index"]);
+            let answer: Written = ask::send_empty(host, "POST", &format!("{}/refresh", path(name)))?;
+            println!("fetching {name} now (log index {})", answer.log_index);
             Ok(())
         }
     }
@@ -99,61 +101,60 @@ fn path(name: &str) -> String {
 }
 
 fn list(List { format, host }: &List) -> Result<(), Failure> {
-    let answer = ask(host, "GET", "/feeds", None)?;
-    let feeds = answer["items"].as_array().map(Vec::as_slice).unwrap_or_default();
-    TABLE.print(feeds, *format);
+    let feeds = ask::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
+    TABLE.print(&feeds, *format);
     if *format == Format::Text {
-        feeds.iter().filter_map(failure).for_each(|line| println!("{line}"));
+        feeds.iter().filter_map(|feed| failure(feed)).for_each(|line| println!("{line}"));
     }
     Ok(())
 }
 
-fn row(feed: &Value) -> [String; 4] {
-    let file = &feed["file"];
-    let last = match file["holds"].as_bool() {
+fn row(feed: &Feed) -> [String; 4] {
+    let last = match &feed.file {
         None => "not fetched yet".to_owned(),
-        Some(holds) => {
-            let verb = if holds { "valid until" } else { "expired at" };
-            let (entries, left_out) = (&file["entries"], &file["left_out"]);
-            format!(
-                "{entries} entries ({left_out} left out) of {}, {verb} {}",
-                time(&file["at"]),
-                time(&file["until"])
-            )
+        Some(FeedFile { entries, left_out, at, until, holds }) => {
+            let verb = if *holds { "valid until" } else { "expired at" };
+            let (at, until) = (or_never(Some(at)), or_never(Some(until)));
+            format!("{entries} entries ({left_out} left out) of {at}, {verb} {until}")
         }
     };
-    let [name, mode, url] = ["name", "mode", "url"].map(|key| text(&feed[key]).to_owned());
-    [name, mode, last, url]
+    [feed.name.clone(), feed.mode.to_string(), last, feed.url.clone()]
 }
 
 /// Why the last fetch of a feed has failed, if it has.
-fn failure(feed: &Value) -> Option<String> {
-    let (reason, since) = (feed["failure"]["reason"].as_str()?, time(&feed["failure"]["since"]));
-    let next =
-        feed["next_fetch"].as_str().map(|_| format!("; next attempt at {}", time(&feed["next_fetch"])));
-    Some(print::plain(&format!(
-        "{}: since {since}: {reason}{}",
-        text(&feed["name"]),
-        next.unwrap_or_default()
-    )))
+fn failure(feed: &Feed) -> Option<String> {
+    let FeedFailure { since, reason } = feed.failure.as_ref()?;
+    let next = feed.next_fetch.as_ref().map(|next| format!("; next attempt at {}", or_never(Some(next))));
+    let (since, next) = (or_never(Some(since)), next.unwrap_or_default());
+    Some(print::plain(&format!("{}: since {since}: {reason}{next}", feed.name)))
 }
 
 #[cfg(test)]
 mod tests {
+    use api_types::Time;
+    use api_types::protection::RuleMode;
+
     use super::*;
 
     #[test]
     fn a_feed_has_its_last_file_and_its_last_error() {
-        let (at, shown) = ("2026-01-02T03:04:05.678901Z", "2026-01-02 03:04:05 UTC");
-        let feed = json!({
-            "name": "neighbours", "mode": "enforce", "url": "https://a.example/list",
-            "file": { "entries": 7, "left_out": 1, "at": at, "until": at, "holds": false },
-            "failure": { "since": at, "reason": "the server says 404" }, "next_fetch": at,
-        });
+        let (at, shown) = (Time("2026-01-02T03:04:05.678901Z".into()), "2026-01-02 03:04:05 UTC");
+        let feed = Feed {
+            name: "neighbours".into(),
+            file: Some(FeedFile { entries: 7, left_out: 1, at: at.clone(), until: at.clone(), holds: false }),
+            failure: Some(FeedFailure { since: at.clone(), reason: "the server says 404".into() }),
+            next_fetch: Some(at),
+            ..Feed::default()
+        };
         assert_eq!(row(&feed)[2], format!("7 entries (1 left out) of {shown}, expired at {shown}"));
         let failed = format!("neighbours: since {shown}: the server says 404; next attempt at {shown}");
         assert_eq!(failure(&feed), Some(failed));
-        let fresh = json!({ "name": "new", "mode": "observe", "url": "https://b.example", "file": null, "failure": null });
+        let fresh = Feed {
+            name: "new".into(),
+            mode: RuleMode::Observe,
+            url: "https://b.example".into(),
+            ..Feed::default()
+        };
         assert_eq!(row(&fresh), ["new", "observe", "not fetched yet", "https://b.example"]);
         assert_eq!(failure(&fresh), None);
     }

@@ -5,10 +5,14 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use api_types::cluster::{self, HostGeo};
+use api_types::protection::{Attribution, Geo, GeoChosen, GeoDatabase};
+use api_types::{List, Time};
 use clap::{Args, Subcommand};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
-use super::{Failure, Format, Host, ask, block_on, checked, output};
+use super::ask::Received;
+use super::{Failure, Format, Host, ask, block_on, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -47,39 +51,51 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
+/// The JSON of `status`.
+#[derive(Serialize)]
+struct Databases {
+    #[serde(flatten)]
+    cluster: Received<Geo>,
+    hosts: Vec<HostDatabase>,
+}
+
+/// Two members of a host, as it has sent them.
+#[derive(Serialize, Deserialize)]
+struct HostDatabase {
+    name: String,
+    geo: Option<Received<HostGeo>>,
+}
+
 fn status(Status { format, host }: &Status) -> Result<(), Failure> {
-    let mut geo = ask(host, "GET", "/geo", None)?;
-    let hosts = ask(host, "GET", "/hosts", None)?;
-    let hosts = hosts.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
+    let geo: Received<Geo> = ask::get(host, "/geo")?;
     if *format == Format::Json {
-        let own = |host: &Value| serde_json::json!({ "name": host.get("name"), "geo": host.get("geo") });
-        if let Some(fields) = geo.as_object_mut() {
-            fields.insert("hosts".to_owned(), hosts.iter().map(own).collect());
-        }
-        output::document(&geo);
+        let hosts = ask::get::<List<HostDatabase>>(host, "/hosts")?.items;
+        output::document(&Databases { cluster: geo, hosts });
         return Ok(());
     }
-    match geo.get("database").filter(|database| !database.is_null()) {
-        Some(database) => println!("cluster: {}, chosen by {}", described(database), text(database, "by")),
+    let hosts: List<cluster::Host> = ask::get(host, "/hosts")?;
+    match &geo.database {
+        Some(GeoDatabase { digest, built_at, by, .. }) => {
+            println!("cluster: {}, chosen by {by}", described(digest, built_at))
+        }
         None => println!("cluster: no database chosen, so each host uses its own"),
     }
-    for host in &hosts {
-        println!("{}: {}", text(host, "name"), of_host(host.get("geo").unwrap_or(&Value::Null)));
+    for host in hosts.items {
+        println!("{}: {}", host.name, of_host(host.geo.unwrap_or_default()));
     }
-    if let Some(attribution) = geo.get("attribution") {
-        println!("{} ({})", text(attribution, "text"), text(attribution, "url"));
-    }
+    let Attribution { text, url } = &geo.attribution;
+    println!("{text} ({url})");
     Ok(())
 }
 
 fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
     let confirm = if *confirm { "?confirm=true" } else { "" };
-    let answer = match file {
-        None => ask(host, "POST", &format!("/geo/fetch{confirm}"), None),
+    let answer: Result<GeoChosen, Failure> = match file {
+        None => ask::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
         Some(path) => {
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
             let (client, path) = (host.client()?, format!("/geo/database{confirm}"));
-            checked(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
+            ask::read_change(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
         }
     };
     let answer = answer.map_err(|failure| match failure {
@@ -91,31 +107,22 @@ fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
         | Failure::Command(_)
         | Failure::Removed => failure,
     })?;
-    output::merge(&answer);
-    let database = answer.get("database").unwrap_or(&Value::Null);
-    println!("all hosts switch to the database {}", described(database));
+    let GeoDatabase { digest, built_at, .. } = answer.database;
+    println!("all hosts switch to the database {}", described(&digest, &built_at));
     Ok(())
 }
 
 /// The database of a host, and its last problem.
-fn of_host(geo: &Value) -> String {
-    let uses = match geo.get("digest").and_then(Value::as_str) {
-        Some(_) => described(geo),
+fn of_host(HostGeo { digest, built_at, problem }: HostGeo) -> String {
+    let uses = match digest {
+        Some(digest) => described(&digest, &built_at.unwrap_or_default()),
         None => "no database".to_owned(),
     };
-    match text(geo, "problem") {
-        "" => uses,
-        problem => format!("{uses}; {problem}"),
-    }
+    if problem.is_empty() { uses } else { format!("{uses}; {problem}") }
 }
 
-fn described(database: &Value) -> String {
-    let digest = text(database, "digest");
+fn described(digest: &str, Time(built_at): &Time) -> String {
     let short = digest.get(..12).unwrap_or(digest);
-    let day = text(database, "built_at").split('T').next().unwrap_or_default();
+    let day = built_at.split('T').next().unwrap_or_default();
     format!("{short} of {day}")
-}
-
-fn text<'a>(value: &'a Value, key: &str) -> &'a str {
-    value.get(key).and_then(Value::as_str).unwrap_or_default()
 }

@@ -1,27 +1,26 @@
 //! `palisade allow` and `palisade deny`: the lists that people maintain.
 
 #![expect(clippy::disallowed_methods, reason = "reads the file that is imported")]
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
 
 use std::fs::File;
 use std::io::Read;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use api_types::access::Written;
+use api_types::protection::{
+    Imported, ListSource, Listed, PostItem, PostListed, PostRemoved, PostRemovedItem, Shadow, ShadowExtent,
+};
 use clap::{Args, Subcommand, ValueEnum};
 use ipnet::IpNet;
 use log_format::event::{AddressList, Text};
 use projections::decide::MAX_BATCH;
-use serde_json::{Value, json};
 
 use super::address::seconds;
 use super::compute::own_protection::Within;
-use super::print::{Output, time};
-use super::untyped::Table;
-use super::{Failure, Format, Host, ask, block_on, checked, output};
+use super::print::{Output, or_never};
+use super::table::Table;
+use super::{Failure, Format, Host, ask, block_on, checked};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -139,16 +138,6 @@ enum FileFormat {
 const MOST_SHOWN: u64 = 1_000;
 /// Maximum size of an imported file, as in the API.
 const LARGEST_FILE: usize = 32 << 20;
-/// The counts of lines that an import leaves out, and what each is called.
-const LEFT_OUT: [(&str, &str); 7] = [
-    ("invalid", "unreadable or expired"),
-    ("skipped", "not for this list"),
-    ("doubtful", "doubtful"),
-    ("repeated", "repeated"),
-    ("too_wide", "too wide"),
-    ("never_block", "never blocked"),
-    ("allowlisted", "on the allowlist"),
-];
 
 pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
@@ -176,10 +165,10 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         return Err(Failure::Usage(reason));
     }
     let Add { networks, duration, note, confirm, within: _, host } = arguments;
-    let item = |network: &IpNet| json!({ "network": network, "seconds": duration, "note": note });
-    let items: Vec<Value> = networks.iter().map(item).collect();
-    let body = json!({ "items": items, "confirm": confirm });
-    let answer = ask(host, "POST", &format!("/lists/{}", list.name()), Some(&body))?;
+    let item =
+        |network: &IpNet| PostItem { network: network.to_string(), seconds: *duration, note: note.clone() };
+    let body = PostListed { items: networks.iter().map(item).collect(), confirm: *confirm };
+    let answer: Written = ask::send(host, "POST", &format!("/lists/{}", list.name()), &body)?;
     if Text::MAX_NOTE < note.chars().count() {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
@@ -188,7 +177,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         AddressList::Deny => "is dropped on every host",
     };
     for network in networks {
-        println!("{network} {becomes} (log index {})", answer["log_index"]);
+        println!("{network} {becomes} (log index {})", answer.log_index);
     }
     Ok(())
 }
@@ -196,11 +185,11 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
 fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
     let Remove { networks, confirm, within: _, host } = arguments;
     for some in networks.chunks(MAX_BATCH) {
-        let items: Vec<Value> = some.iter().map(|network| json!({ "network": network })).collect();
-        let body = json!({ "items": items, "confirm": confirm });
-        let answer = ask(host, "POST", &format!("/lists/{}/remove", list.name()), Some(&body))?;
+        let items = some.iter().map(|network| PostRemovedItem { network: network.to_string() }).collect();
+        let body = PostRemoved { items, confirm: *confirm };
+        let answer: Written = ask::send(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
         for network in some {
-            println!("{network} is removed from the {}list (log index {})", list.name(), answer["log_index"]);
+            println!("{network} is removed from the {}list (log index {})", list.name(), answer.log_index);
         }
     }
     Ok(())
@@ -226,17 +215,16 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     let set = set.as_ref().map(|set| format!("&set={}", escaped(set))).unwrap_or_default();
     let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
     let (bytes, client) = (read(file)?, host.client()?);
-    let answer = checked(block_on(client.send_file(&path, "text/plain", bytes))?)?;
-    output::merge(&answer);
-    // A host of an earlier version names no form at all.
-    if answer.get("form").is_some_and(Value::is_null) {
-        let reason = answer["left_out"][0]["reason"].as_str().unwrap_or_default();
+    let answer: Imported = ask::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+    let has_entries = 0 < answer.new + answer.changed + answer.unchanged;
+    if answer.form.is_none() && !has_entries {
+        let reason = answer.left_out.first().map(|line| line.reason.as_str()).unwrap_or_default();
         return Err(anyhow::anyhow!("nothing was imported: {reason}").into());
     }
     for line in report(&answer) {
         println!("{line}");
     }
-    if ["new", "changed", "unchanged"].iter().all(|count| answer[count] == 0) {
+    if !has_entries {
         return Err(anyhow::anyhow!(
             "nothing was imported: the file has no usable entry for the {}list",
             list.name()
@@ -264,41 +252,47 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     actuators::fetch::unpack(bytes, LARGEST_FILE).map_err(|error| unreadable(&error))
 }
 
+/// The counts of lines that an import leaves out, and what each is called.
+fn left_out_counts(answer: &Imported) -> [(usize, &'static str); 7] {
+    [
+        (answer.invalid, "unreadable or expired"),
+        (answer.skipped, "not for this list"),
+        (answer.doubtful, "doubtful"),
+        (answer.repeated, "repeated"),
+        (answer.too_wide, "too wide"),
+        (answer.never_block, "never blocked"),
+        (answer.allowlisted, "on the allowlist"),
+    ]
+}
+
 /// The result of an import or of its dry run.
-fn report(answer: &Value) -> Vec<String> {
-    let would = if answer["dry_run"] == true { "would be " } else { "" };
-    let items = |name: &str| answer[name].as_array().map(Vec::as_slice).unwrap_or_default();
-    let count = |name: &str| answer[name].as_u64().unwrap_or_default();
-    let all: u64 = LEFT_OUT.iter().map(|(kind, _)| count(kind)).sum();
-    let kinds = LEFT_OUT.iter().filter(|(kind, _)| 0 < count(kind));
-    let why = kinds.map(|(kind, why)| format!("{} {why}", count(kind))).collect::<Vec<_>>().join(", ");
+fn report(answer: &Imported) -> Vec<String> {
+    let Imported { new, changed, unchanged, left_out, .. } = answer;
+    let would = if answer.dry_run { "would be " } else { "" };
+    let counts = left_out_counts(answer);
+    let all: usize = counts.iter().map(|(count, _)| count).sum();
+    let kinds = counts.iter().filter(|(count, _)| 0 < *count);
+    let why = kinds.map(|(count, why)| format!("{count} {why}")).collect::<Vec<_>>().join(", ");
     let why = if why.is_empty() { why } else { format!(" ({why})") };
-    let form = answer["form"].as_str().map(|form| format!("; read as {form}")).unwrap_or_default();
-    let (new, changed, unchanged) = (count("new"), count("changed"), count("unchanged"));
+    let form = answer.form.as_ref().map(|form| format!("; read as {form}")).unwrap_or_default();
     let mut lines = vec![format!(
         "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out{why}{form}"
     )];
-    let left_out = items("left_out");
-    for same in left_out.chunk_by(|one, next| one["reason"] == next["reason"]) {
+    for same in left_out.chunk_by(|one, next| one.reason == next.reason) {
         let more = if 1 < same.len() { format!(" and {} more", same.len() - 1) } else { String::new() };
-        lines.push(format!(
-            "  line {}{more}: {}",
-            same[0]["line"],
-            same[0]["reason"].as_str().unwrap_or_default()
-        ));
+        lines.extend(same.first().map(|first| format!("  line {}{more}: {}", first.line, first.reason)));
     }
-    let more = all.saturating_sub(left_out.len() as u64);
+    let more = all.saturating_sub(left_out.len());
     lines.extend((0 < more).then(|| format!("  and {more} more")));
-    lines.extend(items("remarks").iter().filter_map(Value::as_str).map(|remark| format!("note: {remark}")));
+    lines.extend(answer.remarks.iter().map(|remark| format!("note: {remark}")));
     let has_sets = lines.iter().any(|line| line.contains("several sets") || line.contains("choose this set"));
     lines.extend(has_sets.then(|| "add --set NAME to take one set".to_owned()));
-    lines.extend(
-        (0 < count("doubtful")).then(|| "add --confirm to take the doubtful lines as well".to_owned()),
-    );
-    let server = answer["server"]["name"].as_str().map(|name| format!("the virtual server {name}"));
+    lines
+        .extend((0 < answer.doubtful).then(|| "add --confirm to take the doubtful lines as well".to_owned()));
+    let server = answer.server.as_ref().map(|server| format!("the virtual server {}", server.name));
     let blocked = server.as_deref().unwrap_or("your own address");
     let warning = format!("this would block {blocked}; add --confirm to do it anyway");
-    lines.extend((!would.is_empty() && answer["would_lock_out"] == true).then_some(warning));
+    lines.extend((answer.dry_run && answer.would_lock_out).then_some(warning));
     lines
 }
 
@@ -314,18 +308,15 @@ fn export(list: AddressList, arguments: &Export) -> Result<(), Failure> {
 }
 
 /// The note's column also names an entry of the other list that overrides this one.
-fn row(listed: &Value) -> [String; 4] {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let shadow = &listed["shadowed_by"];
-    let shadow = match shadow["extent"].as_str() {
-        None => String::new(),
-        Some("whole") => format!(" [overridden by {} on the other list]", text(&shadow["network"])),
-        Some(_) => format!(" [partly overridden by {} on the other list]", text(&shadow["network"])),
-    };
-    let by = if listed["source"] == "threshold" { "threshold".to_owned() } else { text(&listed["by"]) };
-    let expires = listed["expires"].as_str().map_or("when removed".to_owned(), |_| time(&listed["expires"]));
-    let note = format!("{}{shadow}", text(&listed["note"]));
-    [text(&listed["network"]), expires, by, note.trim_start().to_owned()]
+fn row(listed: &Listed) -> [String; 4] {
+    let shadow = listed.shadowed_by.as_ref().map(|Shadow { network, extent }| {
+        let partly = if *extent == ShadowExtent::Whole { "" } else { "partly " };
+        format!(" [{partly}overridden by {network} on the other list]")
+    });
+    let by = if listed.source == ListSource::Threshold { "threshold" } else { &listed.by };
+    let expires = listed.expires.as_ref().map_or("when removed".to_owned(), |end| or_never(Some(end)));
+    let note = format!("{}{}", listed.note, shadow.unwrap_or_default());
+    [listed.network.clone(), expires, by.to_owned(), note.trim_start().to_owned()]
 }
 
 /// An address or a network, without host bits.
@@ -337,31 +328,50 @@ pub(crate) fn network(text: &str) -> Result<IpNet, String> {
 
 #[cfg(test)]
 mod tests {
+    use api_types::Time;
+    use api_types::protection::{LeftOut, LeftOutKind};
+
     use super::*;
 
     #[test]
     fn a_row_names_its_author_and_what_overrides_it() {
-        let row = |listed: Value| row(&listed).join(" ").trim_end().to_owned();
-        let by_hand = json!({
-            "network": "192.0.2.0/24", "expires": null, "by": "local", "note": "noisy", "source": "manual",
-            "shadowed_by": { "network": "192.0.2.7", "extent": "part" },
-        });
+        let row = |listed: Listed| row(&listed).join(" ").trim_end().to_owned();
+        let by_hand = Listed {
+            network: "192.0.2.0/24".into(),
+            by: "local".into(),
+            note: "noisy".into(),
+            source: ListSource::Manual,
+            shadowed_by: Some(Shadow { network: "192.0.2.7".into(), extent: ShadowExtent::Part }),
+            ..Listed::default()
+        };
         let shadow = "[partly overridden by 192.0.2.7 on the other list]";
         assert_eq!(row(by_hand), format!("192.0.2.0/24 when removed local noisy {shadow}"));
-        let threshold = json!({
-            "network": "192.0.2.8", "expires": "2026-01-02T03:04:05Z", "by": "system", "note": "",
-            "source": "threshold", "shadowed_by": null,
-        });
+        let threshold = Listed {
+            network: "192.0.2.8".into(),
+            expires: Some(Time("2026-01-02T03:04:05Z".into())),
+            by: "system".into(),
+            source: ListSource::Threshold,
+            ..Listed::default()
+        };
         assert_eq!(row(threshold), "192.0.2.8 2026-01-02 03:04:05 UTC threshold");
     }
 
     #[test]
     fn an_import_lists_what_it_left_out() {
-        let answer = json!({
-            "dry_run": true, "new": 2, "changed": 0, "unchanged": 1, "invalid": 101, "would_lock_out": true,
-            "form": "CSV",
-            "left_out": [{ "line": 7, "kind": "invalid", "reason": "it names no network" }],
-        });
+        let answer = Imported {
+            dry_run: true,
+            new: 2,
+            unchanged: 1,
+            invalid: 101,
+            would_lock_out: true,
+            form: Some("CSV".into()),
+            left_out: vec![LeftOut {
+                line: 7,
+                kind: LeftOutKind::Invalid,
+                reason: "it names no network".into(),
+            }],
+            ..Imported::default()
+        };
         let lines = report(&answer);
         assert_eq!(
             lines[0],

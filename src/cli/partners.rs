@@ -1,21 +1,17 @@
 //! `palisade partners`: which sources have standing at which telephone system.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::net::IpAddr;
 
+use api_types::access::Written;
+use api_types::protection::Standing;
 use clap::{Args, Subcommand};
-use serde_json::Value;
 
 use super::address::address;
-use super::print::{text, time};
-use super::untyped::{Table, all_pages};
+use super::print::or_never;
+use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, ask};
 
-const TABLE: Table<5> = Table {
+const TABLE: Table<Standing, 5> = Table {
     headings: ["SOURCE", "TELEPHONE SYSTEM", "LAST SEEN", "UNTIL", "WHY"],
     row,
     empty: "no standing is known",
@@ -57,10 +53,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
-            let answer = ask(host, "DELETE", &format!("/partners/{address}"), None)?;
+            let answer: Written = ask::send_empty(host, "DELETE", &format!("/partners/{address}"))?;
             println!(
                 "{address} has no standing any more, and cannot become a business partner for 30 days (log index {})",
-                answer["log_index"]
+                answer.log_index
             );
             Ok(())
         }
@@ -73,26 +69,25 @@ fn list(List { address, format, host }: &List) -> Result<(), Failure> {
     Ok(())
 }
 
-fn row(standing: &Value) -> [String; 5] {
-    let system = standing["system"].as_str().unwrap_or("all");
-    let name = standing["system_name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
-    let [source, why] = ["source", "why"].map(|key| text(&standing[key]).to_owned());
-    [source, format!("{system}{name}"), time(&standing["since"]), time(&standing["until"]), why]
+fn row(standing: &Standing) -> [String; 5] {
+    let Standing { source, system, system_name, since, until, why, .. } = standing;
+    let system = system.as_deref().unwrap_or("all");
+    let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+    [source.clone(), format!("{system}{name}"), or_never(Some(since)), or_never(Some(until)), why.clone()]
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
 
     #[test]
     fn a_row_names_its_system_and_a_removal_is_about_all() {
-        let row = |system: Value, name: Value| {
-            let [_, system, ..] = row(&json!({ "system": system, "system_name": name }));
+        let row = |system, system_name| {
+            let [_, system, ..] = row(&Standing { system, system_name, ..Standing::default() });
             system
         };
-        assert_eq!(row(json!("10.0.0.1"), json!("Office")), "10.0.0.1 (Office)");
-        assert_eq!(row(Value::Null, Value::Null), "all");
+        assert_eq!(row(Some("10.0.0.1".into()), Some("Office".into())), "10.0.0.1 (Office)");
+        assert_eq!(row(None, None), "all");
     }
 }

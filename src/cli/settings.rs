@@ -2,12 +2,18 @@
 
 mod set;
 
+use api_types::cluster::PutNotifications;
+use api_types::protection::{
+    FirewallSettings, GeoProtection, Ports, PutFirewallSettings, PutGeo, PutPreset, SettingsChanged,
+};
 use clap::{Args, Subcommand};
 use log_format::event::{Rule, RuleMode};
 use projections::decide::Preset;
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
-use super::{Failure, Format, Host, ask, ask_if_unchanged, endpoints, output};
+use super::ask::Received;
+use super::{Failure, Format, Host, ask, endpoints, output};
 
 const PATH: &str = "/settings/firewall";
 
@@ -140,57 +146,70 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(arguments) => show(arguments),
         Command::Set(arguments) => set::run(arguments),
         Command::Preset(ToPreset { preset, host }) => to_preset(host, *preset),
-        Command::Rule(OfRule { rule, mode, host }) => {
-            let (rule, mode) = (rule.name(), mode.name());
-            change(host, ("rules", json!({ rule: mode })), &format!("{rule}: {mode}"))
+        Command::Rule(OfRule { rule, mode, host }) => to_rule_mode(host, *rule, *mode),
+        Command::Mode(ToMode { mode, host }) => {
+            change(host, |put| put.mode = mode.as_str().into(), &format!("mode: {mode}"))
         }
-        Command::Mode(ToMode { mode, host }) => change(host, ("mode", json!(mode)), &format!("mode: {mode}")),
         Command::Webhook(arguments) => webhook(arguments),
         Command::FeedQuorum(ToQuorum { count, host }) => {
-            change(host, ("feed_quorum", json!(count)), &format!("feed_quorum: {count}"))
+            change(host, |put| put.feed_quorum = Some((*count).into()), &format!("feed_quorum: {count}"))
         }
-        Command::Scope(ToScope { scope, host }) => {
-            change(host, ("block_scope", json!(scope)), &format!("block_scope: {scope}"))
-        }
+        Command::Scope(ToScope { scope, host }) => change(
+            host,
+            |put| put.block_scope = Some(scope.as_str().into()),
+            &format!("block_scope: {scope}"),
+        ),
         Command::Geo(arguments) => geo(arguments),
         Command::Endpoints(arguments) => endpoints::run(arguments),
-        Command::Confirm(Confirm { host }) => {
-            let before = read(host)?.0;
-            if before.pointer("/geo/confirm_until").is_none_or(Value::is_null) {
-                output::set("confirmed", &false);
-                println!("no change is on trial");
-                return Ok(());
-            }
-            let answer = ask(host, "POST", "/settings/firewall/confirm", Some(&json!({})))?;
-            output::set("confirmed", &true);
-            println!("the countries are confirmed (version {})", number(&answer, "version"));
-            Ok(())
-        }
+        Command::Confirm(Confirm { host }) => confirm(host),
     }
 }
 
+fn confirm(host: &Host) -> Result<(), Failure> {
+    if read(host)?.geo.confirm_until.is_none() {
+        output::set("confirmed", &false);
+        println!("no change is on trial");
+        return Ok(());
+    }
+    let answer: SettingsChanged = ask::send_empty(host, "POST", "/settings/firewall/confirm")?;
+    output::set("confirmed", &true);
+    println!("the countries are confirmed (version {})", answer.version);
+    Ok(())
+}
+
+fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
+    let (rule, mode) = (rule.name(), mode.name());
+    change(host, |put| put.rules = [(rule.into(), mode.into())].into(), &format!("{rule}: {mode}"))
+}
+
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
-    let (_, version) = read(host)?;
-    let body = json!({ "preset": preset.name() });
-    let answer = ask_if_unchanged(host, ("PUT", "/settings/firewall/preset"), &body, version)?;
-    println!("preset: {} (version {})", preset.name(), number(&answer, "version"));
+    let (body, version) = (PutPreset { preset: preset.name().into() }, read(host)?.version);
+    let answer: SettingsChanged =
+        ask::send_if_unchanged(host, ("PUT", "/settings/firewall/preset"), &body, version)?;
+    println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
 
 fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
     if let Some(form) = form {
-        ask(host, "PUT", "/notifications", Some(&json!({ "webhook_form": form })))?;
+        let body =
+            PutNotifications { webhook_form: Some(form.as_str().into()), ..PutNotifications::default() };
+        ask::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
         println!("webhook form: {form}");
     }
     if let Some(url) = url {
         to_webhook(host, url)?;
     }
-    if *test { super::mail::print_delivery_test(&ask(host, "POST", "/webhook/test", None)?) } else { Ok(()) }
+    if *test {
+        super::mail::print_delivery_test(&ask::send_empty(host, "POST", "/webhook/test")?)
+    } else {
+        Ok(())
+    }
 }
 
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
-    change(host, ("webhook", json!(wanted)), &format!("webhook: {url}"))?;
+    change(host, |put| put.webhook = Some(wanted.to_owned()), &format!("webhook: {url}"))?;
     // Only its configuration says where a host may connect; the host raises an alert, too.
     if !host.is_remote()
         && !wanted.is_empty()
@@ -202,31 +221,31 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
 }
 
 /// Changes one setting, leaves the others, and prints the result.
-fn change(host: &Host, (field, value): (&str, Value), result: &str) -> Result<(), Failure> {
-    let (settings, version) = read(host)?;
-    let answer = ask_if_unchanged(host, ("PUT", PATH), &with(settings, field, value), version)?;
-    println!("{result} (version {})", number(&answer, "version"));
+fn change(host: &Host, edit: impl FnOnce(&mut PutFirewallSettings), result: &str) -> Result<(), Failure> {
+    let settings = read(host)?;
+    let mut put = PutFirewallSettings::keeping(&settings);
+    edit(&mut put);
+    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", PATH), &put, settings.version)?;
+    println!("{result} (version {})", answer.version);
     Ok(())
-}
-
-fn with(mut settings: Value, field: &str, value: Value) -> Value {
-    if let Some(fields) = settings.as_object_mut() {
-        fields.insert(field.to_owned(), value);
-    }
-    settings
 }
 
 fn geo(ToGeo { policy, countries, confirm, host }: &ToGeo) -> Result<(), Failure> {
     to_countries(host, if *confirm { "/settings/firewall?confirm=true" } else { PATH }, policy, countries)
 }
 
+/// The result of a change of countries: that member of the settings, as the host has sent it.
+#[derive(Serialize, Deserialize)]
+struct Countries {
+    geo: Received<GeoProtection>,
+}
+
 fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> Result<(), Failure> {
-    let (settings, version) = read(host)?;
+    let settings = read(host)?;
     let wanted = match (policy, countries) {
         ("off", []) => {
-            let held = settings.get("geo");
-            let kept = |name: &str| held.and_then(|geo| geo.get(name)).cloned().unwrap_or_default();
-            json!({ "enabled": false, "policy": kept("policy"), "countries": kept("countries") })
+            let GeoProtection { policy, countries, .. } = settings.geo.clone();
+            PutGeo { enabled: false, policy, countries, ..PutGeo::default() }
         }
         ("off", _) => {
             return Err(Failure::Usage(
@@ -244,24 +263,22 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
                 None => Err(Failure::Usage(projections::not_a_country(country))),
             };
             let countries = countries.iter().map(code).collect::<Result<Vec<String>, Failure>>()?;
-            json!({ "enabled": true, "policy": policy, "countries": countries })
+            PutGeo { enabled: true, policy: policy.into(), countries, ..PutGeo::default() }
         }
     };
-    ask_if_unchanged(host, ("PUT", path), &with(settings, "geo", wanted), version)?;
-    let (settings, _) = read(host)?;
-    let now = settings.get("geo").unwrap_or(&Value::Null);
-    output::set("geo", now);
-    println!("geo: {}", countries_of(now));
+    let put = PutFirewallSettings { geo: Some(wanted), ..PutFirewallSettings::keeping(&settings) };
+    ask::send_if_unchanged::<IgnoredAny>(host, ("PUT", path), &put, settings.version)?;
+    let now: Countries = ask::get(host, PATH)?;
+    output::merge(&now);
+    println!("geo: {}", countries_of(&now.geo));
     Ok(())
 }
 
 /// The countries that get through, as text.
-pub(crate) fn countries_of(geo: &Value) -> String {
-    let is_on = geo.get("enabled").and_then(Value::as_bool).unwrap_or_default();
-    let text = |name: &str| geo.get(name).map(plain).unwrap_or_default();
+pub(crate) fn countries_of(geo: &GeoProtection) -> String {
     let countries =
-        if is_on { format!("{} {}", text("policy"), text("countries")) } else { "off".to_owned() };
-    match geo.get("confirm_seconds").and_then(Value::as_u64) {
+        if geo.enabled { format!("{} {}", geo.policy, listed(&geo.countries)) } else { "off".to_owned() };
+    match geo.confirm_seconds {
         None => countries,
         Some(seconds) => format!(
             "{countries} (on trial for {seconds} s more: keep it with `palisade settings confirm`, or the countries \
@@ -271,7 +288,7 @@ pub(crate) fn countries_of(geo: &Value) -> String {
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let (settings, _) = read(host)?;
+    let settings: Received<FirewallSettings> = ask::get(host, PATH)?;
     match format {
         Format::Json => output::document(&settings),
         Format::Text => text(&settings).iter().for_each(|line| println!("{line}")),
@@ -280,43 +297,52 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
 }
 
 /// One line for each setting, and one for each rule.
-fn text(settings: &Value) -> Vec<String> {
-    let fields = settings.as_object().into_iter().flatten();
-    let lines = fields.flat_map(|(name, value)| match value.as_object() {
-        Some(_) if name == "geo" => vec![format!("geo: {}", countries_of(value))],
-        Some(rules) => rules.iter().map(|(rule, mode)| format!("rule {rule}: {}", plain(mode))).collect(),
-        None => vec![format!("{name}: {}", plain(value))],
-    });
-    lines.collect()
+fn text(settings: &FirewallSettings) -> Vec<String> {
+    let FirewallSettings {
+        sip_ports,
+        bad_registrations_per_minute,
+        block_seconds,
+        block_threshold,
+        blocked_user_agents,
+        mode,
+        block_scope,
+        geo,
+        feed_quorum,
+        webhook,
+        rules,
+        preset,
+        version,
+    } = settings;
+    let mut lines = vec![
+        format!("sip_ports: {}", listed(sip_ports.iter().map(port_range))),
+        format!("bad_registrations_per_minute: {bad_registrations_per_minute}"),
+        format!("block_seconds: {}", listed(block_seconds)),
+        format!("block_threshold: {block_threshold}"),
+        format!("blocked_user_agents: {}", listed(blocked_user_agents)),
+        format!("mode: {mode}"),
+        format!("block_scope: {block_scope}"),
+        format!("geo: {}", countries_of(geo)),
+        format!("feed_quorum: {feed_quorum}"),
+        format!("webhook: {}", listed([webhook])),
+    ];
+    lines.extend(rules.iter().map(|(rule, mode)| format!("rule {rule}: {mode}")));
+    lines.extend([format!("preset: {}", listed(preset)), format!("version: {version}")]);
+    lines
 }
 
-/// A value as text; a range of ports as `5060-5089`.
-fn plain(value: &Value) -> String {
-    if let Some(items) = value.as_array() {
-        if items.is_empty() {
-            return "none".to_owned();
-        }
-        return items.iter().map(plain).collect::<Vec<_>>().join(", ");
-    }
-    let end = |key: &str| value.get(key).and_then(Value::as_u64);
-    match (end("first"), end("last"), value.as_str()) {
-        (Some(first), Some(last), _) if first == last => first.to_string(),
-        (Some(first), Some(last), _) => format!("{first}-{last}"),
-        (_, _, Some("")) => "none".to_owned(),
-        (_, _, Some(text)) => text.to_owned(),
-        (_, _, None) if value.is_null() => "none".to_owned(),
-        (_, _, None) => value.to_string(),
-    }
+/// Values with commas between them, or `none`.
+fn listed(values: impl IntoIterator<Item: ToString>) -> String {
+    let text = values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join(", ");
+    if text.is_empty() { "none".to_owned() } else { text }
 }
 
-fn read(host: &Host) -> Result<(Value, u64), Failure> {
-    let settings = ask(host, "GET", PATH, None)?;
-    let version = number(&settings, "version");
-    Ok((settings, version))
+/// Such as `5060` or `5070-5079`.
+fn port_range(Ports { first, last }: &Ports) -> String {
+    if first == last { first.to_string() } else { format!("{first}-{last}") }
 }
 
-fn number(value: &Value, key: &str) -> u64 {
-    value.get(key).and_then(Value::as_u64).unwrap_or_default()
+fn read(host: &Host) -> Result<FirewallSettings, Failure> {
+    ask::get(host, PATH)
 }
 
 fn preset(text: &str) -> Result<Preset, String> {
@@ -337,30 +363,49 @@ fn mode(text: &str) -> Result<RuleMode, String> {
 mod tests {
     use super::*;
 
+    fn geo(policy: &str, countries: &[&str]) -> GeoProtection {
+        let countries = countries.iter().map(ToString::to_string).collect();
+        GeoProtection { enabled: true, policy: policy.into(), countries, ..GeoProtection::default() }
+    }
+
     #[test]
     fn each_setting_and_each_rule_has_a_line() {
-        let settings = json!({
-            "block_seconds": [3600, 14400], "mode": "block",
-            "geo": { "enabled": true, "policy": "deny", "countries": ["CN", "RU"], "confirm_seconds": null }, "rules": { "sweep": "observe" }, "preset": null,
-            "sip_ports": [{ "first": 5060, "last": 5060 }, { "first": 5070, "last": 5079 }],
-        });
+        let settings = FirewallSettings {
+            sip_ports: vec![Ports { first: 5060, last: 5060 }, Ports { first: 5070, last: 5079 }],
+            bad_registrations_per_minute: 10,
+            block_seconds: vec![3600, 14400],
+            block_threshold: 3,
+            mode: "block".into(),
+            block_scope: "signalling".into(),
+            geo: geo("deny", &["CN", "RU"]),
+            feed_quorum: 1,
+            rules: [("sweep".into(), "observe".into())].into(),
+            version: 4,
+            ..FirewallSettings::default()
+        };
         assert_eq!(
             text(&settings),
             [
+                "sip_ports: 5060, 5070-5079",
+                "bad_registrations_per_minute: 10",
                 "block_seconds: 3600, 14400",
+                "block_threshold: 3",
+                "blocked_user_agents: none",
                 "mode: block",
+                "block_scope: signalling",
                 "geo: deny CN, RU",
+                "feed_quorum: 1",
+                "webhook: none",
                 "rule sweep: observe",
                 "preset: none",
-                "sip_ports: 5060, 5070-5079"
+                "version: 4"
             ]
         );
     }
 
     #[test]
     fn a_trial_says_how_long_it_takes_and_how_to_end_it() {
-        let geo = json!({ "enabled": true, "policy": "allow", "countries": ["PL"], "confirm_seconds": 117 });
-        let said = countries_of(&geo);
+        let said = countries_of(&GeoProtection { confirm_seconds: Some(117), ..geo("allow", &["PL"]) });
         assert!(said.starts_with("allow PL (on trial for 117 s more: "), "{said}");
         assert!(said.contains("`palisade settings confirm`"), "{said}");
     }

@@ -117,7 +117,10 @@ impl Facts {
             format!("Attacks    {hour} in the last hour, {day} in the last 24 hours"),
             format!("Blocks     {dynamic} blocked, {soft} soft-blocked, {denied} on the denylist"),
             format!("Feeds      {}", self.feeds_in_force()),
-            format!("Countries  {}", countries_of(&self.settings["geo"])),
+            format!(
+                "Countries  {}",
+                countries_of(&serde_json::from_value(self.settings["geo"].clone()).unwrap_or_default())
+            ),
             String::new(),
         ]);
         let needs = alerts::lines(&self.alerts);

@@ -1,11 +1,14 @@
 //! `palisade top`: who attacks most, who is attacked most, and from where.
 
+use api_types::protection::{AttackSource, CountryCount, CustomerCount, EndpointCount};
 use clap::{Args, ValueEnum};
-use serde_json::Value;
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
+use super::ask::Received;
 use super::attacks::Search;
-use super::print::{counted, number, text, time};
-use super::untyped::{Table, each_item, joined};
+use super::print::{counted, or_dash, or_never};
+use super::table::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
 /// Rows of one table, and of each where all are shown.
@@ -55,53 +58,47 @@ impl By {
         let below = if matches!(self, Self::Sources) { "attacks" } else { "stats" };
         format!("/{below}/{}", self.name())
     }
-
-    fn lines(self, rows: &[Value]) -> Vec<String> {
-        match self {
-            Self::Sources => SOURCES.lines(rows),
-            Self::Endpoints => ENDPOINTS.lines(rows),
-            Self::Customers => CUSTOMERS.lines(rows),
-            Self::Countries => COUNTRIES.lines(rows),
-        }
-    }
 }
 
-const SOURCES: Table<5> = Table {
+const SOURCES: Table<AttackSource, 5> = Table {
     headings: ["ATTACKS", "SOURCE", "COUNTRY", "LAST", "TYPES"],
     row: |row| {
-        let [source, country] = ["source", "country"].map(|key| text(&row[key]).to_owned());
-        [attacks(row), source, country, time(&row["last_at"]), joined(&row["types"], "")]
+        let (country, last) = (or_dash(row.country.as_ref()), or_never(Some(&row.last_at)));
+        [attacks(row.attacks), row.source.clone(), country, last, joined(&row.types, "")]
     },
     empty: "",
 };
-const ENDPOINTS: Table<4> = Table {
+const ENDPOINTS: Table<EndpointCount, 4> = Table {
     headings: ["ATTACKS", "ENDPOINT", "NAME", "CUSTOMER"],
     row: |row| {
-        let [endpoint, name, customer] =
-            ["endpoint", "name", "customer"].map(|key| text(&row[key]).to_owned());
-        [attacks(row), endpoint, name, customer]
+        [
+            attacks(row.attacks),
+            row.endpoint.clone(),
+            or_dash(row.name.as_ref()),
+            or_dash(row.customer.as_ref()),
+        ]
     },
     empty: "",
 };
-const CUSTOMERS: Table<2> = Table {
+const CUSTOMERS: Table<CustomerCount, 2> = Table {
     headings: ["ATTACKS", "CUSTOMER"],
-    row: |row| [attacks(row), row["customer"].as_str().unwrap_or("(no customer)").to_owned()],
+    row: |row| [attacks(row.attacks), row.customer.as_deref().unwrap_or("(no customer)").to_owned()],
     empty: "",
 };
-const COUNTRIES: Table<2> = Table {
+const COUNTRIES: Table<CountryCount, 2> = Table {
     headings: ["ATTACKS", "COUNTRY"],
-    row: |row| [attacks(row), row["country"].as_str().unwrap_or("(unknown)").to_owned()],
+    row: |row| [attacks(row.attacks), row.country.as_deref().unwrap_or("(unknown)").to_owned()],
     empty: "",
 };
 
-fn attacks(row: &Value) -> String {
-    format!("{:>7}", number(&row["attacks"]))
+fn attacks(count: usize) -> String {
+    format!("{count:>7}")
 }
 
 pub fn run(Arguments { by, search, limit, format, host }: &Arguments) -> Result<(), Failure> {
     let parameters = search.parameters()?;
     if *format == Format::Text {
-        let total = each_item(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
+        let total = each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
         if total == 0 {
             println!("no attack {}", search.words());
             return Ok(());
@@ -110,26 +107,71 @@ pub fn run(Arguments { by, search, limit, format, host }: &Arguments) -> Result<
     }
     let limit = limit.unwrap_or(if by.is_some() { USUAL_LIMIT } else { OVERVIEW_LIMIT });
     for by in by.as_ref().map_or(By::value_variants(), std::slice::from_ref) {
-        let mut rows = Vec::new();
         let path = format!("{}?{parameters}", by.path());
-        let total = each_item(host, &path, Some(limit), |row| rows.push(row.clone()))?;
-        match format {
-            Format::Text => print(*by, &rows, total),
-            Format::Json => rows.into_iter().for_each(|mut row| {
-                row.as_object_mut().map(|fields| fields.insert("top".to_owned(), by.name().into()));
-                output::item(&row);
-            }),
+        let ranking = Ranking { by: *by, host, path, limit, format: *format };
+        match by {
+            By::Sources => drop(ranking.print(&SOURCES)?),
+            By::Endpoints => drop(ranking.print(&ENDPOINTS)?),
+            By::Countries => drop(ranking.print(&COUNTRIES)?),
+            By::Customers => {
+                let rows = ranking.print(&CUSTOMERS)?;
+                if *format == Format::Text && matches!(rows.as_slice(), [only] if only.customer.is_none()) {
+                    println!(
+                        "name customers with `palisade settings endpoints set ADDRESS NAME --customer CUSTOMER`"
+                    );
+                }
+            }
         }
     }
     Ok(())
 }
 
-fn print(by: By, rows: &[Value], total: u64) {
-    println!("\n{}", by.lines(rows).join("\n"));
-    if let more @ 1.. = total.saturating_sub(rows.len() as u64) {
-        println!("{:7}  and {more} more", "");
+/// One table to fetch and print.
+struct Ranking<'a> {
+    by: By,
+    host: &'a Host,
+    path: String,
+    limit: u64,
+    format: Format,
+}
+
+/// A row in JSON, with the name of its table.
+#[derive(Serialize)]
+struct Ranked<'a, T> {
+    #[serde(flatten)]
+    row: &'a T,
+    top: &'static str,
+}
+
+impl Ranking<'_> {
+    /// Returns the rows that it has printed.
+    fn print<T: Clone + DeserializeOwned, const N: usize>(
+        &self,
+        table: &Table<T, N>,
+    ) -> Result<Vec<Received<T>>, Failure> {
+        let mut rows = Vec::new();
+        let total =
+            each_item(self.host, &self.path, Some(self.limit), |row: &Received<T>| rows.push(row.clone()))?;
+        if self.format == Format::Json {
+            rows.iter().for_each(|row| output::item(&Ranked { row, top: self.by.name() }));
+            return Ok(rows);
+        }
+        println!("\n{}", table.lines(rows.iter().map(|row| &row.typed)).join("\n"));
+        if let more @ 1.. = total.saturating_sub(rows.len() as u64) {
+            println!("{:7}  and {more} more", "");
+        }
+        Ok(rows)
     }
-    if matches!((by, rows), (By::Customers, [only]) if only["customer"].is_null()) {
-        println!("name customers with `palisade settings endpoints set ADDRESS NAME --customer CUSTOMER`");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_has_the_row_as_it_was_sent_and_then_its_table() {
+        let row: Received<CountryCount> = serde_json::from_str(r#"{"attacks":2,"newer":true}"#).unwrap();
+        let printed = serde_json::to_string(&Ranked { row: &row, top: By::Countries.name() }).unwrap();
+        assert_eq!(printed, r#"{"attacks":2,"newer":true,"top":"countries"}"#);
     }
 }

@@ -6,11 +6,15 @@
 //! | data directory | the blocks of that time | none: the log does not have them |
 //! | running host | blocks by the current settings | those of its own telephone systems |
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use api_types::Time;
+use api_types::protection::{
+    BacktestChange, Backtested, BacktestedSource, FirewallSettings, Penalty, PutFirewallSettings,
+};
 use clap::Args;
+use cli::ask::Received;
 use cli::progress::{Extent, Progress, Unit};
 use cli::{Failure, Format, Host, ask, output};
 use log_format::disk::StdDisk;
@@ -21,12 +25,10 @@ use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use projections::backtest::{Backtest, Penalties};
 use projections::decide::{Model, Settings};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::log::{Until, since};
 use super::policy::Other;
-use super::replay::{check_reached, plain};
+use super::replay::check_reached;
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -48,16 +50,6 @@ pub(super) struct Arguments {
     host: Host,
 }
 
-/// The settings that decide who is blocked, in the API's format.
-#[derive(Serialize, Deserialize)]
-struct Shown {
-    bad_registrations_per_minute: u32,
-    block_seconds: Vec<u64>,
-    block_threshold: u32,
-    blocked_user_agents: Vec<String>,
-    rules: BTreeMap<String, String>,
-}
-
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let other = Other::read(&arguments.policy)?;
     for key in other.ignored() {
@@ -74,59 +66,48 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn live(arguments: &Arguments, other: &Other) -> Result<Value, Failure> {
+fn live(arguments: &Arguments, other: &Other) -> Result<Received<Backtested>, Failure> {
     let host = &arguments.host;
-    let mut wanted = ask(host, "GET", "/settings/firewall", None)?;
-    let shown = Shown::deserialize(&wanted).context("read the host's settings")?;
-    let settings = other.over(&shown.settings(), Timestamp::default())?;
-    let shown = serde_json::to_value(Shown::of(&settings)).context("write the settings")?;
-    if let (Some(wanted), Value::Object(shown)) = (wanted.as_object_mut(), shown) {
-        wanted.extend(shown);
-    }
+    let shown: FirewallSettings = ask::get(host, "/settings/firewall")?;
+    let wanted = request(&other.over(&judging(&shown), Timestamp::default())?, &shown);
     let since = arguments.since.map(|since| format!("?since={since}")).unwrap_or_default();
-    ask(host, "POST", &format!("/settings/firewall/preview{since}"), Some(&wanted))
+    ask::send(host, "POST", &format!("/settings/firewall/preview{since}"), &wanted)
 }
 
-impl Shown {
-    fn of(settings: &Settings) -> Self {
-        let rules = Rule::ALL.into_iter();
-        Self {
-            bad_registrations_per_minute: settings.bad_registrations_per_minute,
-            block_seconds: settings.block_seconds.clone(),
-            block_threshold: settings.block_threshold,
-            blocked_user_agents: settings.blocked_user_agents.iter().map(Text::visible).collect(),
-            rules: rules
-                .map(|rule| (rule.name().to_owned(), settings.mode_of(rule).name().to_owned()))
-                .collect(),
-        }
-    }
-
-    fn settings(&self) -> Settings {
-        let rules = self.rules.iter();
-        let modes =
-            rules.filter_map(|(rule, mode)| Some((Rule::from_name(rule)?, RuleMode::from_name(mode)?)));
-        let modes = modes.filter(|(rule, mode)| *mode != RuleMode::standard(*rule));
-        Settings {
-            bad_registrations_per_minute: self.bad_registrations_per_minute,
-            block_seconds: self.block_seconds.clone(),
-            block_threshold: self.block_threshold,
-            blocked_user_agents: self
-                .blocked_user_agents
-                .iter()
-                .map(|agent| Text::new(agent.as_bytes()))
-                .collect(),
-            rule_modes: modes.collect(),
-            ..Settings::default()
-        }
+/// The host's settings that decide who is blocked; the others have their defaults.
+fn judging(shown: &FirewallSettings) -> Settings {
+    let rules = shown.rules.iter();
+    let modes =
+        rules.filter_map(|(rule, mode)| Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?)));
+    let modes = modes.filter(|(rule, mode)| *mode != RuleMode::standard(*rule));
+    let agents = shown.blocked_user_agents.iter().map(|agent| Text::new(agent.as_bytes()));
+    Settings {
+        bad_registrations_per_minute: shown.bad_registrations_per_minute,
+        block_seconds: shown.block_seconds.clone(),
+        block_threshold: shown.block_threshold,
+        blocked_user_agents: agents.collect(),
+        rule_modes: modes.collect(),
+        ..Settings::default()
     }
 }
 
-fn offline(arguments: &Arguments, data: &Path, other: &Other) -> Result<Value, Failure> {
+/// The settings of `tried` that decide who is blocked, and the host's for the rest.
+fn request(tried: &Settings, shown: &FirewallSettings) -> PutFirewallSettings {
+    PutFirewallSettings {
+        bad_registrations_per_minute: tried.bad_registrations_per_minute.into(),
+        block_seconds: tried.block_seconds.clone(),
+        block_threshold: tried.block_threshold.into(),
+        blocked_user_agents: tried.blocked_user_agents.iter().map(Text::visible).collect(),
+        rules: Rule::ALL.map(|rule| (rule.name().into(), tried.mode_of(rule).name().into())).into(),
+        ..PutFirewallSettings::keeping(shown)
+    }
+}
+
+fn offline(arguments: &Arguments, data: &Path, other: &Other) -> Result<Received<Backtested>, Failure> {
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
     let judged = judge(&log, arguments.since, other)?;
-    let compared = api::offline::backtested((&judged.was, &judged.would), (judged.since, judged.until));
-    Ok(serde_json::to_value(compared).context("write the result")?)
+    Ok(api::offline::backtested((&judged.was, &judged.would), (judged.since, judged.until)).into())
 }
 
 struct Judged {
@@ -184,49 +165,42 @@ fn fold_settings(settings: &mut Settings, envelope: &Envelope) -> bool {
 }
 
 /// The result as sentences, and one line for each source.
-fn lines(found: &Value) -> Vec<String> {
-    let text = |name: &str| plain(found.get(name).unwrap_or(&Value::Null));
-    let count =
-        |change: &str| found.pointer(&format!("/counts/{change}")).and_then(Value::as_u64).unwrap_or(0);
+fn lines(found: &Backtested) -> Vec<String> {
+    let Backtested { since: Time(since), until: Time(until), observations, erased, counts, .. } = found;
     let mut lines = vec![
-        format!("{} observations from {} to {}", text("observations"), text("since"), text("until")),
-        format!("blocked sources: {}, with this policy: {}", text("blocked_now"), text("blocked_then")),
+        format!("{observations} observations from {since} to {until}"),
+        format!("blocked sources: {}, with this policy: {}", found.blocked_now, found.blocked_then),
     ];
-    if text("erased") != "0" {
-        lines.push(format!("{} older observations are erased and left out", text("erased")));
+    if *erased != 0 {
+        lines.push(format!("{erased} older observations are erased and left out"));
     }
-    if let Some(registered) = found.get("registered").and_then(Value::as_u64) {
+    if let Some(registered) = found.registered {
         lines.push(format!("of the sources below, {registered} registered here recently"));
     }
-    let items: Vec<&Value> = found.get("items").and_then(Value::as_array).into_iter().flatten().collect();
-    for (change, outcome) in [
-        ("blocked", "would have been blocked and were not"),
-        ("spared", "were blocked and would not have been"),
-        ("harder", "would have been blocked more strictly"),
-        ("milder", "would have been blocked less strictly"),
+    for (change, count, outcome) in [
+        (BacktestChange::Blocked, counts.blocked, "would have been blocked and were not"),
+        (BacktestChange::Spared, counts.spared, "were blocked and would not have been"),
+        (BacktestChange::Harder, counts.harder, "would have been blocked more strictly"),
+        (BacktestChange::Milder, counts.milder, "would have been blocked less strictly"),
     ] {
-        let named = items.iter().filter(|item| item.get("change").is_some_and(|held| held == change));
-        let named: Vec<String> = named.map(|item| source(item)).collect();
+        let named: Vec<String> =
+            found.items.iter().filter(|item| item.change == change).map(source).collect();
         if !named.is_empty() {
-            let more = if (named.len() as u64) < count(change) { ", some of them" } else { "" };
-            lines.push(format!("{} {outcome}{more}:", count(change)));
+            let more = if named.len() < count { ", some of them" } else { "" };
+            lines.push(format!("{count} {outcome}{more}:"));
             lines.extend(named);
         }
     }
     lines
 }
 
-fn source(item: &Value) -> String {
-    let penalty = |when: &str| {
-        let penalty = item.get(when).filter(|penalty| !penalty.is_null())?;
-        let [since, sanction, rule, evidence] = ["since", "sanction", "rule", "evidence"]
-            .map(|name| plain(penalty.get(name).unwrap_or(&Value::Null)));
-        Some(format!("{sanction} at {since} ({rule}, {evidence})"))
+fn source(item: &BacktestedSource) -> String {
+    let penalty = |Penalty { since: Time(since), sanction, rule, evidence, blocks: _ }: &Penalty| {
+        format!("{sanction} at {since} ({rule}, {evidence})")
     };
-    let penalties: Vec<String> = [penalty("was"), penalty("would")].into_iter().flatten().collect();
-    let registered =
-        if item.get("registered") == Some(&true.into()) { "  registered here recently" } else { "" };
-    format!("  {}  {}{registered}", plain(item.get("source").unwrap_or(&Value::Null)), penalties.join(" -> "))
+    let penalties: Vec<String> = item.was.iter().chain(&item.would).map(penalty).collect();
+    let registered = if item.registered == Some(true) { "  registered here recently" } else { "" };
+    format!("  {}  {}{registered}", item.source, penalties.join(" -> "))
 }
 
 #[cfg(test)]
@@ -238,7 +212,8 @@ mod tests {
     #[test]
     fn settings_survive_a_round_trip() {
         let settings = Settings::default();
-        assert_eq!(Shown::of(&settings).settings(), settings);
+        let sent = serde_json::to_value(request(&settings, &FirewallSettings::default())).unwrap();
+        assert_eq!(judging(&serde_json::from_value(sent).unwrap()), settings);
     }
 
     #[test]
@@ -251,7 +226,7 @@ mod tests {
             "items": [{ "source": "192.0.2.1", "change": "blocked", "registered": true, "was": null, "would": would }],
         });
         assert_eq!(
-            lines(&found),
+            lines(&serde_json::from_value(found).unwrap()),
             [
                 "9 observations from A to B",
                 "blocked sources: 1, with this policy: 2",

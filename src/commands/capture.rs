@@ -5,6 +5,7 @@
     reason = "the command line is a shell: it measures the time that a capture takes"
 )]
 
+mod json;
 mod recording;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,10 +16,9 @@ use std::time::Instant;
 use actuators::geo::Database;
 use clap::Args;
 use cli::{Failure, Format, output};
-use log_format::event::{Rule, Sanction, Scope};
+use log_format::event::{Rule, Sanction};
 use recording::Recording;
 use sensors::{Countries, Engine, Finding, Frame, LinkType, Note, Policy, Statistics, Verdict};
-use serde_json::json;
 
 use super::policy;
 
@@ -159,14 +159,11 @@ fn print(finding: &Finding, countries: Option<&Countries>, format: Format) {
     let country = countries.map(|countries| countries.of(source).map(|country| country.to_string()));
     match format {
         Format::Json => {
-            let mut object = match finding {
-                Finding::Attack(verdict) => verdict_json(verdict),
-                Finding::Note(note) => note_json(note),
+            let line = match finding {
+                Finding::Attack(verdict) => json::Line::attack(verdict),
+                Finding::Note(note) => json::Line::note(note),
             };
-            if let (Some(country), Some(fields)) = (country, object.as_object_mut()) {
-                fields.insert("country".to_owned(), country.into());
-            }
-            output::item(&object);
+            output::item(&json::Located { line, country });
         }
         Format::Text => {
             let text = match finding {
@@ -211,10 +208,12 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
     }
     let Played { unjudged, statistics, damage, .. } = played;
     match format {
-        Format::Json => output::item(&json!({
-            "type": "summary", "file": path, "differences": differences,
-            "cut": unjudged.cut, "of_unknown_link": unjudged.of_unknown_link,
-        })),
+        Format::Json => output::item(&json::Line::Compared {
+            file: path,
+            differences,
+            cut: unjudged.cut,
+            of_unknown_link: unjudged.of_unknown_link,
+        }),
         Format::Text => {
             println!("{}: sources treated differently: {differences}", path.display());
             unjudged.print(path, statistics.packets);
@@ -232,11 +231,13 @@ fn print_difference(
     let sanction = |held: Option<&(Sanction, Rule)>| held.map(|(sanction, _)| sanction.name());
     let rule = |held: Option<&(Sanction, Rule)>| held.map(|(_, rule)| rule.name());
     match format {
-        Format::Json => output::item(&json!({
-            "type": "difference", "source": source,
-            "before": sanction(before), "before_rule": rule(before),
-            "after": sanction(after), "after_rule": rule(after),
-        })),
+        Format::Json => output::item(&json::Line::Difference {
+            source,
+            before: sanction(before),
+            before_rule: rule(before),
+            after: sanction(after),
+            after_rule: rule(after),
+        }),
         Format::Text => {
             let text = |held| match (sanction(held), rule(held)) {
                 (Some(sanction), Some(rule)) => format!("{sanction} ({rule})"),
@@ -245,25 +246,6 @@ fn print_difference(
             println!("{source:<39} {} -> {}", text(before), text(after));
         }
     }
-}
-
-fn note_json(note: &Note) -> serde_json::Value {
-    let observed = &note.observed;
-    json!({
-        "type": "note",
-        "kind": observed.kind.name(),
-        "source": observed.source,
-        "source_port": observed.source_port,
-        "victim": observed.victim,
-        "attack": observed.attack.name(),
-        "rule": observed.rule.map(log_format::event::Rule::name),
-        "account": observed.account.visible(),
-        "user_agent": observed.user_agent.visible(),
-        "count": observed.count,
-        "line": observed.line.visible(),
-        "packet": note.packet,
-        "at": note.at.to_string(),
-    })
 }
 
 fn note_text(note: &Note) -> String {
@@ -278,36 +260,6 @@ fn note_text(note: &Note) -> String {
         observed.account.visible(),
         observed.user_agent.visible(),
     )
-}
-
-fn verdict_json(verdict: &Verdict) -> serde_json::Value {
-    let observed = &verdict.observed;
-    let mut object = json!({
-        "type": "attack",
-        "source": observed.source,
-        "source_port": observed.source_port,
-        "victim": observed.victim,
-        "attack": observed.attack.name(),
-        "rule": observed.rule.name(),
-        "evidence": observed.evidence.name(),
-        "sanction": observed.sanction.name(),
-        "scope": observed.scope.name(),
-        "seconds": verdict.seconds,
-        "user_agent": observed.user_agent.visible(),
-        "known_user_agent": observed.known_user_agent,
-        "packet": verdict.packet,
-        "at": verdict.at.to_string(),
-        "count": observed.count,
-        "account": observed.account.visible(),
-        "line": observed.line.visible(),
-    });
-    if let (Scope::AddressPort(port), Some(fields)) = (observed.scope, object.as_object_mut()) {
-        fields.insert("port".to_owned(), port.into());
-    }
-    if let (Scope::Prefix(length), Some(fields)) = (observed.scope, object.as_object_mut()) {
-        fields.insert("prefix_length".to_owned(), length.into());
-    }
-    object
 }
 
 fn verdict_text(verdict: &Verdict) -> String {
@@ -333,12 +285,20 @@ fn summarize(path: &Path, format: Format, played: Played) -> Result<(), Failure>
     let Statistics { packets, sip_messages, malformed, fragments, reassembled, sources, notes, .. } =
         statistics;
     match format {
-        Format::Json => output::item(&json!({
-            "type": "summary", "file": path, "packets": packets, "sip_messages": sip_messages,
-            "malformed": malformed, "fragments": fragments, "reassembled": reassembled, "sources": sources,
-            "attacks": attacks, "notes": notes, "elapsed_seconds": elapsed,
-            "cut": unjudged.cut, "of_unknown_link": unjudged.of_unknown_link,
-        })),
+        Format::Json => output::item(&json::Line::Summary {
+            file: path,
+            packets,
+            sip_messages,
+            malformed,
+            fragments,
+            reassembled,
+            sources,
+            attacks,
+            notes,
+            elapsed_seconds: elapsed,
+            cut: unjudged.cut,
+            of_unknown_link: unjudged.of_unknown_link,
+        }),
         Format::Text => {
             println!(
                 "{}: {packets} packets, {sip_messages} SIP messages ({malformed} malformed), {fragments} fragments ({reassembled} packets reassembled), {sources} sources, {attacks} attacks, {notes} notes, {elapsed:.3} s",

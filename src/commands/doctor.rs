@@ -187,7 +187,10 @@ fn protection_of(host: &Value) -> Finding {
     };
     let detail = match outcomes.is_empty() {
         true => "no telephone system has been tested yet; run `palisade selftest`".to_owned(),
-        false => selftest::protection(host).join("; "),
+        false => selftest::protection(
+            &serde_json::from_value::<Vec<_>>(host["protection"].clone()).unwrap_or_default(),
+        )
+        .join("; "),
     };
     Finding { subject: "protection", health, detail }
 }

@@ -4,16 +4,19 @@
 use std::net::IpAddr;
 
 use anyhow::Context;
+use api_types::Time;
+use api_types::cluster::HostName;
+use api_types::protection::{Allowance, Attack, Block, Explanation, ListingFeed, Note, Standing};
 use clap::Args;
 use cli::address::address;
+use cli::ask::Received;
 use cli::compute::own_protection::Within;
 use cli::{Failure, Format, Host, ask, output};
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
-use serde_json::Value;
 
 use super::log::{Until, until};
-use super::replay::{check_reached, plain, replay};
+use super::replay::{check_reached, replay};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -51,150 +54,120 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn from_host(Arguments { address, port, at, host, .. }: &Arguments) -> Result<Value, Failure> {
+fn from_host(
+    Arguments { address, port, at, host, .. }: &Arguments,
+) -> Result<Received<Explanation>, Failure> {
     let query = [port.map(|port| format!("port={port}")), at.map(|at| format!("at={at}"))];
     let query: Vec<String> = query.into_iter().flatten().collect();
-    ask(host, "GET", format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'), None)
+    ask::get(host, format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'))
 }
 
-fn then(arguments: &Arguments, at: Until) -> Result<Value, Failure> {
+fn then(arguments: &Arguments, at: Until) -> Result<Received<Explanation>, Failure> {
     let data = arguments.host.load()?.data;
     let log =
         LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
     let asked = (arguments.address, arguments.port);
-    let explained = serde_json::to_value(api::offline::explain(&replayed.folded.views, asked, replayed.now));
-    Ok(explained.context("write the explanation")?)
+    Ok(api::offline::explain(&replayed.folded.views, asked, replayed.now).into())
 }
 
 /// The answer in a sentence, then the evidence. The API has escaped invisible characters of
 /// packets.
-fn text(explained: &Value) -> Vec<String> {
-    let mut lines = vec![plain(&explained["sentence"])];
-    lines.extend(each(&explained["partitions"]).map(|own| plain(&own["sentence"])));
+fn text(explained: &Explanation) -> Vec<String> {
+    let mut lines = vec![explained.sentence.clone()];
+    lines.extend(explained.partitions.iter().map(|own| own.sentence.clone()));
     lines.push(String::new());
-    lines.push(format!("Decided by: {}", plain(&explained["step"])));
-    lines.extend(
-        each(&explained["passed"])
-            .map(|passed| format!("  not {}: {}", plain(&passed["step"]), plain(&passed["reason"]))),
-    );
-    if let Some(allowed) = explained["allowed"].as_object() {
-        let (network, by) = (plain(&allowed["network"]), plain(&allowed["by"]));
-        lines.push(format!("Allowed: {network} by {by}{}", note(&allowed["note"])));
+    lines.push(format!("Decided by: {}", explained.step));
+    lines.extend(explained.passed.iter().map(|passed| format!("  not {}: {}", passed.step, passed.reason)));
+    if let Some(Allowance { network, by, note: text, .. }) = &explained.allowed {
+        lines.push(format!("Allowed: {network} by {by}{}", note(text)));
     }
-    lines.extend(section("Standing", &explained["standing"], None, standing));
-    lines.extend(section("Feeds that list it", &explained["feeds"], None, feed));
-    lines.extend(section("Blocks", &explained["blocks"], None, block));
-    lines.extend(section("Attacks", &explained["attacks"], explained["attacks_total"].as_u64(), attack));
-    lines.extend(section("Notes", &explained["notes"], explained["notes_total"].as_u64(), noted));
+    lines.extend(section("Standing", &explained.standing, 0, standing));
+    lines.extend(section("Feeds that list it", explained.feeds.as_deref().unwrap_or_default(), 0, feed));
+    lines.extend(section("Blocks", &explained.blocks, 0, block));
+    lines.extend(section("Attacks", &explained.attacks, explained.attacks_total, attack));
+    lines.extend(section("Notes", &explained.notes, explained.notes_total, noted));
     lines
 }
 
-fn section(title: &str, items: &Value, total: Option<u64>, line: fn(&Value) -> String) -> Vec<String> {
-    let count = each(items).count();
-    if count == 0 {
-        return Vec::new();
-    }
-    let total = total.unwrap_or(0);
-    let title = match u64::try_from(count) {
-        Ok(count) if count < total => format!("{title} (the newest {count} of {total}):"),
-        Ok(_) | Err(_) => format!("{title}:"),
+/// The title names `total` if that is more than the items.
+fn section<T>(title: &str, items: &[T], total: usize, line: fn(&T) -> String) -> Vec<String> {
+    let title = match items.len() {
+        0 => return Vec::new(),
+        count if count < total => format!("{title} (the newest {count} of {total}):"),
+        _ => format!("{title}:"),
     };
-    std::iter::once(title).chain(each(items).map(|item| format!("  {}", line(item)))).collect()
+    std::iter::once(title).chain(items.iter().map(|item| format!("  {}", line(item)))).collect()
 }
 
-fn standing(standing: &Value) -> String {
-    let system = standing["system"].as_str().unwrap_or("all systems");
-    let name = standing["system_name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
-    format!("at {system}{name} until {}  {}", plain(&standing["until"]), plain(&standing["why"]))
+fn standing(Standing { system, system_name, until: Time(until), why, .. }: &Standing) -> String {
+    let system = system.as_deref().unwrap_or("all systems");
+    let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+    format!("at {system}{name} until {until}  {why}")
 }
 
-fn feed(feed: &Value) -> String {
-    format!("{} ({}, {})", plain(&feed["feed"]), plain(&feed["network"]), plain(&feed["mode"]))
+fn feed(ListingFeed { feed, network, mode }: &ListingFeed) -> String {
+    format!("{feed} ({network}, {mode})")
 }
 
-fn block(block: &Value) -> String {
-    let port = block["port"].as_u64().map(|port| format!(" port {port}")).unwrap_or_default();
-    let until = match block["until"].as_str() {
-        Some(until) => format!("until {until}"),
+fn block(block: &Block) -> String {
+    let Block { address, sanction, since: Time(since), count, .. } = block;
+    let port = block.port.map(|port| format!(" port {port}")).unwrap_or_default();
+    let until = match &block.until {
+        Some(Time(until)) => format!("until {until}"),
         None => "until a person removes it".to_owned(),
     };
-    let why = match block["rule"].as_str() {
+    let why = match &block.rule {
         Some(rule) => {
-            let (evidence, count) = (plain(&block["evidence"]), plain(&block["count"]));
-            let victim =
-                block["victim"].as_str().map(|victim| format!(", victim {victim}")).unwrap_or_default();
-            let strike = match block["strikes"].as_u64() {
-                Some(0) | None => String::new(),
-                Some(strike) => format!(", block {strike} within 30 days"),
+            let evidence = block.evidence.clone().unwrap_or_default();
+            let victim = block.victim.as_ref().map(|victim| format!(", victim {victim}")).unwrap_or_default();
+            let strike = match block.strikes {
+                0 => String::new(),
+                strike => format!(", block {strike} within 30 days"),
             };
             format!("{rule}, {evidence}, count {count}{victim}{strike}")
         }
-        None => format!("by {}{}", plain(&block["by"]), note(&block["note"])),
+        None => {
+            let [by, text] = [&block.by, &block.note].map(|text| text.as_deref().unwrap_or_default());
+            format!("by {by}{}", note(text))
+        }
     };
+    format!("{address}{port}  {sanction} since {since} {until}  {why}")
+}
+
+fn attack(seen: &Attack) -> String {
+    let Attack { at: Time(at), attack, rule, evidence, count, source_port, victim, victim_port, .. } = seen;
     format!(
-        "{}{port}  {} since {} {until}  {why}",
-        plain(&block["address"]),
-        plain(&block["sanction"]),
-        plain(&block["since"])
+        "{at}  {attack} {rule} {evidence} x{count} from port {source_port} on {victim}:{victim_port}, seen by {}{}",
+        host(&seen.host),
+        packet(&seen.account, &seen.user_agent, &seen.line),
     )
 }
 
-fn attack(attack: &Value) -> String {
-    let what = ["type", "rule", "evidence"].map(|key| plain(&attack[key])).join(" ");
+fn noted(noted: &Note) -> String {
+    let Note { at: Time(at), kind, count, victim, victim_port, .. } = noted;
+    let rule = noted.rule.as_ref().map(|rule| format!(" {rule}")).unwrap_or_default();
     format!(
-        "{}  {what} x{} from port {} on {}:{}, seen by {}{}",
-        plain(&attack["at"]),
-        plain(&attack["count"]),
-        plain(&attack["source_port"]),
-        plain(&attack["victim"]),
-        plain(&attack["victim_port"]),
-        host(&attack["host"]),
-        packet(attack),
-    )
-}
-
-fn noted(noted: &Value) -> String {
-    let rule = noted["rule"].as_str().map(|rule| format!(" {rule}")).unwrap_or_default();
-    format!(
-        "{}  {}{rule} x{} on {}:{}, seen by {}{}",
-        plain(&noted["at"]),
-        plain(&noted["kind"]),
-        plain(&noted["count"]),
-        plain(&noted["victim"]),
-        plain(&noted["victim_port"]),
-        host(&noted["host"]),
-        packet(noted),
+        "{at}  {kind}{rule} x{count} on {victim}:{victim_port}, seen by {}{}",
+        host(&noted.host),
+        packet(&noted.account, &noted.user_agent, &noted.line),
     )
 }
 
 /// Account, user agent and first line of the packet, each on its own line.
-fn packet(item: &Value) -> String {
-    let fields = [("account", "account"), ("user agent", "user_agent"), ("first line", "line")];
-    let fields = fields.map(|(name, key)| match item[key].as_str() {
-        None | Some("") => String::new(),
-        Some(text) => format!("\n    {name}: {text}"),
-    });
-    fields.concat()
+fn packet(account: &str, user_agent: &str, line: &str) -> String {
+    let fields = [("account", account), ("user agent", user_agent), ("first line", line)];
+    let known = fields.into_iter().filter(|(_, text)| !text.is_empty());
+    known.map(|(name, text)| format!("\n    {name}: {text}")).collect()
 }
 
-fn host(host: &Value) -> String {
-    match host["name"].as_str() {
-        None | Some("") => format!("host {}", plain(&host["id"])),
-        Some(name) => name.to_owned(),
-    }
+fn host(HostName { id, name }: &HostName) -> String {
+    if name.is_empty() { format!("host {id}") } else { name.clone() }
 }
 
-fn note(note: &Value) -> String {
-    match note.as_str() {
-        None | Some("") => String::new(),
-        Some(note) => format!(": {note}"),
-    }
-}
-
-fn each(items: &Value) -> impl Iterator<Item = &Value> {
-    items.as_array().into_iter().flatten()
+fn note(note: &str) -> String {
+    if note.is_empty() { String::new() } else { format!(": {note}") }
 }
 
 #[cfg(test)]
@@ -230,7 +203,7 @@ mod tests {
             }],
         });
         assert_eq!(
-            text(&explained),
+            text(&serde_json::from_value(explained).unwrap()),
             [
                 "192.0.2.1 is blocked.",
                 "",
@@ -251,7 +224,8 @@ mod tests {
 
     #[test]
     fn an_unknown_address_has_only_a_decision() {
-        let explained = json!({ "sentence": "Nothing.", "step": "accept", "passed": [], "blocks": [] });
+        let explained =
+            Explanation { sentence: "Nothing.".into(), step: "accept".into(), ..Explanation::default() };
         assert_eq!(text(&explained), ["Nothing.", "", "Decided by: accept"]);
     }
 }

@@ -1,10 +1,12 @@
 //! `palisade settings set`: changes any setting by name. It takes values as `show` prints them.
 
+use api_types::protection::{FirewallSettingsPatch, Ports, SettingsChanged};
 use clap::Args;
 use log_format::event::Rule;
-use serde_json::{Value, json};
 
-use super::{PATH, change, mode, number, plain, preset, rule, to_countries, to_preset, to_webhook};
+use super::{
+    PATH, listed, mode, port_range, preset, rule, to_countries, to_preset, to_rule_mode, to_webhook,
+};
 use crate::address::seconds;
 use crate::{Failure, Host, ask};
 
@@ -30,9 +32,8 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
     let wrong = |reason: String| refuse(format!("'{}' cannot be used; {reason}", whole.escape_debug()));
     let of_rule = key.strip_prefix("rules.").or_else(|| key.strip_prefix("rule "));
     if of_rule.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
-        let rule = rule(&of_rule.unwrap_or(key).replace('_', "-")).map_err(refuse)?.name();
-        let mode = mode(&whole).map_err(wrong)?.name();
-        return change(host, ("rules", json!({ rule: mode })), &format!("{rule}: {mode}"));
+        let rule = rule(&of_rule.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
+        return to_rule_mode(host, rule, mode(&whole).map_err(wrong)?);
     }
     match name.as_str() {
         "preset" => to_preset(host, preset(&whole).map_err(wrong)?),
@@ -46,49 +47,58 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
             }
         },
         _ => {
-            let value = read(&name, value).map_err(refuse)?;
-            let answer = ask(host, "PATCH", PATH, Some(&json!({ &name: value })))?;
-            println!("{name}: {} (version {})", plain(&value), number(&answer, "version"));
+            let (patch, shown) = read(&name, value).map_err(refuse)?;
+            let answer: SettingsChanged = ask::send(host, "PATCH", PATH, &patch)?;
+            println!("{name}: {shown} (version {})", answer.version);
             Ok(())
         }
     }
 }
 
-/// The value of a setting as the API takes it. The cluster checks its range.
-fn read(name: &str, arguments: &[String]) -> Result<Value, String> {
+/// The change of one setting, and its value as `show` prints it. The cluster checks its range.
+fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
     let whole = arguments.join(" ");
-    match name {
-        "bad_registrations_per_minute" | "block_threshold" | "feed_quorum" => {
-            let number = whole.trim().parse::<u64>();
-            number
-                .map(Value::from)
-                .map_err(|_| format!("'{}' is not a whole number, such as 3", whole.escape_debug()))
+    let number = || {
+        let number = whole.trim().parse::<u64>();
+        number.map_err(|_| format!("'{}' is not a whole number, such as 3", whole.escape_debug()))
+    };
+    let mut patch = FirewallSettingsPatch::default();
+    let shown = match name {
+        "bad_registrations_per_minute" => patch.bad_registrations_per_minute.insert(number()?).to_string(),
+        "block_threshold" => patch.block_threshold.insert(number()?).to_string(),
+        "feed_quorum" => patch.feed_quorum.insert(number()?).to_string(),
+        "mode" => patch.mode.insert(whole.as_str().into()).to_string(),
+        "block_scope" => patch.block_scope.insert(whole.as_str().into()).to_string(),
+        "sip_ports" => {
+            let ranges = words(&whole).map(ports).collect::<Result<_, _>>()?;
+            listed(patch.sip_ports.insert(ranges).iter().map(port_range))
         }
-        "mode" | "block_scope" => Ok(whole.into()),
-        "sip_ports" => words(&whole).map(ports).collect(),
-        // The name says the unit of a bare number.
-        "block_seconds" => words(&whole)
-            .map(|word| word.parse().or_else(|_| seconds(word)).map_err(|why| format!("'{word}': {why}")))
-            .collect::<Result<Vec<u64>, String>>()
-            .map(Value::from),
-        "blocked_user_agents" if whole == "none" => Ok(json!([])),
-        // A name may have blanks, so only commas and the shell separate them.
+        "block_seconds" => {
+            // The name says the unit of a bare number.
+            let length = |word: &str| {
+                word.parse().or_else(|_| seconds(word)).map_err(|why| format!("'{word}': {why}"))
+            };
+            listed(patch.block_seconds.insert(words(&whole).map(length).collect::<Result<_, _>>()?))
+        }
         "blocked_user_agents" => {
+            // A name may have blanks, so only commas and the shell separate them.
             let names = arguments.iter().flat_map(|argument| argument.split(',')).map(str::trim);
-            Ok(names.filter(|name| !name.is_empty()).collect())
+            let names = names.filter(|name| !name.is_empty() && whole != "none").map(str::to_owned);
+            listed(patch.blocked_user_agents.insert(names.collect()))
         }
-        _ => Err(format!("no such setting can be changed; use {KEYS}")),
-    }
+        _ => return Err(format!("no such setting can be changed; use {KEYS}")),
+    };
+    Ok((patch, shown))
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split([',', ' ']).filter(|word| !word.is_empty())
 }
 
-fn ports(word: &str) -> Result<Value, String> {
+fn ports(word: &str) -> Result<Ports, String> {
     let (first, last) = word.split_once('-').unwrap_or((word, word));
     match (first.parse::<u16>(), last.parse::<u16>()) {
-        (Ok(first), Ok(last)) => Ok(json!({ "first": first, "last": last })),
+        (Ok(first), Ok(last)) => Ok(Ports { first, last }),
         _ => Err(format!("'{}' is not a port or a range, such as 5060 or 5070-5079", word.escape_debug())),
     }
 }
@@ -107,9 +117,10 @@ mod tests {
             ("blocked_user_agents", "none"),
             ("mode", "watch"),
         ] {
-            assert_eq!(plain(&read(name, &[shown.to_owned()]).unwrap()), shown);
+            assert_eq!(read(name, &[shown.to_owned()]).unwrap().1, shown);
         }
-        assert_eq!(read("block_seconds", &["1h,".to_owned(), "1d".to_owned()]), Ok(json!([3_600, 86_400])));
+        let (patch, _) = read("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
+        assert_eq!(serde_json::to_string(&patch).unwrap(), r#"{"block_seconds":[3600,86400]}"#);
     }
 
     #[test]
@@ -125,10 +136,10 @@ mod tests {
 
     #[test]
     fn every_setting_of_the_api_is_named() {
-        let document: Value = serde_json::from_str(include_str!("../../../api/golden/openapi.json")).unwrap();
-        let settings =
-            document["components"]["schemas"]["FirewallSettings"]["properties"].as_object().unwrap();
-        for name in settings.keys().filter(|name| !["rules", "version"].contains(&name.as_str())) {
+        let settings = serde_json::to_value(api_types::protection::FirewallSettings::default()).unwrap();
+        for name in
+            settings.as_object().unwrap().keys().filter(|name| !["rules", "version"].contains(&name.as_str()))
+        {
             assert!(words(KEYS).any(|key| key == name), "{name}");
         }
     }
