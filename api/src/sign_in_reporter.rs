@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use log_format::event::{AccountEvent, Actor, Kind, SessionEnd, SessionsEnded, SessionsUsed};
+use log_format::event::{AccountEvent, Actor, SessionEnd, SessionsEnded, SessionsUsed};
 use log_format::ids::HostId;
 use projections::decide::{Caller, CommandBody};
 
@@ -82,21 +82,19 @@ impl SignInReporter {
         drop_live(&mut sessions);
         resume(app, sessions.iter().copied(), host);
         drop_live(&mut sessions);
-        let (level, at) = (app.ports.reads.views().level(), app.ports.reads.now());
-        let takes_notes = Kind::RequestNoted.level() <= level;
+        let at = app.ports.reads.now();
         let mut sign_ins = app.sign_ins();
         if sign_ins.next(now).is_none() && !sessions.is_empty() {
             let ended = SessionsEnded { sessions, cause: SessionEnd::Expired, by: Actor::System };
             sign_ins.push(Caller::SYSTEM, CommandBody::EndSessions(ended));
         }
-        if Kind::SessionsUsed.level() <= level && sign_ins.next(now).is_none() {
+        if sign_ins.next(now).is_none() {
             let sessions = app.auth.sessions().take_used();
             if !sessions.is_empty() {
                 sign_ins.push(Caller::SYSTEM, CommandBody::account(SessionsUsed { sessions, at }));
             }
         }
-        if takes_notes
-            && sign_ins.next(now).is_none()
+        if sign_ins.next(now).is_none()
             && let Some(note) = app.notes().take(now)
         {
             sign_ins.push(Caller::SYSTEM, note);

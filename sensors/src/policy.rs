@@ -119,8 +119,6 @@ pub struct Policy {
     pub guests: Vec<[u8; 6]>,
     /// The virtual servers of all hosts. Their addresses belong in `never`, too.
     pub servers: Vec<VirtualServer>,
-    /// Whether all hosts can block a server at other servers only. An older host would cut it off.
-    pub may_block_servers: bool,
     /// The protected systems with rules of their own.
     pub systems: BTreeMap<IpAddr, SystemRules>,
     /// Where this machine is. No rule uses it, only the search for unprotected traffic.
@@ -257,7 +255,6 @@ impl Default for Policy {
             followed: Vec::new(),
             guests: Vec::new(),
             servers: Vec::new(),
-            may_block_servers: false,
             systems: BTreeMap::new(),
             vicinity: Vicinity::default(),
         }

@@ -1,5 +1,6 @@
 //! Hosts of two versions in one cluster. A host stops at an event that it cannot read. The leader
-//! writes new events only after every member has reported their level.
+//! writes new events only after every member has reported their level. No host below
+//! [`OLDEST_LEVEL`] takes part, so the leader raises a log to that level without asking.
 
 use log_format::event::{AttackEvent, Event, Kind, LevelRaised, OLDEST_LEVEL};
 use log_format::ids::{HostId, Level};
@@ -9,10 +10,14 @@ use super::submit::refuse;
 use super::{Node, Outcome};
 
 impl Node {
-    /// The command that raises the cluster's level, if all members are above it.
+    /// The command that raises the cluster's level, if it is below [`OLDEST_LEVEL`] or below that of
+    /// all members.
     pub(super) fn level_to_raise(&self, model: &Model) -> Option<CommandBody> {
-        let level =
-            awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min()?;
+        let reported =
+            awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min();
+        // A configured host that is not enrolled yet may be older than the members.
+        let reported = reported.filter(|_| self.identity.unenrolled(model).is_empty());
+        let level = reported.unwrap_or_default().max(OLDEST_LEVEL);
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
     }
 
@@ -29,10 +34,17 @@ impl Node {
     }
 
     /// Why the events of this command cannot be written yet.
-    pub(super) fn too_new(&self, model: &Model, body: &CommandBody, events: &[Event]) -> Option<Outcome> {
-        let of_events = events.iter().filter(|event| event.kind() != Kind::LevelRaised).map(Event::level);
-        let of_command = if let CommandBody::Compute(command) = body { Some(command.level()) } else { None };
-        let needed: Level = of_events.chain(of_command).max().filter(|needed| model.level() < *needed)?;
+    pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
+        let needed =
+            events.iter().filter(|event| event.kind() != Kind::LevelRaised).map(Event::level).max()?;
+        self.lacks_level(model, needed)
+    }
+
+    /// The answer to a change that needs this level; `None` if the cluster has it.
+    pub(super) fn lacks_level(&self, model: &Model, needed: Level) -> Option<Outcome> {
+        if needed <= model.level() {
+            return None;
+        }
         let is_older = |member: &Member| {
             self.peers.level_of(member.host).map_or(!member.is_active, |level| level < needed)
         };
@@ -46,6 +58,11 @@ impl Node {
             )
         }))
     }
+}
+
+/// Whether a command has to wait until the log has the level that all rules take for granted.
+pub(super) fn awaits_oldest_level(model: &Model, body: &CommandBody) -> bool {
+    model.level() < OLDEST_LEVEL && !matches!(body, CommandBody::RaiseLevel(_))
 }
 
 /// The members whose level counts: all but those that never ran and do not answer.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use consensus::core::{Input as CoreInput, Proposal, Refusal, Ticket};
 use log_format::envelope::Envelope;
-use log_format::event::{Event, Kind, LogRanAhead, TOO_OLD};
+use log_format::event::{Event, LogRanAhead, TOO_OLD};
 use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
@@ -17,6 +17,7 @@ use projections::decide::{
 use projections::host_status::DiskState;
 use projections::plan::lapses::Leader;
 
+use super::level::awaits_oldest_level;
 use super::observations::Observations;
 use super::{Node, Now, Outcome, Output, PeerMessage, wire};
 
@@ -124,7 +125,9 @@ impl Node {
             CommandPriority::Observation => MAX_IN_FLIGHT - KEPT_FOR_PEOPLE,
             CommandPriority::Ordinary | CommandPriority::Necessary => MAX_IN_FLIGHT,
         };
-        if room <= self.waiting.len() || speculation.has_gap_before(command) {
+        let is_early =
+            speculation.has_gap_before(command) || awaits_oldest_level(&speculation.model, &command.body);
+        if room <= self.waiting.len() || is_early {
             return self.answer(requester, Outcome::Busy, outputs);
         }
         // The last entry that the decision rests on.
@@ -165,7 +168,7 @@ impl Node {
             return Err(refused);
         }
         let model = self.speculation.as_ref().map(|speculation| &speculation.model);
-        if let Some(refused) = model.and_then(|model| self.too_new(model, &command.body, &events)) {
+        if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
             return Err(refused);
         }
         if model.is_some_and(|model| Self::is_false_witness(model, &command.body)) {
@@ -356,15 +359,13 @@ impl Node {
         }
     }
 
-    /// The leader's own commands: enrols configured hosts, notes which hosts answer, ends blocks
-    /// whose time is over.
+    /// The leader's own commands: raises the level, enrols configured hosts, notes which hosts
+    /// answer, ends blocks whose time is over.
     pub(super) fn issue_own_commands(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let Some(speculation) = &self.speculation else { return };
         let (clocks, now) = (now, speculation.time(now));
-        let mut bodies = self.identity.unenrolled(&speculation.model);
-        if bodies.is_empty() {
-            bodies.extend(self.level_to_raise(&speculation.model));
-        }
+        let mut bodies = Vec::from_iter(self.level_to_raise(&speculation.model));
+        bodies.extend(self.identity.unenrolled(&speculation.model));
         bodies.extend(speculation.clock_to_record(clocks));
         bodies.extend(self.peers.transitions(&speculation.model, now));
         // By the log's time: otherwise a leader whose clock went back would keep blocks listed that
@@ -424,8 +425,7 @@ impl Speculation {
     /// The command that records how far the log is ahead, unless the log says so already.
     fn clock_to_record(&self, now: Now) -> Option<CommandBody> {
         let unexplained = Times { log: self.time(now).wall, clock: self.model.log_time(now.wall) };
-        let is_due = unexplained.is_log_ahead() && Kind::LogRanAhead.level() <= self.model.level();
-        is_due.then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))
+        unexplained.is_log_ahead().then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))
     }
 
     fn fold(&mut self, envelope: &Envelope) {

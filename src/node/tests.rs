@@ -430,13 +430,20 @@ impl Cluster {
     }
 
     /// How often a command is in a host's log.
-    fn count_in_log(&self, host: HostId, id: CommandId) -> usize {
+    fn envelopes(&self, host: HostId) -> Vec<Envelope> {
         let last = self.node(host).applied().next();
         let entries = self.host(host).wal.reader().entries(LogIndex::new(1), last, u64::MAX);
         let entries = entries.expect("the log is readable");
-        let envelopes =
-            entries.iter().filter_map(|entry| log_format::envelope::Envelope::decode(&entry.data).ok());
-        envelopes.filter(|envelope| envelope.command == id).count()
+        entries.iter().filter_map(|entry| Envelope::decode(&entry.data).ok()).collect()
+    }
+
+    fn count_in_log(&self, host: HostId, id: CommandId) -> usize {
+        self.envelopes(host).iter().filter(|envelope| envelope.command == id).count()
+    }
+
+    fn events(&self, host: HostId) -> Vec<Event> {
+        let recorded = self.envelopes(host).into_iter().flat_map(|envelope| envelope.events);
+        recorded.map(|recorded| recorded.event).collect()
     }
 
     fn pass(&mut self, time: Duration) {

@@ -256,7 +256,7 @@ class Rack(contextlib.ExitStack):
         self.hosts: list[Host] = []
         self.addresses: dict[str, str] = {}
 
-    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, program_of_h1: Path | None = None) -> None:
+    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False) -> None:
         """A cluster with a pool on each host and one network. `settings` go into each configuration."""
         run("ip", "-batch", "-", given=f"""link set lo up
             link add switch address 02:77:00:00:00:fe up type bridge
@@ -264,9 +264,8 @@ class Rack(contextlib.ExitStack):
         chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
         run("nft", "; ".join(["add table bridge rack", *chains]))
         members = [f"--host=h{number}=10.77.0.{number}:7100" for number in (1, 2, 3)]
-        first = (program_of_h1 or self.program).resolve()
-        run(first, "cluster", "init", "--out", self.folder / "hosts", "--device", "br0", *members)
-        self.hosts = [Host(first if number == 1 else self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
+        run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", "br0", *members)
+        self.hosts = [Host(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
         for host in self.hosts:
             host.configuration.write_text(f"{host.configuration.read_text()}\n{settings}\n")
             if fakes_clocks:

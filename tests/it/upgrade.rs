@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use log_format::disk::StdDisk;
-use log_format::event::{Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, Output, PoolRef, Step};
+use log_format::event::{
+    Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, OLDEST_LEVEL, Output, PoolRef, Step,
+};
 use log_format::ids::{CommandId, HostId, JobId, LogIndex};
 use log_format::verify::{self, LogView};
 use projections::decide::{Job, Model};
@@ -16,6 +18,9 @@ use projections::decide::{Job, Model};
 use crate::cluster::free_address;
 use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
+
+/// An address that no archive knows.
+const NEW_ATTACKER: &str = "203.0.113.249";
 
 /// Unpacks a host of an earlier version and gives it free addresses.
 pub(crate) fn unpack(archive: &str, into: &Path) -> PathBuf {
@@ -209,7 +214,8 @@ fn a_data_directory_of_format_17_opens_completely() {
     );
 }
 
-/// Each archive has the events of the one before, and `more`.
+/// Opens an archive and gives its host a new command. Each archive has the events of the one before,
+/// and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
     let config = unpack(archive, folder.path());
@@ -237,6 +243,11 @@ fn opens_completely(archive: &str, more: &[&str]) {
     assert!(!blocks.contains("203.0.113.51"), "it was released: {blocks}");
     assert!(palisade(&["explain", "192.0.2.7"]).contains("is allowed"));
     assert!(palisade(&["settings", "show"]).contains("rule dns: observe"));
+    palisade(&["block", NEW_ATTACKER]);
+    assert!(palisade(&["blocks"]).contains(NEW_ATTACKER), "the host takes no new command");
     drop(host);
+    let dump = String::from_utf8_lossy(&log_of("dump").stdout).into_owned();
+    let [raised, blocked] = [&format!("level={OLDEST_LEVEL}"), NEW_ATTACKER].map(|words| dump.find(words));
+    assert!(raised.is_some() && raised < blocked, "the level is not raised before the command: {dump}");
     assert!(log_of("verify").status.success(), "the log is not valid");
 }

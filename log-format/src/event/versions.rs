@@ -10,16 +10,40 @@ use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
 
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
-/// event only once all members have reported its level. A release with a new kind, schema or
-/// variant has the next level.
+/// event only once all members have reported its level. All new kinds, schemas and variants of one
+/// release share the next level.
 pub const LEVEL: Level = Level::new(15);
 
-/// The lowest level of a host with which this version shares a cluster.
-pub const OLDEST_LEVEL: Level = Level::new(2);
+/// The lowest level of a host with which this version shares a cluster: that of the release before.
+/// A leader raises a log to it before it decides anything else, so rules take it for granted.
+pub const OLDEST_LEVEL: Level = Level::new(15);
 
 /// What a host below [`OLDEST_LEVEL`] is refused with. The page on upgrades has the same words.
-pub const TOO_OLD: &str = "A rolling upgrade works from commit 34251483 on. With an older version, stop all \
-    hosts, upgrade them, and start them again.";
+pub const TOO_OLD: &str = "A rolling upgrade works from version 0.1.0 on. With an older version, upgrade to \
+    0.1.0 first, or stop all hosts, upgrade them, and start them again.";
+
+/// A behaviour that begins where a log reaches a level. A fold asks for it for ever, because the
+/// entries before that must fold as they always did.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Feature {
+    /// The webhook's messages wait in the outbox.
+    Outbox,
+    /// A running container gets a new size of memory at once.
+    LiveMemory,
+    /// A running machine gets its network's new NAT at once.
+    LiveNat,
+}
+
+impl Feature {
+    /// Whether a log of this level has it.
+    pub fn is_in(self, level: Level) -> bool {
+        let first = match self {
+            Self::Outbox => 3,
+            Self::LiveMemory | Self::LiveNat => 9,
+        };
+        Level::new(first) <= level
+    }
+}
 
 impl Kind {
     /// The level that a cluster needs before this schema is written.
@@ -109,7 +133,7 @@ impl Topic {
 
 impl GuestAccess {
     /// The level of a kind of access that is younger than `VpsEntered`.
-    pub const fn level(&self) -> Option<Level> {
+    const fn level(&self) -> Option<Level> {
         match self {
             Self::Command { .. }
             | Self::Shell { .. }

@@ -10,7 +10,6 @@ use log_format::event::{Alert, FailureScope};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::AlertKind;
 use super::tracker::{CALM_AFTER_FLAPPING, FLAPPING};
 use crate::decide::{Channel, MAX_DEFERRAL};
 
@@ -29,10 +28,8 @@ const MAX_ATTEMPTS: u32 = 300;
 /// What a host sees at one look.
 #[derive(Debug, Clone, Default)]
 pub struct DirectFindings {
-    /// The troubles: at most one for the cluster, and one for each host.
+    /// The troubles that it finds.
     pub found: Vec<Alert>,
-    /// The ids of the troubles that it cannot judge now. Their alerts do not end.
-    pub undecided: Vec<String>,
     /// Whether this host is the sender among those that reach each other.
     pub is_sender: bool,
     /// The e-mail addresses that get alerts; `None` stands for the webhook.
@@ -70,7 +67,7 @@ pub struct DirectOutbox {
 #[derive(Debug)]
 pub struct DirectAlerts {
     outbox: DirectOutbox,
-    set_up_patience: Duration,
+    patience: Duration,
     /// Since when each trouble has been found without a break.
     found: BTreeMap<String, Timestamp>,
     /// Since when the trouble of each open alert has been gone.
@@ -81,9 +78,10 @@ pub struct DirectAlerts {
 
 impl DirectAlerts {
     /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
-    pub const fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
+    pub fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
         let deferral = Timestamp::ZERO..Timestamp::ZERO;
-        Self { outbox, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new(), deferral }
+        let patience = set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1);
+        Self { outbox, patience, found: BTreeMap::new(), gone: BTreeMap::new(), deferral }
     }
 
     /// The state to save.
@@ -98,7 +96,7 @@ impl DirectAlerts {
             let since = before.get(&alert.id).copied().unwrap_or(now);
             self.found.insert(alert.id.clone(), since);
             let standby = if findings.is_sender { Duration::ZERO } else { STANDBY };
-            let is_due = self.patience(alert) + standby <= now.since(since);
+            let is_due = self.patience + standby <= now.since(since);
             // An alert waits until mail or a webhook is set up.
             if is_due && !findings.addressees.is_empty() && !self.outbox.open.contains_key(&alert.id) {
                 let to = if findings.is_sender { findings.addressees.clone() } else { Vec::new() };
@@ -109,7 +107,7 @@ impl DirectAlerts {
         }
         self.outbox.ended.retain(|(_, at)| now.since(*at) < FLAPPING.1);
         let before = std::mem::take(&mut self.gone);
-        let is_gone = |id: &&String| !self.found.contains_key(*id) && !findings.undecided.contains(id);
+        let is_gone = |id: &&String| !self.found.contains_key(*id);
         for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
             let since = before.get(&id).copied().unwrap_or(now);
             let ends = self.outbox.ended.iter().filter(|(ended, _)| *ended == id).count();
@@ -119,13 +117,6 @@ impl DirectAlerts {
                 self.outbox.queue(&alert, &to, true, now);
                 self.outbox.ended.push((id, now));
             }
-        }
-    }
-
-    fn patience(&self, alert: &Alert) -> Duration {
-        match AlertKind::of(alert) == Some(AlertKind::NoLeader) {
-            true => self.set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1),
-            false => self.set_up_patience,
         }
     }
 
@@ -191,10 +182,8 @@ impl DirectOutbox {
 
 #[cfg(test)]
 mod tests {
-    use log_format::ids::HostId;
-
     use super::*;
-    use crate::alerts::About;
+    use crate::alerts::{About, AlertKind};
 
     const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -290,17 +279,5 @@ mod tests {
             let due = |seconds| host.alerts.next(Channel::Webhook, Timestamp::from_seconds(seconds)).len();
             assert_eq!([due(waited), due(waited + 1)], [0, 1]);
         }
-    }
-
-    #[test]
-    fn older_hosts_share_a_mail_and_one_that_is_down_keeps_its_alert() {
-        let older = [2, 3].map(|id| About::host(HostId::new(id), "h").alert(AlertKind::Version, "older", ""));
-        let mut host = Host::new();
-        assert!(host.run(&older, 300).is_empty());
-        assert_eq!(host.run(&older, 1), ["++"]);
-        host.findings.undecided = vec![older[0].id.clone()];
-        assert_eq!(host.run(&[], 600), ["-"]);
-        host.findings.undecided.clear();
-        assert_eq!(host.run(&[], 600), ["-"]);
     }
 }

@@ -55,9 +55,6 @@ impl Lapses {
     /// The takeovers that need wait no longer, and the failovers that can begin. `compute` must be
     /// a committed state: a takeover that is only proposed stops no renewal.
     pub fn due(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
-        if !compute.has_level_11() {
-            return Vec::new();
-        }
         let has_lapsed = |job: &&Job| {
             matches!(job.work, JobKind::Takeover { is_forced: false, .. })
                 && compute.may_lapse(job)

@@ -189,7 +189,7 @@ impl Leases {
     }
 
     fn has_terms(&self, compute: &Compute) -> bool {
-        compute.has_level_11() && compute.host(self.host).is_some()
+        compute.host(self.host).is_some()
     }
 
     /// Whether no report of an earlier process can change the terms any more. One that said that
@@ -333,10 +333,7 @@ impl Leases {
         let releases = std::mem::take(&mut self.releases).after(&grant);
         self.phase = Phase::Granting(Sent { purpose, releases });
         grant.sequence = u64::try_from(at.now.as_nanos()).unwrap_or(u64::MAX);
-        effects.push(Effect::Lease(match at.compute.has_level_11() {
-            true => EngineRequest::LeaseFrom(grant),
-            false => grant.into_older_request(at.now),
-        }));
+        effects.push(Effect::Lease(EngineRequest::LeaseFrom(grant)));
     }
 
     /// The engine service has answered the request of [`Effect::Lease`].

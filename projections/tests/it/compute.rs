@@ -51,21 +51,17 @@ struct Cluster {
 
 impl Cluster {
     fn new() -> Self {
-        Self::at_level(LEVEL)
-    }
-
-    fn at_level(level: Level) -> Self {
         let mut cluster = Self { world: World::new(), pbx: VpsId::default(), credential: None };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
             let (name, addresses) =
                 (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
             cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
         }
-        cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
+        cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         for host in [ONE, TWO, THREE] {
             cluster.report(host, Report::Survey(Some(survey()), 20));
         }
-        cluster.grant(ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", SYSTEM)));
+        cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
         cluster.pbx = cluster.create(new("pbx"));
         cluster
     }
@@ -229,7 +225,7 @@ impl Cluster {
     }
 
     fn create(&mut self, new: NewVps) -> VpsId {
-        self.complete(ComputeCommand::Create(new));
+        self.complete(create(new));
         self.job().vps().unwrap()
     }
 
@@ -247,7 +243,7 @@ impl Cluster {
 
     /// Gives `pbx` a recovery point on the second host, by the job `geo`.
     fn replicate(&mut self) {
-        self.grant(ComputeCommand::AddSchedule(geo(2)));
+        self.grant(ComputeCommand::add_schedule(geo(2)));
         self.run("geo");
     }
 
@@ -318,16 +314,32 @@ fn new_in(partition: &str, name: &str) -> NewVps {
 }
 
 fn set_option(vps: VpsId, option: VpsOption) -> ComputeCommand {
-    ComputeCommand::change(vps, VpsChange::default(), vec![option])
+    ComputeCommand::Change(vps, VpsChange::default(), vec![option])
 }
 
 fn set_memory(vps: VpsId, bytes: u64) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { memory_bytes: Some(bytes), ..VpsChange::default() })
+    ComputeCommand::Change(vps, VpsChange { memory_bytes: Some(bytes), ..VpsChange::default() }, Vec::new())
+}
+
+fn create(new: NewVps) -> ComputeCommand {
+    ComputeCommand::Create(new, Vec::new(), None)
+}
+
+fn set_decoys_in_lan() -> ComputeCommand {
+    let change = NetworkChange { has_decoys: Some(true), ..NetworkChange::default() };
+    ComputeCommand::ChangeNetwork("lan".to_owned(), change, PolicyChange::default())
 }
 
 fn clone_of(original: VpsId, name: &str) -> ComputeCommand {
     let (name, card) = (name.to_owned(), NicRequest::default());
-    ComputeCommand::Clone { original, name, card, replicate: None, exclusion: BackupExclusion::Never }
+    ComputeCommand::Clone(NewClone {
+        original,
+        name,
+        card,
+        replicate: None,
+        exclusion: BackupExclusion::Never,
+        is_on: true,
+    })
 }
 
 fn mac(last: u8) -> Mac {
@@ -335,7 +347,7 @@ fn mac(last: u8) -> Mac {
 }
 
 fn set_mac(vps: VpsId, mac: Mac) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() })
+    ComputeCommand::Change(vps, VpsChange { mac: Some(mac), ..VpsChange::default() }, Vec::new())
 }
 
 /// A paused job that replicates all servers to the second host every four hours.
@@ -354,7 +366,12 @@ fn geo(keep: u16) -> Schedule {
 
 fn replication(schedule: Schedule, is_new: bool, mode: FailoverMode, max_age: Option<u32>) -> ComputeCommand {
     let failover = FailoverPolicy { mode, max_age_seconds: max_age };
-    ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time: false, failover }
+    ComputeCommand::DefineSchedule(ScheduleDefinition {
+        schedule,
+        is_new,
+        awaits_start_time: false,
+        failover: Some(failover),
+    })
 }
 
 /// The dataset `vault` on the third host, and its job `nightly`.
@@ -364,7 +381,7 @@ fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
         Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
     [
         ComputeCommand::AddDataset(Dataset { name, place, retention, is_checked }),
-        ComputeCommand::AddSchedule(schedule),
+        ComputeCommand::add_schedule(schedule),
     ]
 }
 

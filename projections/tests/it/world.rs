@@ -6,8 +6,8 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Event, Evidence, Rule, Sanction, Scope,
-    StrikeDelta, StrikesCounted, Text,
+    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Event, Evidence, Kind, Rule, Sanction,
+    Scope, StrikeDelta, StrikesCounted, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -85,6 +85,16 @@ impl World {
                 Ok(events)
             }
         }
+    }
+
+    /// Writes a decision as a version did that lacked this kind of event.
+    pub(crate) fn carry_out_without(&mut self, command: Command, kind: Kind) {
+        let Ok(Decision::Events(mut events)) = decide(&self.model, &command, self.now) else {
+            panic!("{command:?} has no events")
+        };
+        events.retain(|event| event.kind() != kind);
+        self.append(&command, events);
+        self.commands.push(command);
     }
 
     /// The decoded entry must equal the decided one; otherwise the decision could not be written.

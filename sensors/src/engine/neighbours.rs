@@ -160,7 +160,7 @@ impl Engine {
         let is_spared = self.servers.partition_of(observed.source)
             == self.servers.partition_of(observed.victim)
             && !(is_guessing && Evidence::Proven <= observed.evidence);
-        if is_spared || !self.setting.policy.may_block_servers {
+        if is_spared {
             (observed.sanction, verdict.seconds) = (Sanction::Observe, 0);
         }
         let is_blocked = Sanction::SoftBlock <= observed.sanction;

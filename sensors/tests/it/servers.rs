@@ -38,7 +38,7 @@ fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
         cards: vec![Card { mac: mac_of(address), only_to: None }],
     };
     let (servers, never) = (all.map(server).to_vec(), all.map(|(address, _)| address.into()).to_vec());
-    let mut policy = Policy { servers, never, may_block_servers: true, ..Policy::default() };
+    let mut policy = Policy { servers, never, ..Policy::default() };
     change(&mut policy);
     let mut wire = Wire::new(policy);
     wire.cards = all.map(|(address, _)| (address, mac_of(address))).to_vec();
@@ -98,13 +98,6 @@ fn a_server_has_the_budget_of_a_stranger_and_each_victim_its_own_verdict() {
     wire.engine.mark_unblocked(ATTACKER.into());
     guess(&mut wire, ATTACKER, PBX, 10);
     assert_eq!(verdicts(&mut wire).len(), 3);
-}
-
-#[test]
-fn no_server_is_blocked_while_an_older_host_would_cut_it_off() {
-    let mut wire = wire_with(|policy| policy.may_block_servers = false);
-    guess(&mut wire, ATTACKER, PBX, 40);
-    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Observe)]);
 }
 
 #[test]

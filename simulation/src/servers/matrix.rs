@@ -8,7 +8,7 @@ use log_format::event::{
     BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, SnapshotPurpose, Source, Step,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
-use projections::decide::{ComputeCommand, IdleWork, Job, NewVps, NicRequest};
+use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRequest};
 use projections::plan::servers::ActionKey;
 
 use super::plain::{BLOWS, Blow, Plain};
@@ -120,10 +120,10 @@ pub(super) fn prepare() -> Result<Plain, Violation> {
     let mut plain = Plain::new(0, None)?;
     plain.settle()?;
     let commands = [
-        ComputeCommand::Create(users::new_vps("pbx")),
+        ComputeCommand::Create(users::new_vps("pbx"), Vec::new(), None),
         ComputeCommand::AddDataset(users::dataset(VAULT)),
-        ComputeCommand::AddSchedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
-        ComputeCommand::AddSchedule(users::schedule(
+        ComputeCommand::add_schedule(users::schedule("geo", Destination::Host(STANDBY, 1))),
+        ComputeCommand::add_schedule(users::schedule(
             "backup",
             Destination::Dataset(users::DATASET.to_owned()),
         )),
@@ -175,14 +175,15 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
     let (name, card) = ("new".to_owned(), NicRequest::default());
     let command = match kind {
         Kind::Pool => users::pool(HOME),
-        Kind::Create => ComputeCommand::Create(users::new_vps(&name)),
-        Kind::Clone => ComputeCommand::Clone {
+        Kind::Create => ComputeCommand::Create(users::new_vps(&name), Vec::new(), None),
+        Kind::Clone => ComputeCommand::Clone(NewClone {
             original: vps,
             name,
             card,
             replicate: None,
             exclusion: BackupExclusion::Never,
-        },
+            is_on: true,
+        }),
         Kind::Restore => ComputeCommand::Restore { point, name: Some(name), card: Some(card) },
         Kind::Delete => ComputeCommand::Delete(vps),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
@@ -233,7 +234,11 @@ fn machine(plain: &mut Plain) -> Result<VpsId, Violation> {
     let new = NewVps::named("machine", Source::Image("/disk".to_owned()));
     submit(
         plain,
-        ComputeCommand::Create(NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, ..new }),
+        ComputeCommand::Create(
+            NewVps { engine: Some(EngineKind::Qemu), may_emulate: true, ..new },
+            Vec::new(),
+            None,
+        ),
     )?;
     plain.settle()?;
     plain.state().named("machine").map(|vps| vps.id).ok_or_else(|| absent("the machine"))
@@ -250,7 +255,7 @@ fn moved_machine(plain: &mut Plain) -> Result<VpsId, Violation> {
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
 fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violation> {
-    submit(plain, ComputeCommand::ChangeSchedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
+    submit(plain, ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
     for _ in 0..2 {
         submit(plain, ComputeCommand::Run("geo".to_owned()))?;
         plain.settle()?;

@@ -90,7 +90,7 @@ impl Scene {
     }
 
     fn create(&mut self, name: &str, host: Option<HostId>) -> Result<VpsId, Violation> {
-        self.settle(ComputeCommand::Create(NewVps { host, ..users::new_vps(name) }))?;
+        self.settle(ComputeCommand::Create(NewVps { host, ..users::new_vps(name) }, Vec::new(), None))?;
         self.plain.state().named(name).map(|vps| vps.id).ok_or_else(|| absent(name))
     }
 
@@ -188,7 +188,7 @@ fn a_frozen_host_gets_no_lease_from_an_old_answer(scene: &mut Scene) -> Checked 
 }
 
 fn a_target_starts_no_server_before_its_renewal(scene: &mut Scene) -> Checked {
-    scene.ask(ComputeCommand::AddSchedule(users::schedule("far", Destination::Host(VAULT, 1))))?;
+    scene.ask(ComputeCommand::add_schedule(users::schedule("far", Destination::Host(VAULT, 1))))?;
     scene.settle(ComputeCommand::Run("far".to_owned()))?;
     scene.take_over(STANDBY)?;
     let pbx = scene.pbx;
@@ -202,7 +202,7 @@ fn an_older_engine_service_keeps_the_old_wait(scene: &mut Scene) -> Checked {
     scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.is_older = true);
     scene.strike(HOME, Blow::PowerCut, 1);
     let change = VpsChange { grace_seconds: Some(30), ..VpsChange::default() };
-    scene.settle(ComputeCommand::Change(scene.pbx, change))?;
+    scene.settle(ComputeCommand::Change(scene.pbx, change, Vec::new()))?;
     scene.pass(5)?;
     scene.strike(HOME, Blow::CutOff, 90);
     scene.take_over(STANDBY)?;
@@ -308,7 +308,7 @@ fn an_old_point_needs_a_person(scene: &mut Scene) -> Checked {
 fn the_room_goes_to_the_highest_priority(scene: &mut Scene) -> Checked {
     let other = scene.create("other", Some(HOME))?;
     let (first, last) = (scene.pbx.max(other), scene.pbx.min(other));
-    scene.ask(ComputeCommand::ChangeWith(first, VpsChange::default(), vec![VpsOption::Priority(5)]))?;
+    scene.ask(ComputeCommand::Change(first, VpsChange::default(), vec![VpsOption::Priority(5)]))?;
     scene.ask(ComputeCommand::SetOverbooking(100))?;
     let memory_bytes = scene.vps()?.profile.memory_bytes;
     let capacity = Capacity { memory_bytes, processors: 1, pools: Vec::new(), taken_macs: Vec::new() };

@@ -6,7 +6,10 @@ use log_format::event::{
     Schedule, Selection, Source, StoreKind, VpsNetwork,
 };
 use log_format::ids::HostId;
-use projections::decide::{Compute, ComputeCommand, IdleWork, NewVps, NicRequest, SYSTEM, Vps, VpsChange};
+use projections::decide::{
+    Compute, ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, SYSTEM, ScheduleDefinition, Vps,
+    VpsChange,
+};
 
 use super::engine::{POOL, TEMPLATE};
 use crate::prng::Prng;
@@ -16,7 +19,7 @@ const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
 pub(super) fn network() -> Option<ComputeCommand> {
-    Some(ComputeCommand::AddNetwork(VpsNetwork {
+    Some(ComputeCommand::add_plain_network(VpsNetwork {
         name: "lan".to_owned(),
         partition: SYSTEM.to_owned(),
         range: "10.1.0.0/28".parse().ok()?,
@@ -56,7 +59,12 @@ pub(super) fn replication(
     max_age_seconds: Option<u32>,
 ) -> ComputeCommand {
     let failover = FailoverPolicy { mode, max_age_seconds };
-    ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time: false, failover }
+    ComputeCommand::DefineSchedule(ScheduleDefinition {
+        schedule,
+        is_new,
+        awaits_start_time: false,
+        failover: Some(failover),
+    })
 }
 
 fn failover_mode(prng: &mut Prng) -> FailoverMode {
@@ -81,7 +89,7 @@ pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<
     let job = format!("to-{host}");
     match (state.networks().next(), state.servers().next(), state.plan(&job)) {
         (None, ..) => network(),
-        (_, None, _) => Some(ComputeCommand::Create(new_vps(&name(prng)))),
+        (_, None, _) => Some(ComputeCommand::Create(new_vps(&name(prng)), Vec::new(), None)),
         (_, Some(vps), _) if !vps.is_on => Some(ComputeCommand::Start(vps.id)),
         (.., Some(_)) => Some(ComputeCommand::Run(job)),
         (.., None) => {
@@ -117,10 +125,14 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         return network();
     }
     if servers.is_empty() || (has_room && prng.chance(50)) {
-        return Some(ComputeCommand::Create(NewVps { card: card(prng), ..new_vps(&name(prng)) }));
+        return Some(ComputeCommand::Create(
+            NewVps { card: card(prng), ..new_vps(&name(prng)) },
+            Vec::new(),
+            None,
+        ));
     }
     let enabled = |name: &str, to| {
-        Some(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..schedule(name, to) }))
+        Some(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..schedule(name, to) }))
     };
     if plans.len() < 2 {
         let keep = if prng.chance(500) { 1 } else { 2 };
@@ -161,13 +173,14 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
         0..=2 => ComputeCommand::Start(vps.id),
         3 => ComputeCommand::Stop(vps.id, None),
         4 => ComputeCommand::Delete(vps.id),
-        5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone {
+        5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
             original: vps.id,
             name: name(prng),
             card: card(prng),
             replicate: None,
             exclusion: BackupExclusion::Next,
-        },
+            is_on: true,
+        }),
         8 => readdress(prng, state, vps)?,
         5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
@@ -177,7 +190,7 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
                 grace_seconds,
                 ..VpsChange::default()
             };
-            ComputeCommand::Change(vps.id, change)
+            ComputeCommand::Change(vps.id, change, Vec::new())
         }
         9..=10 => ComputeCommand::Move(vps.id, Some(host)),
         11 => {
@@ -210,7 +223,7 @@ fn readdress(prng: &mut Prng, state: &Compute, vps: &Vps) -> Option<ComputeComma
     if state.network(&name).is_none() {
         let (range, gateway) = ("2001:db8::/125".parse().ok()?, "2001:db8::1".parse().ok()?);
         let network = VpsNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
-        return Some(ComputeCommand::AddNetwork(network));
+        return Some(ComputeCommand::add_plain_network(network));
     }
     let request = if prng.chance(500) {
         NicRequest { network: Some(name), address: None, ..card(prng) }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consensus::core::{Role, Ticket};
-use log_format::event::{Absence, LEVEL, LevelRaised};
+use log_format::event::Absence;
 use log_format::ids::{CommandId, HostId};
 use node::Input;
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
@@ -51,16 +51,9 @@ impl World {
         let states = nodes.iter().map(|(host, node)| (host.id, node.model().compute())).collect();
         let requests = site.step(&Around { now, states, cut })?;
         let leaders = nodes.iter().filter(|(_, node)| node.consensus().role == Role::Leader);
-        let chores = leaders.filter_map(|(host, node)| {
-            let is_due = || node.model().compute().may_be_due(host.now(now).wall);
-            let body = match node.model().level() < LEVEL {
-                true => Some(CommandBody::RaiseLevel(LevelRaised { level: LEVEL })),
-                false => is_due().then(|| CommandBody::compute(ComputeCommand::Report(Report::Due))),
-            };
-            Some((host.id, body?))
-        });
-        for (host, body) in chores.collect::<Vec<_>>() {
-            self.submit(host, HOUSEKEEPING, body);
+        let due = leaders.filter(|(host, node)| node.model().compute().may_be_due(host.now(now).wall));
+        for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
+            self.submit(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(Report::Due)));
         }
         requests.into_iter().for_each(|(host, request)| self.pass_on(host, request));
         self.schedule(STEP, Event::Servers);

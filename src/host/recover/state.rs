@@ -9,7 +9,7 @@ use actuators::system;
 use config::Config;
 use log_format::disk::StdDisk;
 use log_format::envelope::Recorded;
-use log_format::event::{Event, Kind, StateRestored};
+use log_format::event::{Event, OLDEST_LEVEL, StateRestored};
 use log_format::ids::{ClusterId, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
@@ -94,7 +94,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
     if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
         return Err(format!("this cluster has {what} already; a state goes into a new cluster of one host"));
     }
-    if model.level() < Kind::StateRestored.level() {
+    if model.level() < OLDEST_LEVEL {
         return Err(
             "this host has not run with this version yet: start it once, and stop it again".to_owned()
         );

@@ -1,96 +1,63 @@
 //! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
 use log_format::event::{
-    Cpus, Credential, CredentialKind, Destination, EngineKind, FailoverMode, FailoverPolicy,
-    HostCapabilities, HostRole, LEVEL, OLDEST_LEVEL, Output as StepOutput, Pool, Schedule, Selection,
-    SessionEnd, SessionsEnded, SignedIn, Source, Standing, StandingSeen, Step, StoreKind, TOO_OLD, Template,
-    Virtualization, VpsNetwork, VpsOption,
+    Credential, CredentialKind, HostRole, LEVEL, LevelRaised, OLDEST_LEVEL, SessionEnd, SessionsEnded,
+    SignedIn, Standing, StandingSeen, TOO_OLD,
 };
 use log_format::ids::{CredentialId, JoinTokenId, Level};
-use projections::decide::{ComputeCommand, NewVps, NicRequest, Report, SYSTEM};
 
 use super::*;
 
 const SESSION: CredentialId = CredentialId::new([4; 16]);
+/// The level of a later release.
+const NEXT: Level = Level::new(LEVEL.get() + 1);
 
 #[test]
 fn new_events_wait_until_every_host_reads_them() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(3))]);
-    assert_eq!(code(cluster.submit(ONE, id(1), add_network())), "older_host");
-    assert_eq!(code(cluster.submit(TWO, id(2), block("192.0.2.1"))), "committed");
-    cluster.report_levels([(THREE, LEVEL)]);
+    let answer = |cluster: &Cluster| {
+        let leader = cluster.node(cluster.leader());
+        leader.lacks_level(leader.model(), NEXT)
+    };
+    assert_eq!(answer(&cluster), Some(Outcome::Busy), "no host has reported its version yet");
+    cluster.report_levels([(ONE, NEXT), (TWO, NEXT), (THREE, LEVEL)]);
+    let Some(Outcome::Rejected(refusal)) = answer(&cluster) else { panic!("{:?}", answer(&cluster)) };
+    assert!(refusal.code == "older_host" && refusal.detail.starts_with("host 3 "), "{refusal:?}");
+    assert_eq!(code(cluster.submit(TWO, id(1), block("192.0.2.1"))), "committed");
     assert_eq!(cluster.node(THREE).model().level(), LEVEL);
-    assert_eq!(code(cluster.submit(ONE, id(3), add_network())), "committed");
+    cluster.report_levels([(THREE, NEXT)]);
+    assert_eq!((cluster.node(THREE).model().level(), answer(&cluster)), (NEXT, None));
 }
 
 #[test]
-fn with_a_host_of_level_4_a_plain_server_is_made_and_a_limit_or_an_address_waits() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(4))]);
-    let create = |name: &str, options| {
-        CommandBody::compute(ComputeCommand::create(
-            NewVps::named(name, Source::Template("busybox".to_owned())),
-            options,
-            None,
-        ))
-    };
-    let survey = CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(capabilities()), 20)));
-    for (number, body) in (1..).zip([add_network(), survey, create("plain", Vec::new())]) {
-        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
-    }
-    let compute = cluster.node(ONE).model().compute();
-    let (vps, job) = (compute.named("plain").unwrap().id, compute.jobs().next().unwrap().id);
-    let made = Report::Step { job, step: Step::MakeVolume, failures: 0, result: Ok(StepOutput::Done) };
-    assert_eq!(
-        code(cluster.submit(ONE, id(4), CommandBody::compute(ComputeCommand::Report(made)))),
-        "committed"
-    );
-    // Its event has schema 1, but an older host would not apply it.
-    let readdress = ComputeCommand::ChangeAddress(vps, [10, 1, 0, 2].into(), NicRequest::default());
-    let later = [create("limited", vec![VpsOption::Cpus(Cpus(150))]), CommandBody::compute(readdress)];
-    for (number, body) in (5..).zip(later.clone()) {
-        assert_eq!(code(cluster.submit(ONE, id(number), body)), "older_host");
-    }
-    cluster.report_levels([(THREE, LEVEL)]);
-    for (number, body) in (7..).zip(later) {
-        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
-    }
+fn the_first_decision_of_a_new_cluster_raises_its_level() {
+    let mut cluster = Cluster::new([ONE, TWO, THREE]);
+    cluster.cut.insert(THREE);
+    cluster.give(ONE, Input::Observe(attack("192.0.2.1")));
+    cluster.pass(Duration::from_secs(5));
+    assert_eq!(cluster.events(TWO).first(), Some(&raised(OLDEST_LEVEL)));
+    assert!(cluster.verdict(TWO, "192.0.2.1").drops());
 }
 
 #[test]
-fn with_a_host_of_level_10_failovers_priorities_and_drains_wait() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(10))]);
-    let survey = CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(capabilities()), 20)));
-    for (number, host, body) in [(1, ONE, add_network()), (2, ONE, survey.clone()), (3, TWO, survey)] {
-        cluster.submit(host, id(number), body);
+fn an_old_log_is_raised_first_though_a_member_is_down_and_has_reported_no_level() {
+    let (all, old) = ([ONE, TWO, THREE], raised(Level::new(4)));
+    let mut cluster = Cluster::new(all);
+    for host in all {
+        let (index, term, data) = (LogIndex::new(1), Term::new(1), envelope(9, old.clone()));
+        let entry = LogEntry { index, term, kind: EntryKind::Normal, data };
+        let hard_state = HardState { term, vote: None, commit: index };
+        cluster.hosts.insert(host, Host::new(host, &all, |wal| append(wal, hard_state, &[entry])));
     }
-    let schedule = Schedule {
-        name: "offsite".to_owned(),
-        destination: Destination::Host(TWO, 2),
-        selection: Selection::All,
-        is_enabled: false,
-        cycle_minutes: 5,
-        start_minute: 0,
-        time_zone: "UTC".to_owned(),
-        limit_mbps: None,
-    };
-    let failover = FailoverPolicy { mode: FailoverMode::Automatic, max_age_seconds: None };
-    let new = NewVps::named("first", Source::Template("busybox".to_owned()));
-    let later = [
-        ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: false, failover },
-        ComputeCommand::create(new, vec![VpsOption::Priority(9)], None),
-        ComputeCommand::Drain(TWO, 60),
-    ]
-    .map(CommandBody::compute);
-    for (number, body) in (4..).zip(later.clone()) {
-        assert_eq!(code(cluster.submit(ONE, id(number), body)), "older_host");
-    }
-    cluster.report_levels([(THREE, LEVEL)]);
-    for (number, body) in (8..).zip(later) {
-        assert_eq!(code(cluster.submit(ONE, id(number), body)), "committed");
-    }
+    cluster.cut.insert(THREE);
+    cluster.ask(ONE, id(1), block("192.0.2.1"));
+    cluster.pass(Duration::from_secs(5));
+    assert_eq!(cluster.events(TWO)[..2], [old, raised(OLDEST_LEVEL)]);
+    assert_eq!(code(cluster.submit(TWO, id(2), block("192.0.2.2"))), "committed");
+}
+
+fn raised(level: Level) -> Event {
+    LevelRaised { level }.into()
 }
 
 #[test]
@@ -104,34 +71,9 @@ fn a_host_that_is_too_old_is_refused_with_the_way_to_upgrade_it() {
     assert!(manual.contains(TOO_OLD));
 }
 
-fn add_network() -> CommandBody {
-    let [name, partition, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
-    let (range, gateway) = ("10.1.0.0/24".parse().unwrap(), [10, 1, 0, 1].into());
-    CommandBody::compute(ComputeCommand::AddNetwork(VpsNetwork {
-        name,
-        partition,
-        range,
-        bridge,
-        gateway,
-        has_decoys: false,
-    }))
-}
-
-fn capabilities() -> HostCapabilities {
-    let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
-    HostCapabilities {
-        engines: vec![(engine, None)],
-        stores: vec![(kind, None)],
-        virtualization: Virtualization::Active,
-        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), lack: None }],
-        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), lack: None }],
-    }
-}
-
 #[test]
-fn standing_is_dropped_until_every_host_reads_it_and_holds_up_no_attack() {
-    let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([(ONE, LEVEL), (TWO, LEVEL), (THREE, Level::new(5))]);
+fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack() {
+    let mut cluster = Cluster::new([ONE, TWO, THREE]);
     let report = |last: u8| {
         let (source, system) = ([198, 51, 100, last].into(), [203, 0, 113, 18].into());
         let pairs = vec![Standing { source, system, accounts: 2, shared_port: None, is_trunk: false }];
@@ -139,9 +81,8 @@ fn standing_is_dropped_until_every_host_reads_it_and_holds_up_no_attack() {
     };
     cluster.give(TWO, report(1));
     cluster.give(TWO, Input::Observe(attack("192.0.2.1")));
-    cluster.pass(Duration::from_secs(1));
+    cluster.pass(Duration::from_secs(5));
     assert!(cluster.verdict(THREE, "192.0.2.1").drops());
-    cluster.report_levels([(THREE, LEVEL)]);
     cluster.give(TWO, report(2));
     cluster.pass(Duration::from_secs(1));
     let pairs = cluster.node(THREE).model().standing().pairs(at(cluster.now).wall);
@@ -151,7 +92,6 @@ fn standing_is_dropped_until_every_host_reads_it_and_holds_up_no_attack() {
 #[test]
 fn the_leader_refuses_a_session_that_has_ended() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    cluster.report_levels([ONE, TWO, THREE].map(|host| (host, LEVEL)));
     let follower = if cluster.leader() == ONE { TWO } else { ONE };
     assert_eq!(code(cluster.submit(THREE, id(1), sign_in(follower))), "speaks_for_another");
     cluster.submit(follower, id(2), sign_in(follower));
@@ -188,7 +128,6 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
 fn a_start_with_a_clock_a_day_ahead_stretches_no_time_limit() {
     let mut cluster = Cluster::led([ONE]);
     cluster.cut.insert(TWO);
-    cluster.report_levels([(ONE, LEVEL)]);
     cluster.submit(ONE, id(1), issue(1, 900));
     cluster.behind = Duration::from_secs(86_400);
     cluster.pass(Duration::from_secs(20));

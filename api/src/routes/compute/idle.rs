@@ -24,7 +24,6 @@ pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError>
     }
 }
 
-/// Work that does not wait has a command that hosts of older versions know, too.
 pub(super) const fn command_for(vps: VpsId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
     match (work, deadline) {
         (_, Some(seconds)) => ComputeCommand::WhenIdle(vps, work, seconds),

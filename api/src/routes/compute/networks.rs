@@ -127,7 +127,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
     let (write, app) = (call.write()?, call.app.clone());
     let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
     let added = call
-        .submit_compute(StatusCode::CREATED, ComputeCommand::add_network(network, services, policy))
+        .submit_compute(StatusCode::CREATED, ComputeCommand::AddNetwork(network, services, policy))
         .await?;
     if let Some(offer) = offer {
         write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
@@ -159,7 +159,7 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         let (write, app) = (call.write()?, call.app.clone());
         write.part(1).submit(&app.ports, CommandBody::compute(offer)).await?;
     }
-    call.submit_compute(StatusCode::OK, ComputeCommand::change_network(name, change, policy)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::ChangeNetwork(name, change, policy)).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {

@@ -176,8 +176,8 @@ async fn complete(steps: &Steps, added: &mut PartitionAdded, wants_jobs: bool) {
         .map(|id| further_commands(&steps.app.ports.reads.views(), id, wants_jobs, added))
         .unwrap_or_default();
     for (name, code, command) in commands {
-        let job = if let ComputeCommand::AddSchedule(schedule) = &command {
-            Some(schedule.name.clone())
+        let job = if let ComputeCommand::DefineSchedule(definition) = &command {
+            Some(definition.schedule.name.clone())
         } else {
             None
         };
@@ -266,7 +266,7 @@ fn further_commands(
                     limit_mbps: None,
                 };
                 let code = if place == 0 { NoteCode::NoReplicationJob } else { NoteCode::NoBackupJob };
-                commands.push((kind, code, ComputeCommand::AddSchedule(schedule)));
+                commands.push((kind, code, ComputeCommand::add_schedule(schedule)));
             }
         }
     }

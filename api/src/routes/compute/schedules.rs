@@ -11,8 +11,8 @@ use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleState, link_mbps,
-    plain_name,
+    Calendar, CommandBody, ComputeCommand, Job, MIN_CYCLE_WITH_START_TIME, Refused, ScheduleDefinition,
+    ScheduleState, link_mbps, plain_name,
 };
 use projections::read::ReadModels;
 use serde::Serialize;
@@ -110,8 +110,7 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-/// The job's new failover settings; `None` if they stay as they are. An unchanged job needs no
-/// command that hosts of older versions lack.
+/// The job's new failover settings; `None` if they stay as they are.
 fn changed_failover(
     form: &PostSchedule,
     to: &Destination,
@@ -224,16 +223,15 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
         time_zone: zone.name().to_owned(),
         limit_mbps: None,
     };
-    let is_timed = form.at.is_some() && cluster_supports_first_run_time(&call);
+    let awaits_start_time = form.at.is_some();
     let failover = changed_failover(&form, &schedule.destination, FailoverPolicy::default())?;
     let schedule = changed_schedule(form, &call, schedule)?;
-    let command = if let Some(failover) = failover {
-        ComputeCommand::DefineReplication { schedule, is_new: true, awaits_start_time: is_timed, failover }
-    } else if is_timed {
-        ComputeCommand::StartScheduleAt { schedule, is_new: true }
-    } else {
-        ComputeCommand::AddSchedule(schedule)
-    };
+    let command = ComputeCommand::DefineSchedule(ScheduleDefinition {
+        schedule,
+        is_new: true,
+        awaits_start_time,
+        failover,
+    });
     call.submit_compute(StatusCode::CREATED, command).await
 }
 
@@ -252,21 +250,14 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     // next run.
     let old_start = before.start_minute;
     let schedule = changed_schedule(form, &call, before)?;
-    let is_timed = schedule.start_minute != old_start && cluster_supports_first_run_time(&call);
-    let command = if let Some(failover) = failover {
-        ComputeCommand::DefineReplication { schedule, is_new: false, awaits_start_time: is_timed, failover }
-    } else if is_timed {
-        ComputeCommand::StartScheduleAt { schedule, is_new: false }
-    } else {
-        ComputeCommand::ChangeSchedule(schedule)
-    };
+    let awaits_start_time = schedule.start_minute != old_start;
+    let command = ComputeCommand::DefineSchedule(ScheduleDefinition {
+        schedule,
+        is_new: false,
+        awaits_start_time,
+        failover,
+    });
     call.submit_compute(StatusCode::OK, command).await
-}
-
-/// Whether all hosts are new enough to read the event that sets a job's first run. Until then, the
-/// start time only aligns the times of the runs.
-fn cluster_supports_first_run_time(call: &Call) -> bool {
-    call.app.ports.reads.views().compute.has_level_5()
 }
 
 async fn remove_schedule(call: Call) -> Result<Response, ApiError> {

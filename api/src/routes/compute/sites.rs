@@ -108,10 +108,6 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
             format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
         return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice }.into());
     }
-    if !call.app.ports.reads.views().compute.has_level_12() {
-        let detail = "not every host of this cluster knows sites; upgrade the others first".to_owned();
-        return Err(Refused::Conflict("older_host", detail).into());
-    }
     let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
     match known {
         Some(site) if site.terms().is_some() != is_source => Err(Refused::Exists("site", site.name).into()),

@@ -241,7 +241,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     .parse()?;
     let (write, app) = (call.write()?, call.app.clone());
     let (is_all, changed) =
-        (change == VpsChange::default() && options.is_empty(), ComputeCommand::change(vps, change, options));
+        (change == VpsChange::default() && options.is_empty(), ComputeCommand::Change(vps, change, options));
     let Some(partition) = form.partition else { return call.submit_compute(StatusCode::OK, changed).await };
     // The other settings come first, so that they can make the server fit the new quota.
     if !is_all {
@@ -258,12 +258,12 @@ async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let PutVpsMac { mac, live } = call.json().await?;
     let change = VpsChange { mac: Some(parse_mac(&mac)?), is_live: live, ..VpsChange::default() };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, change, Vec::new())).await
 }
 
 async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
     let (vps, empty) = (call.vps().await?, vec![VpsOption::Iso(String::new())]);
-    call.submit_compute(StatusCode::OK, ComputeCommand::change(vps, VpsChange::default(), empty)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Change(vps, VpsChange::default(), empty)).await
 }
 
 async fn delete_vps(mut call: Call) -> Result<Response, ApiError> {
@@ -297,7 +297,7 @@ async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
     let clone = NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true) };
-    call.submit_task(ComputeCommand::create_clone(clone)).await
+    call.submit_task(ComputeCommand::Clone(clone)).await
 }
 
 async fn restart_vps(mut call: Call) -> Result<Response, ApiError> {

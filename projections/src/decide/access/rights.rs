@@ -2,7 +2,7 @@
 //! be behind, or in other hands.
 
 use log_format::event::{
-    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, Kind, MailEvent,
+    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, MailEvent,
     Privilege,
 };
 use log_format::time::Timestamp;
@@ -17,7 +17,7 @@ use crate::decide::{Command, CommandBody, Model, Rejection};
 pub struct Caller {
     /// The author that events name.
     pub actor: Actor,
-    /// What the caller showed; `None` for the cluster itself and from a host of level 0.
+    /// What the caller showed; `None` for the cluster itself.
     pub credential: Option<Credential>,
     /// The request, for the audit log.
     pub request: Option<Box<HttpRequest>>,
@@ -98,10 +98,9 @@ pub(in crate::decide) fn name_caller(
     events: &mut Vec<Event>,
 ) {
     let Caller { actor, credential: Some(credential), request } = command.by.clone() else { return };
-    let is_readable = |kind: Kind| kind.level() <= model.level();
     // A write that changes nothing has a record too. Handing over the leadership writes no entry.
     let is_transfer = matches!(command.body, CommandBody::TransferLeadership { .. });
-    if events.is_empty() && (is_transfer || !is_readable(Kind::CallerIdentified)) {
+    if events.is_empty() && is_transfer {
         return;
     }
     let identified = CallerIdentified {
@@ -109,8 +108,7 @@ pub(in crate::decide) fn name_caller(
         token_name: rights.token.and_then(|id| model.accounts.token(id)).map(|token| token.name.clone()),
         request,
     };
-    let naming: [Event; 2] = [ChangeRequested { by: actor, credential }.into(), identified.into()];
-    events.extend(naming.into_iter().filter(|event| is_readable(event.kind())));
+    events.extend([ChangeRequested { by: actor, credential }.into(), identified.into()]);
 }
 
 /// Whether a host only reports on itself; the command's rule checks that it does. Every command

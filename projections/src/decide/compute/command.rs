@@ -1,19 +1,20 @@
-//! The commands about virtual servers. They travel between hosts as the log would encode them, so
-//! variants are only ever added at the end, and their fields never change:
-//! see docs/internals/versions.md.
+//! The commands about virtual servers. They travel between hosts in the forms of `wire`. The types
+//! inside them travel as they are, so their variants are only ever added at the end, and their fields
+//! never change: see docs/internals/versions.md.
 
 mod partition;
 mod remote;
+mod wire;
 
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, Destination, EngineKind,
-    FailoverPolicy, Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac,
-    NetworkPolicy, NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource,
-    Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
+    AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
+    Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac, NetworkPolicy,
+    NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed,
+    Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
-use log_format::ids::{HostId, JobId, Level, PointId, VpsId};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +22,7 @@ pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
     FoundCopy, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
 };
+use self::wire::WireCommand;
 
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -164,6 +166,19 @@ pub struct PolicyChange {
     pub reaches_console: Option<bool>,
 }
 
+/// A schedule to be added or changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScheduleDefinition {
+    /// The schedule's settings.
+    pub schedule: Schedule,
+    /// Whether the schedule is added rather than changed.
+    pub is_new: bool,
+    /// Whether all runs until the schedule's start time are skipped.
+    pub awaits_start_time: bool,
+    /// The failover settings of a replication job; `None`: they stay as they are.
+    pub failover: Option<FailoverPolicy>,
+}
+
 /// Work that interrupts a server, and so may wait for a moment without a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IdleWork {
@@ -249,6 +264,7 @@ pub enum Report {
 
 /// A command about virtual servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "WireCommand", into = "WireCommand")]
 pub enum ComputeCommand {
     /// A host's report.
     Report(Report),
@@ -264,26 +280,15 @@ pub enum ComputeCommand {
         site: PoolSite,
     },
     /// Add a network.
-    AddNetwork(VpsNetwork),
-    /// Set whether the named network's unused addresses serve as decoys.
-    SetDecoys(String, bool),
+    AddNetwork(VpsNetwork, NetworkServices, NetworkPolicy),
+    /// Change the network with this name, and its policy.
+    ChangeNetwork(String, NetworkChange, PolicyChange),
     /// Remove a network.
     RemoveNetwork(String),
-    /// Make a virtual server.
-    Create(NewVps),
+    /// Make a virtual server with these options, and perhaps with SSH keys, variables or SIP accounts.
+    Create(NewVps, Vec<VpsOption>, Option<SealedSetup>),
     /// Make a virtual server from another one, on the same host.
-    Clone {
-        /// The server that is cloned.
-        original: VpsId,
-        /// The clone's name.
-        name: String,
-        /// The clone's primary network card and address.
-        card: NicRequest,
-        /// The name of a replication job to which the clone is added.
-        replicate: Option<String>,
-        /// When backup jobs skip the clone.
-        exclusion: BackupExclusion,
-    },
+    Clone(NewClone),
     /// Make a virtual server from a backup or a recovery point, on the host that has it.
     Restore {
         /// The backup or recovery point to restore.
@@ -293,8 +298,8 @@ pub enum ComputeCommand {
         /// The restored server's primary network card; `None`: it gets no network.
         card: Option<NicRequest>,
     },
-    /// Change a virtual server.
-    Change(VpsId, VpsChange),
+    /// Change a virtual server, and set these options.
+    Change(VpsId, VpsChange, Vec<VpsOption>),
     /// Start a virtual server.
     Start(VpsId),
     /// Stop a virtual server, with this grace period in seconds or else its configured one.
@@ -324,10 +329,8 @@ pub enum ComputeCommand {
     RemovePoint(PointId),
     /// Undo a job that has not ended.
     Cancel(JobId),
-    /// Add a schedule.
-    AddSchedule(Schedule),
-    /// Change a schedule.
-    ChangeSchedule(Schedule),
+    /// Add or change a schedule.
+    DefineSchedule(ScheduleDefinition),
     /// Remove a schedule. For a replication job, its recovery points are removed too.
     RemoveSchedule(String),
     /// Run a schedule now.
@@ -336,27 +339,12 @@ pub enum ComputeCommand {
     AddDataset(Dataset),
     /// Remove a dataset. The flag says whether its backups are removed too.
     RemoveDataset(String, bool),
-    /// Add or change a schedule, and skip all runs until its configured start time.
-    StartScheduleAt {
-        /// The schedule.
-        schedule: Schedule,
-        /// Whether the schedule is added rather than changed.
-        is_new: bool,
-    },
-    /// Make a virtual server with these options.
-    CreateWith(NewVps, Vec<VpsOption>),
-    /// Change a virtual server, and set these options.
-    ChangeWith(VpsId, VpsChange, Vec<VpsOption>),
     /// Give a server another address, on its card on that network's bridge or on a new card.
     AddAddress(VpsId, NicRequest),
     /// Remove an address from a server. A card is removed with its last address.
     RemoveAddress(VpsId, IpAddr),
     /// Replace one of a server's addresses.
     ChangeAddress(VpsId, IpAddr, NicRequest),
-    /// Make a virtual server with these options, and with SSH keys, variables or SIP accounts.
-    CreateWithSetup(NewVps, Vec<VpsOption>, SealedSetup),
-    /// Make a clone, which may stay stopped.
-    CloneWith(NewClone),
     /// Record that the caller enters a virtual server, if the caller may.
     Enter(VpsId, GuestAccess),
     /// Stop a virtual server and start it again.
@@ -373,31 +361,12 @@ pub enum ComputeCommand {
     OfferImage(String, ImageOffer),
     /// Remove the image with this name from the cluster and from all pools.
     RemoveImage(String),
-    /// Add a network with name servers or NAT.
-    AddNetworkWith(VpsNetwork, NetworkServices),
-    /// Change the network with this name.
-    ChangeNetwork(String, NetworkChange),
-    /// Add a network with a VLAN, a range for new addresses, or further neighbours.
-    AddNetworkWithPolicy(VpsNetwork, NetworkServices, NetworkPolicy),
-    /// Change the network with this name, and its policy.
-    ChangeNetworkWithPolicy(String, NetworkChange, PolicyChange),
     /// Set quotas of the partition with this name; `None`: the default.
     SetQuotas(String, Vec<(Resource, Option<u64>)>),
     /// Set the memory that a host's servers may have together, in percent of the host's own.
     SetOverbooking(u32),
     /// Grow or remove a pool.
     ChangePool(PoolRef, PoolChange),
-    /// Add or change a replication job, with its failover settings.
-    DefineReplication {
-        /// The job.
-        schedule: Schedule,
-        /// Whether the job is added rather than changed.
-        is_new: bool,
-        /// Whether all runs until the job's configured start time are skipped.
-        awaits_start_time: bool,
-        /// The job's failover settings.
-        failover: FailoverPolicy,
-    },
     /// Interrupt a virtual server at a moment without a call, or after so many seconds.
     WhenIdle(VpsId, IdleWork, u32),
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
@@ -418,159 +387,41 @@ pub enum ComputeCommand {
 }
 
 impl ComputeCommand {
-    /// Builds `Create`, or `CreateWith` only if options are set, so that a leader of an older
-    /// version can handle the plain case.
+    /// Makes a server. Options that have their default are left out.
     pub fn create(new: NewVps, mut options: Vec<VpsOption>, setup: Option<SealedSetup>) -> Self {
         // A new server's filter is on unless it is named, even with the value of older servers.
         options.retain(|option| !option.is_default() || matches!(option, VpsOption::AddressFilter(_)));
-        match setup {
-            Some(setup) => Self::CreateWithSetup(new, options, setup),
-            None if options.is_empty() => Self::Create(new),
-            None => Self::CreateWith(new, options),
-        }
+        Self::Create(new, options, setup)
     }
 
-    /// Builds the oldest form of the command that can express this clone, so that a leader of an
-    /// older version can handle the plain case.
-    pub fn create_clone(new: NewClone) -> Self {
-        match new {
-            NewClone { original, name, card, replicate, exclusion, is_on: true } => {
-                Self::Clone { original, name, card, replicate, exclusion }
-            }
-            stopped => Self::CloneWith(stopped),
-        }
+    /// Adds a network without name servers, NAT and policy.
+    pub fn add_plain_network(network: VpsNetwork) -> Self {
+        Self::AddNetwork(network, NetworkServices::default(), NetworkPolicy::default())
     }
 
-    /// Builds the oldest form of the command that can express this network, so that a leader of an
-    /// older version can handle the plain case.
-    pub fn add_network(network: VpsNetwork, services: NetworkServices, policy: NetworkPolicy) -> Self {
-        match services == NetworkServices::default() {
-            _ if policy != NetworkPolicy::default() => Self::AddNetworkWithPolicy(network, services, policy),
-            true => Self::AddNetwork(network),
-            false => Self::AddNetworkWith(network, services),
-        }
+    /// Adds a schedule that runs from now on, with the default failover settings.
+    pub const fn add_schedule(schedule: Schedule) -> Self {
+        Self::DefineSchedule(ScheduleDefinition {
+            schedule,
+            is_new: true,
+            awaits_start_time: false,
+            failover: None,
+        })
     }
 
-    /// Builds the oldest form of the command that can express this change, so that a leader of an
-    /// older version can handle the plain case.
-    pub fn change_network(name: String, change: NetworkChange, policy: PolicyChange) -> Self {
-        match change {
-            change if policy != PolicyChange::default() => {
-                Self::ChangeNetworkWithPolicy(name, change, policy)
-            }
-            NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {
-                Self::SetDecoys(name, has_decoys)
-            }
-            change => Self::ChangeNetwork(name, change),
-        }
-    }
-
-    /// Builds `Change`, or `ChangeWith` only if options are set, so that a leader of an older
-    /// version can handle the plain case.
-    pub fn change(vps: VpsId, change: VpsChange, options: Vec<VpsOption>) -> Self {
-        if options.is_empty() { Self::Change(vps, change) } else { Self::ChangeWith(vps, change, options) }
+    /// Changes a schedule's settings. Its first run and its failover settings stay.
+    pub const fn change_schedule(schedule: Schedule) -> Self {
+        Self::DefineSchedule(ScheduleDefinition {
+            schedule,
+            is_new: false,
+            awaits_start_time: false,
+            failover: None,
+        })
     }
 
     /// Whether the command adds a server. Such commands can wait while the leader's disk is nearly
     /// full.
     pub(crate) const fn makes_a_server(&self) -> bool {
-        matches!(
-            self,
-            Self::Create(_)
-                | Self::CreateWith(..)
-                | Self::CreateWithSetup(..)
-                | Self::Clone { .. }
-                | Self::CloneWith(_)
-                | Self::Remote(RemoteCommand::Import(..))
-        )
-    }
-
-    /// The log format level that all hosts need before this command is accepted.
-    #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each level")]
-    pub fn level(&self) -> Level {
-        match self {
-            Self::MoveLive(..) | Self::Enter(_, GuestAccess::Screen | GuestAccess::Password) => {
-                Level::new(14)
-            }
-            Self::Partition(..) | Self::OfferNetwork(_) | Self::Report(Report::Usage(_)) => Level::new(13),
-            Self::Remote(_)
-            | Self::RemoteReport(_)
-            | Self::Enter(_, GuestAccess::Export(_))
-            | Self::AddSchedule(Schedule { destination: Destination::Site(..), .. })
-            | Self::StartScheduleAt {
-                schedule: Schedule { destination: Destination::Site(..), .. }, ..
-            } => Level::new(12),
-            Self::Report(
-                Report::Terms(..)
-                | Report::Waive(_)
-                | Report::Leased(_)
-                | Report::Lapsed(_)
-                | Report::FailOver(_),
-            )
-            | Self::DefineReplication { .. }
-            | Self::WhenIdle(..)
-            | Self::Drain(..)
-            | Self::Undrain(..) => Level::new(11),
-            Self::Report(Report::SipAnswered(..) | Report::Silent(..)) => Level::new(10),
-            Self::Report(Report::Capacity(_) | Report::Filtered(_))
-            | Self::AddNetworkWithPolicy(..)
-            | Self::ChangeNetworkWithPolicy(..)
-            | Self::SetQuotas(..)
-            | Self::SetOverbooking(_)
-            | Self::ChangePool(..) => Level::new(9),
-            Self::CreateWithSetup(_, options, _)
-            | Self::CreateWith(NewVps { source: Source::Added(_), .. }, options) => {
-                options.iter().map(VpsOption::level).fold(Level::new(8), Level::max)
-            }
-            Self::Create(NewVps { source: Source::Added(_), .. })
-            | Self::CloneWith(_)
-            | Self::Enter(..)
-            | Self::Restart(_)
-            | Self::Snapshot(..)
-            | Self::RemoveSnapshot(..)
-            | Self::Rollback(_)
-            | Self::AddImage(_)
-            | Self::OfferImage(..)
-            | Self::RemoveImage(_)
-            | Self::AddNetworkWith(..)
-            | Self::ChangeNetwork(..) => Level::new(8),
-            Self::Report(
-                Report::Survey(..)
-                | Report::Condition { .. }
-                | Report::Step { .. }
-                | Report::Cleared { .. }
-                | Report::Due,
-            )
-            | Self::MakePool { .. }
-            | Self::AddNetwork(_)
-            | Self::SetDecoys(..)
-            | Self::RemoveNetwork(_)
-            | Self::Create(_)
-            | Self::Clone { .. }
-            | Self::Restore { .. }
-            | Self::Change(..)
-            | Self::Start(_)
-            | Self::Stop(..)
-            | Self::Delete(_)
-            | Self::Move(..)
-            | Self::Takeover { .. }
-            | Self::Drill(..)
-            | Self::Cancel(_)
-            | Self::AddSchedule(_)
-            | Self::ChangeSchedule(_)
-            | Self::RemoveSchedule(_)
-            | Self::Run(_)
-            | Self::AddDataset(_)
-            | Self::RemoveDataset(..)
-            | Self::Check(_)
-            | Self::RemovePoint(_) => Level::new(4),
-            Self::Report(Report::Bridges(_) | Report::Lost { .. } | Report::Measured(..))
-            | Self::StartScheduleAt { .. } => Level::new(5),
-            // An older host could read the event of a changed address, but would not apply it.
-            Self::AddAddress(..) | Self::RemoveAddress(..) | Self::ChangeAddress(..) => Level::new(7),
-            Self::CreateWith(_, options) | Self::ChangeWith(_, _, options) => {
-                options.iter().map(VpsOption::level).fold(Level::new(7), Level::max)
-            }
-        }
+        matches!(self, Self::Create(..) | Self::Clone(_) | Self::Remote(RemoteCommand::Import(..)))
     }
 }

@@ -2,10 +2,7 @@
 
 use log_format::event::{Event, PoolRef};
 
-use super::command::{
-    ComputeCommand, NetworkChange, NetworkOffer, NewClone, PartitionCommand, RemoteCommand, RemoteReport,
-};
-use super::copies::schedules::ScheduleChange;
+use super::command::{ComputeCommand, NetworkOffer, PartitionCommand, RemoteCommand, RemoteReport};
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
@@ -37,11 +34,10 @@ pub(in crate::decide) fn decide(
     if !is_report {
         events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
     }
-    events.extend(rules.mail_about_checks_and_losses(&events));
+    events.extend(rules.mail_about_losses(&events));
     Ok(events)
 }
 
-#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     match asked {
         ComputeCommand::Report(report) => {
@@ -61,30 +57,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
         ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
         ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
-        ComputeCommand::AddNetwork(network) => {
-            rules.add_network(network, Default::default(), Default::default())
-        }
-        ComputeCommand::AddNetworkWith(network, services) => {
-            rules.add_network(network, services, Default::default())
-        }
-        ComputeCommand::AddNetworkWithPolicy(network, services, policy) => {
-            rules.add_network(network, services, policy)
-        }
-        ComputeCommand::ChangeNetwork(name, change) => {
-            rules.change_network(&name, change, Default::default())
-        }
-        ComputeCommand::ChangeNetworkWithPolicy(name, change, policy) => {
-            rules.change_network(&name, change, policy)
-        }
-        ComputeCommand::SetDecoys(name, has_decoys) => {
-            let change = NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() };
-            rules.change_network(&name, change, Default::default())
-        }
+        ComputeCommand::AddNetwork(network, services, policy) => rules.add_network(network, services, policy),
+        ComputeCommand::ChangeNetwork(name, change, policy) => rules.change_network(&name, change, policy),
         ComputeCommand::RemoveNetwork(name) => rules.remove_network(&name),
-        ComputeCommand::Create(new) => rules.create(new, Vec::new(), None),
-        ComputeCommand::CreateWith(new, options) => rules.create(new, options, None),
-        ComputeCommand::CreateWithSetup(new, options, setup) => rules.create(new, options, Some(setup)),
-        ComputeCommand::CloneWith(new) => rules.clone_vps(new),
+        ComputeCommand::Create(new, options, setup) => rules.create(new, options, setup),
         ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
         ComputeCommand::Restart(vps) => rules.restart(vps),
         ComputeCommand::Snapshot(vps, label) => rules.take_snapshot(vps, label),
@@ -93,12 +69,9 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::AddImage(new) => rules.add_image(new),
         ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
-        ComputeCommand::Clone { original, name, card, replicate, exclusion } => {
-            rules.clone_vps(NewClone { original, name, card, replicate, exclusion, is_on: true })
-        }
+        ComputeCommand::Clone(new) => rules.clone_vps(new),
         ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
-        ComputeCommand::Change(vps, change) => rules.change(vps, change, Vec::new()),
-        ComputeCommand::ChangeWith(vps, change, options) => rules.change(vps, change, options),
+        ComputeCommand::Change(vps, change, options) => rules.change(vps, change, options),
         ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
         ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
         ComputeCommand::ChangeAddress(vps, address, request) => rules.change_address(vps, address, request),
@@ -114,20 +87,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Check(point) => rules.check(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Cancel(job) => rules.cancel(job),
-        ComputeCommand::AddSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::New),
-        ComputeCommand::ChangeSchedule(schedule) => rules.define_schedule(schedule, ScheduleChange::Changed),
-        ComputeCommand::StartScheduleAt { schedule, is_new } => rules
-            .start_schedule_at(schedule, if is_new { ScheduleChange::New } else { ScheduleChange::Changed }),
-        ComputeCommand::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
-            let change = if is_new { ScheduleChange::New } else { ScheduleChange::Changed };
-            Rules::check_failover_to_site(&schedule, failover)?;
-            let set = rules.set_failover(&schedule, failover);
-            let defined = match awaits_start_time {
-                true => rules.start_schedule_at(schedule, change)?,
-                false => rules.define_schedule(schedule, change)?,
-            };
-            Ok([defined, set?].concat())
-        }
+        ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle(vps, work, seconds) => rules.when_idle(vps, work, seconds),
         ComputeCommand::Drain(host, seconds) => rules.drain(host, seconds),
         ComputeCommand::Undrain(host, seconds) => rules.undrain(host, seconds),

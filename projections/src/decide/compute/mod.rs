@@ -20,8 +20,8 @@ mod values;
 
 pub use command::{
     ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewInvitation, NewVps, Newcomer,
-    NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, SealedSetup, SourceChange,
-    VpsChange,
+    NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition, SealedSetup,
+    SourceChange, VpsChange,
 };
 pub use command::{NetworkOffer, PartitionCommand, UsageReport};
 pub use copies::protection::ProtectionGap;

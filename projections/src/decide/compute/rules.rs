@@ -132,11 +132,6 @@ impl<'a> Rules<'a> {
             .then(|| MessagesQueued { topics, to: Addressees::Mail(recipients.clone()) }.into())
     }
 
-    /// The same for troubles that are alerts from level 10 on, and then have the alert's mail.
-    pub(super) fn queue_mails_without_alerts(&self, topics: Vec<Topic>) -> Option<Event> {
-        self.queue_mails(topics).filter(|_| !self.compute.has_level_10())
-    }
-
     /// The events that mark volumes and snapshots for removal. Those on removed hosts are skipped.
     pub(super) fn mark_for_removal(&self, job: Option<JobId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| self.model.host_is_active(leftover.place.host).is_some());

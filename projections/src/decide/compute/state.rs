@@ -269,7 +269,7 @@ pub struct Compute {
     /// The partitions that are being removed.
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
-    /// The cluster's log format level, which says which events all hosts can read.
+    /// The log's level, for the features that the fold asks for.
     level: Level,
     /// The number of events applied to this state.
     revision: u64,
@@ -279,44 +279,6 @@ impl Compute {
     /// A counter that rises with every change of this state.
     pub const fn revision(&self) -> u64 {
         self.revision
-    }
-
-    /// Whether all hosts can read the events of log format level 5: job steps, bridge states, and
-    /// lost or checked snapshots. Until then none of these events is written.
-    pub fn has_level_5(&self) -> bool {
-        Level::new(5) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 9: quotas, capacities and filters.
-    pub fn has_level_9(&self) -> bool {
-        Level::new(9) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 10: alerts and checks of service.
-    pub fn has_level_10(&self) -> bool {
-        Level::new(10) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 11: failovers, terms of leases,
-    /// and drains.
-    pub fn has_level_11(&self) -> bool {
-        Level::new(11) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 12: sites and repositories.
-    pub fn has_level_12(&self) -> bool {
-        Level::new(12) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 13: the lists, the suspension and
-    /// the usage of partitions.
-    pub fn has_level_13(&self) -> bool {
-        Level::new(13) <= self.level
-    }
-
-    /// Whether all hosts can read the events of log format level 14: ISOs, screens and live moves.
-    pub fn has_level_14(&self) -> bool {
-        Level::new(14) <= self.level
     }
 
     /// The hosts that have, or had, an engine service.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor,
-    Kind, MailChoice, MailEvent, MessagesQueued, Person, Privilege, Topic,
+    MailChoice, MailEvent, MessagesQueued, Person, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
@@ -23,9 +23,9 @@ pub(in crate::decide) fn queue_messages(
     at: Timestamp,
 ) {
     let (mail, mut queued) = (&model.mail, Vec::new());
-    if mail.outbox_since().is_some() && !model.settings.webhook.is_empty() {
+    if !model.settings.webhook.is_empty() {
         // The alert about a host also names its servers, and can be silenced.
-        let is_alert = |kind| model.compute.has_level_10() && matches!(kind, HostInactive | HostActive);
+        let is_alert = |kind| matches!(kind, HostInactive | HostActive);
         let is_incident =
             |event| incident(event, &|_| String::new()).is_some_and(|found| !is_alert(found.kind));
         let incidents = (0..).zip(&*events).filter(|(_, event)| is_incident(event));
@@ -68,11 +68,6 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
 
 /// The kind of abuse that an event shows, and the address of the abused telephone system.
 fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
-    // `Topic::Abuse` has the same log format level as `StandingSeen`. An older host could not read
-    // it and would stop.
-    if model.level() < Kind::StandingSeen.level() {
-        return None;
-    }
     let Event::Attack(event) = event else { return None };
     let is_exempt =
         |source| matches!(model.verdict(source, at), Verdict::Allowed { .. } | Verdict::NeverBlocked(_));
@@ -80,8 +75,7 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
         // This mail is about the attacking server, and is limited for that server.
         AttackEvent::Observed(attack) if model.compute.is_outgoing(attack.source, attack.victim) => {
-            let is_due = model.compute.has_level_9() && model.compute.is_break_in(attack);
-            is_due.then_some((Abuse::Guessing, attack.source))
+            model.compute.is_break_in(attack).then_some((Abuse::Guessing, attack.source))
         }
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
             // The leader does not know a host's local exemptions. It recognises an attack by such

@@ -130,8 +130,7 @@ impl Mail {
 /// The mail to the customer whose system an attack has hit.
 pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
     let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else { return None };
-    let mail =
-        Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty() && model.compute.has_level_13())?;
+    let mail = Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty())?;
     let partition = model.owners().of(attack.victim)?;
     let mailed = &mail.subscriptions.0.get(partition)?.attacks;
     let is_reblocked = events.iter().any(|event| event.kind() == log_format::event::Kind::UnblockEnded);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    Abuse, AccountEvent, Addressees, ApiTokenId, Event, Kind, MailChoice, MailEvent, MailServer,
+    Abuse, AccountEvent, Addressees, ApiTokenId, Event, Feature, MailChoice, MailEvent, MailServer,
     MembershipEvent, Notifications, SettingChange, SettingsEvent, Topic,
 };
 use log_format::ids::{HostId, LogIndex, SecretId, UserId};
@@ -181,7 +181,7 @@ impl Mail {
         {
             self.subscriptions.forget(&removed.partition);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event
-            && Kind::MessagesQueued.level() <= raised.level
+            && Feature::Outbox.is_in(raised.level)
         {
             self.outbox_since.get_or_insert(index);
         }

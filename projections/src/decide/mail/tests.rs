@@ -78,12 +78,8 @@ fn guessing_among_working_phones_has_its_own_mail_unless_the_source_is_exempt() 
     let mut allowed = World::new();
     let item = ListItem { network: source(1).into(), expiry: Expiry::Never, note: Text::default() };
     allowed.run(1, CommandBody::ListNetworks { list: AddressList::Allow, items: vec![item] });
-    let mut with_an_older_host = World::new();
-    with_an_older_host.run(1, CommandBody::RaiseLevel(LevelRaised { level: Level::new(5) }));
-    for mut world in [allowed, with_an_older_host] {
-        world.attack(1, Sanction::Observe);
-        assert_eq!(topics(&world), std::slice::from_ref(&ordinary));
-    }
+    allowed.attack(1, Sanction::Observe);
+    assert_eq!(topics(&allowed), [ordinary]);
 }
 
 #[test]

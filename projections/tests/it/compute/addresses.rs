@@ -15,7 +15,7 @@ fn within(network: &str) -> NicRequest {
 }
 
 fn limit(vps: VpsId, hundredths: u32) -> ComputeCommand {
-    ComputeCommand::change(vps, VpsChange::default(), vec![VpsOption::Cpus(Cpus(hundredths))])
+    ComputeCommand::Change(vps, VpsChange::default(), vec![VpsOption::Cpus(Cpus(hundredths))])
 }
 
 impl Cluster {
@@ -24,7 +24,7 @@ impl Cluster {
         let mut cluster = Self::new();
         let wan = VpsNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
         for network in [wan, network("lan6", "2001:db8::/64", SYSTEM)] {
-            cluster.grant(ComputeCommand::AddNetwork(network.clone()));
+            cluster.grant(ComputeCommand::add_plain_network(network.clone()));
             cluster.grant(ComputeCommand::AddAddress(cluster.pbx, within(&network.name)));
         }
         cluster
@@ -91,15 +91,16 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
 fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
     let mut cluster = Cluster::with_two_cards();
     let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
-    cluster.grant(ComputeCommand::AddNetwork(lab));
+    cluster.grant(ComputeCommand::add_plain_network(lab));
     let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
-    cluster.complete(ComputeCommand::Clone {
+    cluster.complete(ComputeCommand::Clone(NewClone {
         original,
         name,
         card: within("lab"),
         replicate: None,
         exclusion,
-    });
+        is_on: true,
+    }));
     assert_eq!(cluster.cards("trial"), "eth0 10.3.0.2, eth1 10.2.0.3");
 }
 
@@ -111,7 +112,7 @@ fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
     });
     let before = macs(&cluster);
     let to = |address| NicRequest { address: Some(ip(address)), ..NicRequest::default() };
-    cluster.grant(ComputeCommand::SetDecoys("lan".to_owned(), true));
+    cluster.grant(set_decoys_in_lan());
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.2"), to("10.1.0.9")));
     assert_eq!(cluster.cards("pbx"), "eth0 10.1.0.9 2001:db8::2, eth1 10.2.0.2");
     assert!(cluster.is_named("10.1.0.9") && !cluster.is_named("10.1.0.2"));
@@ -120,7 +121,7 @@ fn a_changed_address_keeps_its_card_and_the_old_one_is_no_decoy() {
     assert_eq!(cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.1.0.9"), to("10.1.0.9"))), []);
 
     let lab = VpsNetwork { bridge: "br2".to_owned(), ..network("lab", "10.3.0.0/24", SYSTEM) };
-    cluster.grant(ComputeCommand::AddNetwork(lab));
+    cluster.grant(ComputeCommand::add_plain_network(lab));
     cluster.grant(ComputeCommand::ChangeAddress(pbx, ip("10.2.0.2"), within("lab")));
     assert_eq!(
         (cluster.cards("pbx").as_str(), macs(&cluster)),
@@ -155,7 +156,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     cluster.work_until(None);
     for number in 2..VpsSpec::MAX_NICS + 1 {
         let name = format!("n{number}");
-        cluster.grant(ComputeCommand::AddNetwork(VpsNetwork {
+        cluster.grant(ComputeCommand::add_plain_network(VpsNetwork {
             bridge: name.clone(),
             ..network(&name, &format!("10.{number}0.0.0/24"), SYSTEM)
         }));
@@ -175,6 +176,7 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     cluster.grant(ComputeCommand::Change(
         cluster.pbx,
         VpsChange { mac: Some(mac(1)), is_live: true, ..VpsChange::default() },
+        Vec::new(),
     ));
     cluster.grant(limit(cluster.pbx, 50));
     cluster.observe("pbx", Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")));
@@ -223,14 +225,4 @@ fn the_disk_of_a_machine_only_grows_and_a_container_has_no_firmware() {
     }
     cluster.grant(set_option(machine, VpsOption::Uefi(true)));
     cluster.refuse(set_option(cluster.pbx, VpsOption::Uefi(true)), "invalid_value", "for virtual machines");
-}
-
-#[test]
-fn a_plain_server_is_made_replicated_and_taken_over_in_events_of_level_4() {
-    let mut cluster = Cluster::at_level(Level::new(4));
-    cluster.replicate();
-    cluster.complete(cluster.takeover(false));
-    assert_eq!(cluster.vps("pbx").place.host, TWO);
-    let events = cluster.world.log.iter().flat_map(|(_, entry)| &entry.events);
-    assert_eq!(events.map(|recorded| recorded.event.level()).max(), Some(Level::new(4)));
 }

@@ -89,12 +89,6 @@ fn the_block_of_a_server_never_becomes_permanent_and_that_of_a_port_stays_at_its
 }
 
 #[test]
-fn no_server_is_blocked_in_a_cluster_with_an_older_host() {
-    let mut cluster = Cluster::at_level(Level::new(8)).with_customers();
-    assert_eq!(cluster.guess_at_server("victim").len(), 1);
-}
-
-#[test]
 fn a_server_that_attacks_the_outside_has_one_mail_with_its_customer_and_no_block() {
     let mut cluster = Cluster::new().with_customers();
     let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);

@@ -55,7 +55,7 @@ fn a_silent_host_may_have_a_bridge_that_was_named() {
     let mut cluster = Cluster::new();
     cluster.lose(THREE);
     let plain = VpsNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
-    cluster.grant(ComputeCommand::AddNetwork(plain.clone()));
+    cluster.grant(ComputeCommand::add_plain_network(plain.clone()));
     for host in [ONE, TWO] {
         cluster.report(host, Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]));
     }
@@ -72,7 +72,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     for command in [
         ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),
-        ComputeCommand::Create(NewVps { host: Some(TWO), ..new("other") }),
+        create(NewVps { host: Some(TWO), ..new("other") }),
         restore(Some(NicRequest::default())),
     ] {
         cluster.refuse(command, "bridge_missing", "host host2 has no bridge br0 for the network lan");

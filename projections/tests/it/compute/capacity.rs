@@ -29,10 +29,10 @@ fn a_server_that_cannot_fit_is_refused_with_the_figures() {
     for host in [ONE, TWO, THREE] {
         cluster.measure(host, 8, 50);
     }
-    cluster.refuse(ComputeCommand::Create(sized("a", 9, None)), "no_capacity", "it has 8 GiB");
+    cluster.refuse(create(sized("a", 9, None)), "no_capacity", "it has 8 GiB");
     let vps = cluster.create(sized("a", 8, Some(TWO)));
     cluster.create(sized("b", 8, Some(TWO)));
-    cluster.refuse(ComputeCommand::Create(sized("c", 1, Some(TWO))), "no_capacity", "others have 16 GiB");
+    cluster.refuse(create(sized("c", 1, Some(TWO))), "no_capacity", "others have 16 GiB");
     cluster.refuse(clone_of(vps, "c"), "no_capacity", "0 B are left");
     cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "no_capacity", "512 MiB of memory");
     cluster.refuse(set_memory(cluster.pbx, 9 * GIB), "no_capacity", "9 GiB of memory");
@@ -63,19 +63,15 @@ fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomi
     assert_eq!(["near", "far"].map(|name| cluster.vps(name).place.host), [ONE, TWO]);
 
     cluster.measure(THREE, 64, 1);
-    cluster.refuse(
-        ComputeCommand::Create(sized("c", 1, Some(THREE))),
-        "no_capacity",
-        "has 1 GiB free of 100 GiB",
-    );
+    cluster.refuse(create(sized("c", 1, Some(THREE))), "no_capacity", "has 1 GiB free of 100 GiB");
 }
 
 #[test]
-fn a_pool_that_fills_is_mailed_once_and_small_changes_are_not_logged() {
-    let mut cluster = Cluster::mailing();
+fn a_pool_that_fills_is_judged_once_and_small_changes_are_not_logged() {
+    let mut cluster = Cluster::new();
     assert_eq!(cluster.measure(ONE, 8, 18), [Kind::CapacityMeasured]);
     assert_eq!(cluster.measure(ONE, 8, 16), []);
-    assert_eq!(cluster.measure(ONE, 8, 14), [Kind::CapacityMeasured, Kind::PoolJudged, Kind::MessagesQueued]);
+    assert_eq!(cluster.measure(ONE, 8, 14), [Kind::CapacityMeasured, Kind::PoolJudged]);
     assert_eq!(cluster.measure(ONE, 8, 18), []);
     assert!(cluster.state().is_nearly_full(&main_pool(ONE)));
     assert_eq!(cluster.measure(ONE, 8, 21), [Kind::CapacityMeasured, Kind::PoolJudged]);
@@ -107,5 +103,5 @@ fn only_an_empty_pool_is_removed_and_nothing_goes_there_meanwhile() {
     cluster.refuse(remove(TWO), "still_in_use", "recovery points");
     cluster.complete(ComputeCommand::ChangePool(main_pool(ONE), PoolChange::Grow(200 * GIB)));
     cluster.grant(remove(THREE));
-    cluster.refuse(ComputeCommand::Create(sized("a", 1, Some(THREE))), "host_not_ready", "no pool");
+    cluster.refuse(create(sized("a", 1, Some(THREE))), "host_not_ready", "no pool");
 }

@@ -15,10 +15,9 @@ impl Cluster {
         self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
     }
 
-    /// A cluster with the job `geo`, a mail server, a recipient and a webhook. Its level is the
-    /// last one at which copies have mails of their own; later they are alerts.
+    /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
     pub(super) fn mailing() -> Self {
-        let mut cluster = Self::at_level(Level::new(9));
+        let mut cluster = Self::new();
         let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
         let encryption = Encryption::Tls;
         let server = MailServer {
@@ -39,17 +38,21 @@ impl Cluster {
         let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
         let expected_version = cluster.world.model.settings().version;
         cluster.order(CommandBody::ChangeSettings { expected_version, changes });
-        cluster.grant(ComputeCommand::AddSchedule(geo(1)));
+        cluster.grant(ComputeCommand::add_schedule(geo(1)));
         cluster
     }
 
-    /// Runs `geo` with this result of its transfer. Returns the letters that the outbox got.
-    fn letters_after(&mut self, result: Result<Output, Problem>) -> Vec<String> {
+    /// Runs `geo` with this result of its transfer. Returns whether the link is slow, if that is news.
+    fn copy_with(&mut self, result: Result<Output, Problem>) -> Option<bool> {
         self.grant(ComputeCommand::Run("geo".to_owned()));
         self.due();
         self.work_until(Some(Step::Send));
-        self.answer(result);
-        self.new_letters()
+        let is_judged = self.answer(result).iter().any(|event| event.kind() == Kind::LinkJudged);
+        assert!(
+            self.new_letters().is_empty(),
+            "the troubles of copies are alerts, which have their own mails"
+        );
+        is_judged.then(|| self.state().plan("geo").unwrap().is_slow)
     }
 
     /// The letters that the last entry has queued.
@@ -91,12 +94,12 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (Schedule { destination: Destination::Host(HostId::new(9), 1), ..geo(2) }, "not_found", "host"),
         (Schedule { selection: Selection::Listed(vec![VpsId::default()]), ..geo(2) }, "not_found", "server"),
     ] {
-        cluster.refuse(ComputeCommand::AddSchedule(wanted), code, words);
+        cluster.refuse(ComputeCommand::add_schedule(wanted), code, words);
     }
-    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
-    cluster.refuse(ComputeCommand::AddSchedule(geo(2)), "already_exists", "'geo'");
+    cluster.grant(ComputeCommand::add_schedule(geo(2)));
+    cluster.refuse(ComputeCommand::add_schedule(geo(2)), "already_exists", "'geo'");
     let elsewhere = Schedule { destination: Destination::Host(THREE, 2), ..geo(2) };
-    cluster.refuse(ComputeCommand::ChangeSchedule(elsewhere), "target_fixed", "add another job");
+    cluster.refuse(ComputeCommand::change_schedule(elsewhere), "target_fixed", "add another job");
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         (195 + 3 * 240 - 5, Some(("11:15", 2, Some(Skip::TooLate)))),
     ] {
         let mut cluster = Cluster::new();
-        cluster.grant(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+        cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
         cluster.world.pass(minutes * 60);
         assert_eq!(cluster.state().may_be_due(cluster.world.now), expected.is_some());
         cluster.finish_runs();
@@ -131,7 +134,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
 #[test]
 fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::AddSchedule(Schedule { is_enabled: true, ..geo(2) }));
+    cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
     cluster.refuse(ComputeCommand::Run("geo".to_owned()), "run_at_work", "wait for its end");
@@ -140,7 +143,7 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     assert_eq!(cluster.last_run("geo").skip, Some(Skip::StillRunning));
     cluster.work_until(None);
     assert_eq!(cluster.due(), [], "a skipped slot is not queued");
-    cluster.grant(ComputeCommand::ChangeSchedule(geo(2)));
+    cluster.grant(ComputeCommand::change_schedule(geo(2)));
     cluster.world.pass(24 * HOUR);
     assert_eq!(cluster.due(), [], "it is paused");
     cluster.run("geo");
@@ -150,7 +153,7 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
 #[test]
 fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_first() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::AddSchedule(Schedule { limit_mbps: Some(100), ..geo(2) }));
+    cluster.grant(ComputeCommand::add_schedule(Schedule { limit_mbps: Some(100), ..geo(2) }));
     cluster.run("geo");
     let other = cluster.create(new("other"));
     cluster.create(NewVps { host: Some(TWO), ..new("there") });
@@ -172,7 +175,7 @@ fn a_host_sends_and_receives_at_most_four_copies_at_once() {
     }
     let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
     for schedule in [far, geo(2)] {
-        cluster.grant(ComputeCommand::AddSchedule(schedule.clone()));
+        cluster.grant(ComputeCommand::add_schedule(schedule.clone()));
         cluster.grant(ComputeCommand::Run(schedule.name));
     }
     let (mut most_sent, mut most_received, mut most_open) = (0, 0, 0);
@@ -202,14 +205,14 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
 #[test]
 fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::AddSchedule(geo(3)));
+    cluster.grant(ComputeCommand::add_schedule(geo(3)));
     let mut made = Vec::new();
     for _ in 0..4 {
         cluster.run("geo");
         made.push(cluster.job().point());
     }
     assert_eq!((cluster.points(TWO), cluster.points(ONE)), (made[1..].to_vec(), made[2..].to_vec()));
-    cluster.grant(ComputeCommand::ChangeSchedule(geo(1)));
+    cluster.grant(ComputeCommand::change_schedule(geo(1)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
     cluster.work_until(Some(Step::Send));
@@ -265,6 +268,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
         cluster.grant(ComputeCommand::Change(
             cluster.pbx,
             VpsChange { exclusion: Some(exclusion), ..VpsChange::default() },
+            Vec::new(),
         ));
         cluster.replicate();
         assert_eq!(cluster.points(TWO).len(), 1);
@@ -279,13 +283,20 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
 fn a_clone_joins_the_replication_job_that_it_names() {
     let mut cluster = Cluster::new();
     let (original, exclusion) = (cluster.pbx, BackupExclusion::Always);
-    cluster.grant(ComputeCommand::AddSchedule(Schedule {
+    cluster.grant(ComputeCommand::add_schedule(Schedule {
         selection: Selection::Listed(vec![original]),
         ..geo(2)
     }));
     let clone = |job: &str| {
         let (name, replicate) = ("copy".to_owned(), Some(job.to_owned()));
-        ComputeCommand::Clone { original, name, card: NicRequest::default(), replicate, exclusion }
+        ComputeCommand::Clone(NewClone {
+            original,
+            name,
+            card: NicRequest::default(),
+            replicate,
+            exclusion,
+            is_on: true,
+        })
     };
     cluster.refuse(clone("no"), "invalid_value", "palisade replication list");
     cluster.complete(clone("geo"));
@@ -294,36 +305,35 @@ fn a_clone_joins_the_replication_job_that_it_names() {
 }
 
 #[test]
-fn a_failing_copy_is_mailed_once_and_so_is_its_recovery() {
+fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
     let mut cluster = Cluster::mailing();
-    expect(&cluster.letters_after(Ok(sent(FAST))), &[]);
-    expect(&cluster.letters_after(trouble(ProblemCode::NoSpace)), &["pbx to host2 has failed"]);
-    expect(&cluster.letters_after(trouble(ProblemCode::NoSpace)), &[]);
-    expect(&cluster.letters_after(Ok(sent(FAST))), &["works again"]);
-    expect(&cluster.letters_after(Ok(sent(FAST))), &[]);
+    for (result, is_failing) in
+        [(Ok(sent(FAST)), false), (trouble(ProblemCode::NoSpace), true), (Ok(sent(FAST)), false)]
+    {
+        cluster.copy_with(result);
+        assert_eq!(cluster.state().plan("geo").unwrap().failing.contains(&cluster.pbx), is_failing);
+    }
 }
 
 #[test]
-fn a_low_rate_is_mailed_once_a_day_and_only_if_the_link_is_to_blame() {
+fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
     let mut cluster = Cluster::mailing();
     let at = |mbps: u64, limiter| {
         Ok(sent(Rate { bytes: mbps * 1_000_000, millis: 8_000, busy_millis: 8_000, limiter }))
     };
     for limiter in [Limiter::Source, Limiter::Target, Limiter::Limit, Limiter::TooLittleData] {
-        expect(&cluster.letters_after(at(19, limiter)), &[]);
+        assert_eq!(cluster.copy_with(at(19, limiter)), None);
     }
-    for (hours, mbps, words) in [
+    for (hours, mbps, is_slow) in [
         (0, 25, None),
-        (0, 19, Some("19.0 Mbps")),
+        (0, 19, Some(true)),
         (0, 19, None),
         (0, 27, None),
-        (0, 28, Some("fast enough again")),
+        (0, 28, Some(false)),
         (23, 19, None),
-        (2, 19, Some("The link to host2 carries less than 25 Mbps")),
+        (2, 19, Some(true)),
     ] {
         cluster.world.pass(hours * HOUR);
-        expect(&cluster.letters_after(at(mbps, Limiter::Link)), words.as_slice());
+        assert_eq!(cluster.copy_with(at(mbps, Limiter::Link)), is_slow, "{mbps} Mbps");
     }
-    cluster.letters_after(trouble(ProblemCode::NoSpace));
-    expect(&cluster.letters_after(at(90, Limiter::Link)), &["works again", "fast enough again"]);
 }

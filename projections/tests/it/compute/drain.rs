@@ -78,7 +78,7 @@ fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
 fn a_drained_host_takes_no_server_until_it_is_undrained() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    let there = || ComputeCommand::Create(NewVps { host: Some(ONE), ..new("there") });
+    let there = || create(NewVps { host: Some(ONE), ..new("there") });
     cluster.refuse(there(), "host_draining", "palisade cluster undrain host1");
     cluster.refuse(ComputeCommand::Move(cluster.pbx, None), "host_draining", "host1");
     cluster.create(new("anywhere"));

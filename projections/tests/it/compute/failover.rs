@@ -229,7 +229,11 @@ fn bad_failover_settings_are_refused_with_advice() {
             "max_age_seconds",
         );
     }
-    let [dataset, ComputeCommand::AddSchedule(nightly)] = backups(last(1), false) else { panic!() };
+    let [dataset, ComputeCommand::DefineSchedule(ScheduleDefinition { schedule: nightly, .. })] =
+        backups(last(1), false)
+    else {
+        panic!()
+    };
     cluster.grant(dataset);
     cluster.refuse(replication(nightly, true, Automatic, None), "invalid_value", "is for replication jobs");
     cluster.refuse(set_option(cluster.pbx, VpsOption::Priority(1_001)), "invalid_value", "from 0 to 1000");
@@ -238,17 +242,6 @@ fn bad_failover_settings_are_refused_with_advice() {
 #[test]
 fn a_change_by_an_older_command_keeps_the_failover_settings() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.grant(ComputeCommand::ChangeSchedule(geo(3)));
+    cluster.grant(ComputeCommand::change_schedule(geo(3)));
     assert_eq!(cluster.state().plan("geo").unwrap().failover.mode, Automatic);
-}
-
-#[test]
-fn beside_a_host_of_level_10_the_old_wait_applies_and_no_job_follows_its_server() {
-    let mut cluster = Cluster::at_level(Level::new(10));
-    cluster.replicate();
-    cluster.lose(ONE);
-    cluster.take_over(false);
-    assert_eq!(cluster.planned(TWO, &[])[0].after.as_secs(), 20 + 60 + 10);
-    cluster.work_until(None);
-    assert_eq!(cluster.exposure("pbx"), Some("on_target"));
 }

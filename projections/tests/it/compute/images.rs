@@ -33,11 +33,7 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
     cluster.refuse(add("pbx", "/other"), "already_exists", "image");
-    cluster.refuse(
-        ComputeCommand::Create(NewVps::named("a", Source::Added(image))),
-        "invalid_value",
-        "--ssh-key",
-    );
+    cluster.refuse(create(NewVps::named("a", Source::Added(image))), "invalid_value", "--ssh-key");
     cluster.grant(with_key("a", image, TWO));
     assert_eq!(cluster.state().secret_keys(), [SecretId::new([9; 16])].into());
     cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "still_in_use", "tasks at work");
@@ -75,7 +71,7 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     let mut cluster = Cluster::new();
     let change = |name_servers: &[[u8; 4]]| {
         let name_servers = Some(name_servers.iter().map(|address| (*address).into()).collect());
-        ComputeCommand::change_network(
+        ComputeCommand::ChangeNetwork(
             "LAN".to_owned(),
             NetworkChange { name_servers, has_nat: Some(true), has_decoys: None },
             Default::default(),
@@ -87,7 +83,7 @@ fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() 
     cluster.grant(change(&[[9; 4]]));
     assert!(cluster.vps("pbx").is_outdated, "a running container gets them at once");
     let zone = |name: &str| {
-        ComputeCommand::change(cluster.pbx, VpsChange::default(), vec![VpsOption::TimeZone(name.to_owned())])
+        ComputeCommand::Change(cluster.pbx, VpsChange::default(), vec![VpsOption::TimeZone(name.to_owned())])
     };
     let (wrong, right) = (zone("../../etc/shadow"), zone("Europe/Berlin"));
     cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");

@@ -47,7 +47,7 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
 #[test]
 fn trouble_that_may_pass_gets_three_more_attempts() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Create(new("other")));
+    cluster.grant(create(new("other")));
     for seconds in [0, 2, 5, 10] {
         assert_eq!(cluster.planned(ONE, &[])[0].after, Duration::from_secs(seconds));
         cluster.answer(trouble(ProblemCode::EnginesUnreachable));
@@ -87,6 +87,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     cluster.grant(ComputeCommand::Change(
         cluster.pbx,
         VpsChange { grace_seconds: Some(5), ..VpsChange::default() },
+        Vec::new(),
     ));
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
@@ -150,7 +151,7 @@ fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silen
 #[test]
 fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Create(new("other")));
+    cluster.grant(create(new("other")));
     for (lost, next) in [(ONE, TWO), (TWO, THREE)] {
         cluster.lose(lost);
         cluster.due();

@@ -147,12 +147,3 @@ fn the_takeover_of_a_server_without_a_lease_never_lapses() {
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.job().id)), []);
     assert_eq!(cluster.actions(TWO), []);
 }
-
-#[test]
-fn beside_a_host_of_level_10_the_leader_shortens_no_wait() {
-    let mut cluster = Cluster::at_level(Level::new(10));
-    cluster.replicate();
-    cluster.lose(ONE);
-    cluster.take_over(false);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD * 99), []);
-}

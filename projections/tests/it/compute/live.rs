@@ -36,10 +36,10 @@ fn misfit() -> Result<Output, Problem> {
 fn an_iso_needs_a_machine_and_a_disk() {
     let (mut cluster, _) = with_machine();
     let (new, disk) = (machine("new", "/srv/pbx.ISO"), vec![VpsOption::Disk(1 << 30)]);
-    cluster.refuse(ComputeCommand::Create(new.clone()), "invalid_value", "--disk 20G");
-    let container = ComputeCommand::CreateWith(NewVps { engine: None, ..new.clone() }, disk.clone());
+    cluster.refuse(create(new.clone()), "invalid_value", "--disk 20G");
+    let container = ComputeCommand::Create(NewVps { engine: None, ..new.clone() }, disk.clone(), None);
     cluster.refuse(container, "invalid_value", "--engine qemu");
-    cluster.grant(ComputeCommand::CreateWith(new, disk));
+    cluster.grant(ComputeCommand::Create(new, disk, None));
     assert_eq!(VpsOption::iso(&cluster.vps("new").profile.options).unwrap(), "/srv/pbx.ISO");
 }
 

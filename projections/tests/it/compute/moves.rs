@@ -104,17 +104,16 @@ fn a_server_keeps_its_lease_while_a_takeover_checks_its_target() {
 }
 
 #[test]
-fn beside_a_host_of_level_4_only_events_and_steps_of_that_level_are_written() {
-    let mut cluster = Cluster::at_level(Level::new(4));
+fn a_move_and_a_takeover_that_an_old_log_has_left_at_work_end_with_their_fixed_steps() {
+    let mut cluster = Cluster::new();
     cluster.replicate();
-    backups(last(1), true).into_iter().for_each(|command| drop(cluster.grant(command)));
-    cluster.run("nightly");
-    cluster.work_until(None);
-    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(THREE)));
-    assert_eq!((cluster.job().steps().len(), cluster.vps("pbx").place.host), (6, THREE));
-    cluster.complete(cluster.takeover(false));
-    assert_eq!(cluster.job().steps(), [Step::Stop, Step::MakeVolume]);
-    let events = cluster.world.log.iter().flat_map(|(_, entry)| &entry.events);
-    assert_eq!(events.map(|recorded| recorded.event.kind().level()).max(), Some(Level::new(4)));
-    assert!(!cluster.state().awaits_bridge(cluster.state().network("lan").unwrap()));
+    let mut finish = |command: fn(&Cluster) -> ComputeCommand| {
+        let command = cluster.world.command(1, 0, CommandBody::compute(command(&cluster)));
+        cluster.world.carry_out_without(command, Kind::JobPlanned);
+        cluster.work_until(None);
+        assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
+        (cluster.job().steps().len(), cluster.vps("pbx").place.host)
+    };
+    assert_eq!(finish(|cluster| ComputeCommand::Move(cluster.pbx, Some(THREE))), (6, THREE));
+    assert_eq!(finish(|cluster| cluster.takeover(false)), (2, TWO));
 }

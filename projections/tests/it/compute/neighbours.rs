@@ -16,11 +16,14 @@ fn with_customers() -> (Cluster, VpsId) {
 }
 
 fn own_network(name: &str, range: &str, partition: &str) -> ComputeCommand {
-    ComputeCommand::AddNetwork(VpsNetwork { bridge: format!("br-{name}"), ..network(name, range, partition) })
+    ComputeCommand::add_plain_network(VpsNetwork {
+        bridge: format!("br-{name}"),
+        ..network(name, range, partition)
+    })
 }
 
 fn set_policy(name: &str, change: PolicyChange) -> ComputeCommand {
-    ComputeCommand::change_network(name.to_owned(), NetworkChange::default(), change)
+    ComputeCommand::ChangeNetwork(name.to_owned(), NetworkChange::default(), change)
 }
 
 fn allow(address: &str) -> VpsOption {
@@ -32,24 +35,23 @@ fn address(text: &str) -> IpAddr {
 }
 
 fn clone_with(original: VpsId, card: NicRequest) -> ComputeCommand {
-    ComputeCommand::Clone {
+    ComputeCommand::Clone(NewClone {
         original,
         name: "b".to_owned(),
         card,
         replicate: None,
         exclusion: Default::default(),
-    }
+        is_on: true,
+    })
 }
 
 #[test]
-fn a_new_server_is_filtered_and_one_from_before_the_upgrade_is_only_observed() {
-    let mut cluster = Cluster::at_level(Level::new(8));
-    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-    cluster.create(new("new"));
+fn a_new_server_is_filtered_unless_it_is_only_to_be_observed() {
+    let mut cluster = Cluster::new();
     let observe = vec![VpsOption::AddressFilter(AddressFilter::Observe)];
     cluster.complete(ComputeCommand::create(new("asked"), observe, None));
-    let filters = ["pbx", "new", "asked"].map(|name| cluster.vps(name).profile.address_filter());
-    assert_eq!(filters, [AddressFilter::Observe, AddressFilter::On, AddressFilter::Observe]);
+    let filters = ["pbx", "asked"].map(|name| cluster.vps(name).profile.address_filter());
+    assert_eq!(filters, [AddressFilter::On, AddressFilter::Observe]);
 }
 
 #[test]
@@ -81,7 +83,7 @@ fn a_customer_can_tighten_the_limits_and_the_filter_but_not_loosen_them() {
 fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::new();
     let limits = [VpsOption::Disk(1 << 30), VpsOption::Processes(99), VpsOption::Io(5), allow("10.1.0.77")];
-    cluster.grant(ComputeCommand::change(cluster.pbx, VpsChange::default(), limits.to_vec()));
+    cluster.grant(ComputeCommand::Change(cluster.pbx, VpsChange::default(), limits.to_vec()));
     let options = cluster.vps("pbx").profile.options.clone();
     cluster.replicate();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
@@ -161,7 +163,7 @@ fn a_network_gives_only_its_range_and_no_address_of_a_named_system() {
     cluster.refuse(clone_with(cluster.pbx, taken), "address_in_use", "a named telephone system");
     cluster.create(new("a"));
     assert_eq!(cluster.nic("a").addresses[0].address, address("10.1.0.21"));
-    cluster.refuse(ComputeCommand::Create(new("b")), "network_full", "lan");
+    cluster.refuse(create(new("b")), "network_full", "lan");
 }
 
 #[test]
@@ -169,7 +171,7 @@ fn each_vlan_of_a_bridge_gets_a_card_of_its_own() {
     let mut cluster = Cluster::new();
     let add = |vlan| {
         let policy = NetworkPolicy { vlan: Some(vlan), ..NetworkPolicy::default() };
-        ComputeCommand::add_network(network("voice", "10.2.0.0/24", SYSTEM), Default::default(), policy)
+        ComputeCommand::AddNetwork(network("voice", "10.2.0.0/24", SYSTEM), Default::default(), policy)
     };
     cluster.refuse(add(4_095), "invalid_value", "1 to 4094");
     cluster.grant(add(20));
@@ -219,7 +221,7 @@ fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
     cluster.run("nightly");
     cluster.complete(ComputeCommand::Delete(vps));
     cluster.act_as("partition-admin", &["bravo"]);
-    cluster.refuse(ComputeCommand::Create(new("a")), "already_exists", "virtual server");
+    cluster.refuse(create(new("a")), "already_exists", "virtual server");
 }
 
 #[test]
@@ -232,11 +234,11 @@ fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
     cluster.act_as("copier", &[SYSTEM]);
     let all = Schedule { name: "mine".to_owned(), ..geo(1) };
     for command in
-        [ComputeCommand::AddSchedule(all.clone()), ComputeCommand::RemoveSchedule("geo".to_owned())]
+        [ComputeCommand::add_schedule(all.clone()), ComputeCommand::RemoveSchedule("geo".to_owned())]
     {
         cluster.refuse(command, "forbidden", "outside your partitions");
     }
-    cluster.grant(ComputeCommand::AddSchedule(Schedule {
+    cluster.grant(ComputeCommand::add_schedule(Schedule {
         selection: Selection::Partition(SYSTEM.to_owned()),
         ..all
     }));

@@ -7,22 +7,21 @@ use engine_protocol::EngineRequest;
 use super::*;
 
 impl Cluster {
-    /// A cluster that mails, whose dataset checks each backup and keeps so many.
+    /// A cluster whose dataset checks each backup and keeps so many.
     fn checking(keep: u16) -> Self {
-        let mut cluster = Self::mailing();
+        let mut cluster = Self::new();
         backups(last(keep), true).into_iter().for_each(|command| drop(cluster.grant(command)));
         cluster
     }
 
-    /// Makes a backup while the server answers SIP or not, and checks it. Returns the mails.
-    fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) -> Vec<String> {
+    /// Makes a backup while the server answers SIP or not, and checks it.
+    fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) {
         self.grant(ComputeCommand::Run("nightly".to_owned()));
         self.due();
         self.answer(Ok(Output::Tried(answers_sip)));
         self.work_until(None);
         self.work_until(Some(Step::Try));
         self.answer(check);
-        self.new_letters()
     }
 
     /// Whether each backup has passed, the oldest first.
@@ -38,10 +37,14 @@ impl Cluster {
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
     fn list_pbx(&mut self) -> PointId {
         let selection = Selection::Listed(vec![self.pbx]);
-        let [dataset, ComputeCommand::AddSchedule(nightly)] = backups(last(3), false) else { panic!() };
+        let [dataset, ComputeCommand::DefineSchedule(ScheduleDefinition { schedule: nightly, .. })] =
+            backups(last(3), false)
+        else {
+            panic!()
+        };
         self.grant(dataset);
         for schedule in [geo(2), nightly] {
-            self.grant(ComputeCommand::AddSchedule(Schedule {
+            self.grant(ComputeCommand::add_schedule(Schedule {
                 selection: selection.clone(),
                 ..schedule.clone()
             }));
@@ -62,17 +65,15 @@ impl Cluster {
 #[test]
 fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     let mut cluster = Cluster::checking(5);
-    expect(&cluster.back_up(false, Ok(Output::Tried(false))), &[]);
-    expect(&cluster.back_up(true, Ok(Output::Tried(true))), &[]);
-    expect(
-        &cluster.back_up(true, Ok(Output::Tried(false))),
-        &["no SIP on port 5060, which pbx did when it was copied"],
-    );
+    cluster.back_up(false, Ok(Output::Tried(false)));
+    cluster.back_up(true, Ok(Output::Tried(true)));
+    cluster.back_up(true, Ok(Output::Tried(false)));
+    assert!(cluster.why_failed().contains("no SIP on port 5060, which pbx did when it was copied"));
     assert_eq!(cluster.last_run("nightly").state(), RunState::CompletedWithErrors);
-    expect(&cluster.back_up(false, Ok(Output::Tried(false))), &[]);
+    cluster.back_up(false, Ok(Output::Tried(false)));
     assert!(cluster.why_failed().contains("at an earlier copy"));
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
-    expect(&cluster.back_up(true, Ok(Output::Tried(true))), &["has passed its check again"]);
+    cluster.back_up(true, Ok(Output::Tried(true)));
     assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
     cluster.grant(ComputeCommand::Check(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
@@ -84,11 +85,8 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
 fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     let mut cluster = Cluster::checking(1);
     cluster.back_up(false, Ok(Output::Tried(false)));
-    expect(
-        &cluster.back_up(false, trouble(ProblemCode::EngineFailed)),
-        &["A backup of pbx on host3 has failed"],
-    );
-    expect(&cluster.back_up(false, trouble(ProblemCode::EngineFailed)), &[]);
+    cluster.back_up(false, trouble(ProblemCode::EngineFailed));
+    cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     assert_eq!(cluster.marks(), [true, false]);
     cluster.back_up(false, Ok(Output::Tried(false)));
     assert_eq!(cluster.marks(), [true]);
@@ -103,14 +101,14 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
     cluster.run("nightly");
     cluster.grant(ComputeCommand::Cancel(cluster.job().id));
     let unchecked = cluster.points(THREE)[0];
-    (0..2).for_each(|_| drop(cluster.back_up(false, trouble(ProblemCode::EngineFailed))));
+    (0..2).for_each(|_| cluster.back_up(false, trouble(ProblemCode::EngineFailed)));
     assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
 }
 
 #[test]
 fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     let mut cluster = Cluster::mailing();
-    cluster.grant(ComputeCommand::ChangeSchedule(geo(2)));
+    cluster.grant(ComputeCommand::change_schedule(geo(2)));
     (0..2).for_each(|_| cluster.run("geo"));
     let [older, newest] = cluster.points(TWO)[..] else { panic!() };
     assert_eq!(cluster.lose_points(THREE, &[newest]), []);
@@ -146,7 +144,11 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     assert_eq!(cluster.exposure("pbx"), Some("no_job"));
     let exclusion = Some(BackupExclusion::Always);
-    cluster.grant(ComputeCommand::Change(cluster.pbx, VpsChange { exclusion, ..VpsChange::default() }));
+    cluster.grant(ComputeCommand::Change(
+        cluster.pbx,
+        VpsChange { exclusion, ..VpsChange::default() },
+        Vec::new(),
+    ));
     assert_eq!(cluster.exposure("pbx"), None);
 }
 
@@ -195,9 +197,14 @@ fn the_first_run_is_at_the_start_time_also_after_other_changes() {
     let mut cluster = Cluster::new();
     cluster.world.pass(9 * 3_600 + 38 * 60);
     let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..geo(2) };
-    cluster.grant(ComputeCommand::StartScheduleAt { schedule: schedule.clone(), is_new: true });
+    cluster.grant(ComputeCommand::DefineSchedule(ScheduleDefinition {
+        schedule: schedule.clone(),
+        is_new: true,
+        awaits_start_time: true,
+        failover: None,
+    }));
     assert_eq!(next(&cluster), "23:15");
-    cluster.grant(ComputeCommand::ChangeSchedule(Schedule { limit_mbps: Some(9), ..schedule }));
+    cluster.grant(ComputeCommand::change_schedule(Schedule { limit_mbps: Some(9), ..schedule }));
     cluster.world.pass(13 * 3_600);
     assert_eq!((cluster.due(), next(&cluster)), (vec![], "23:15".to_owned()));
     cluster.world.pass(3_600);
@@ -209,7 +216,7 @@ fn the_first_run_is_at_the_start_time_also_after_other_changes() {
 fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
     let mut cluster = Cluster::new();
     let often = Schedule { is_enabled: true, cycle_minutes: 1, ..geo(3) };
-    cluster.grant(ComputeCommand::AddSchedule(often.clone()));
+    cluster.grant(ComputeCommand::add_schedule(often.clone()));
     let true_time = cluster.world.now;
     cluster.world.pass(20 * 86_400);
     cluster.finish_runs();
@@ -222,7 +229,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
         let newest = cluster.state().replicas(cluster.vps("pbx")).next_back().unwrap().taken_at;
         assert_eq!(cluster.points(TWO).len(), 1 + minute);
         assert!(newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1));
-        cluster.grant(ComputeCommand::ChangeSchedule(Schedule {
+        cluster.grant(ComputeCommand::change_schedule(Schedule {
             destination: Destination::Host(TWO, keep),
             ..often.clone()
         }));
@@ -232,7 +239,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
 #[test]
 fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::AddSchedule(Schedule {
+    cluster.grant(ComputeCommand::add_schedule(Schedule {
         cycle_minutes: 1,
         time_zone: "Europe/Berlin".to_owned(),
         ..geo(1)

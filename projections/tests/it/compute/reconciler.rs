@@ -163,7 +163,7 @@ fn a_start_is_given_up_if_a_takeover_began_before_its_renewal() {
 fn the_first_transfer_of_a_server_follows_its_first_lease() {
     let mut cluster = Cluster::new();
     let mut process = Process::settled(&mut cluster);
-    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
+    cluster.grant(ComputeCommand::add_schedule(geo(2)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
     cluster.work_until(Some(Step::Send));
@@ -340,20 +340,4 @@ fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
     assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
     assert_eq!(cluster.report(ONE, late.clone()), []);
     assert_eq!(cluster.first_grant(ONE).released, [], "a new process asks for its own waiver");
-}
-
-#[test]
-fn beside_a_host_of_level_10_a_process_sends_the_older_request_and_no_terms() {
-    let (mut cluster, mut process) = (Cluster::at_level(Level::new(10)), Process::start(ONE));
-    cluster.replicate();
-    cluster.lose(TWO);
-    process.advance(&cluster, 0);
-    process.confirm(&cluster, true);
-    let older = EngineRequest::Lease { millis: 20_000, renewed: vec![(cluster.pbx, 60)], released: vec![] };
-    assert_eq!(process.take_lease(), Some(older));
-    process.reconciler.leases.granted(process.at(&cluster), Ok(EngineResponse::Done), &mut process.effects);
-    process.reconciler.leave(Absence::Stopped(3_600));
-    process.advance(&cluster, 0);
-    assert!(process.reconciler.leases.has_left());
-    assert_eq!((process.take_reports(), process.take_lease()), (vec![], None));
 }

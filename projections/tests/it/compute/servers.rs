@@ -7,7 +7,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use super::*;
 
 fn with_card(card: NicRequest) -> ComputeCommand {
-    ComputeCommand::Create(NewVps { card, ..new("other") })
+    create(NewVps { card, ..new("other") })
 }
 
 fn at(address: &str) -> NicRequest {
@@ -15,21 +15,19 @@ fn at(address: &str) -> NicRequest {
 }
 
 fn rename(vps: VpsId, name: &str) -> ComputeCommand {
-    ComputeCommand::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() })
+    ComputeCommand::Change(vps, VpsChange { name: Some(name.to_owned()), ..VpsChange::default() }, Vec::new())
 }
 
 #[test]
 fn a_name_is_a_host_name_that_no_other_server_has() {
     let mut cluster = Cluster::new();
     for name in ["", "PBX", "-a", "a b", "a.b", "../a", "é", &"a".repeat(32)] {
-        for command in
-            [ComputeCommand::Create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)]
-        {
+        for command in [create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)] {
             cluster.refuse(command, "invalid_value", "as in pbx-1");
         }
     }
     let other = cluster.create(new(&"a".repeat(31)));
-    for command in [ComputeCommand::Create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
+    for command in [create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
         cluster.refuse(command, "already_exists", "'pbx'");
     }
     assert_eq!(cluster.grant(rename(cluster.pbx, "pbx")), []);
@@ -43,7 +41,7 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
     };
     cluster.grant(rename(cluster.pbx, "renamed"));
     assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
-    cluster.grant(ComputeCommand::Create(new("half")));
+    cluster.grant(create(new("half")));
     cluster.grant(rename(cluster.vps("half").id, "undone"));
     cluster.grant(ComputeCommand::Cancel(cluster.job().id));
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
@@ -70,8 +68,8 @@ fn an_address_is_a_free_one_of_a_network() {
         "10.1.0.3",
         "phones still call the deleted one"
     );
-    cluster.grant(ComputeCommand::AddNetwork(network("tiny", "10.2.0.0/30", SYSTEM)));
-    cluster.refuse(ComputeCommand::Create(new("other")), "invalid_value", "such as lan or tiny");
+    cluster.grant(ComputeCommand::add_plain_network(network("tiny", "10.2.0.0/30", SYSTEM)));
+    cluster.refuse(create(new("other")), "invalid_value", "such as lan or tiny");
     let card = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
     cluster.create(NewVps { card: card.clone(), ..new("small") });
     cluster.refuse(with_card(card), "network_full", "tiny");
@@ -92,10 +90,10 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         (VpsNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
         (VpsNetwork { gateway: [10, 3, 0, 1].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
     ] {
-        cluster.refuse(ComputeCommand::AddNetwork(wanted), code, words);
+        cluster.refuse(ComputeCommand::add_plain_network(wanted), code, words);
     }
     cluster.refuse(ComputeCommand::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
-    cluster.grant(ComputeCommand::AddNetwork(dmz("2001:db8::/64")));
+    cluster.grant(ComputeCommand::add_plain_network(dmz("2001:db8::/64")));
     cluster.create(NewVps {
         card: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
         ..new("six")
@@ -110,7 +108,7 @@ fn decoys_are_the_addresses_that_nothing_has_or_had() {
     cluster.complete(ComputeCommand::Delete(gone));
     let hosts = [[10, 1, 0, 101].into()];
     assert_eq!(cluster.state().decoys(&hosts), []);
-    cluster.grant(ComputeCommand::SetDecoys("lan".to_owned(), true));
+    cluster.grant(set_decoys_in_lan());
     let decoys = cluster.state().decoys(&hosts);
     let is_real =
         |last: &u8| !decoys.iter().any(|range| range.contains(&std::net::IpAddr::from([10, 1, 0, *last])));
@@ -204,23 +202,15 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     ] {
         let mut cluster = Cluster::new();
         cluster.report(TWO, Report::Survey(found, 20));
-        cluster.refuse(ComputeCommand::Create(wanted), "host_not_ready", words);
+        cluster.refuse(create(wanted), "host_not_ready", words);
     }
     let mut cluster = Cluster::new();
     let machine =
         NewVps { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
-    cluster.refuse(
-        ComputeCommand::Create(machine.clone()),
-        "no_virtualization",
-        "host2: software_kvm(kvm_pvm)",
-    );
-    cluster.refuse(
-        ComputeCommand::Create(NewVps { may_emulate: true, ..machine }),
-        "host_not_ready",
-        "--kind qcow2",
-    );
+    cluster.refuse(create(machine.clone()), "no_virtualization", "host2: software_kvm(kvm_pvm)");
+    cluster.refuse(create(NewVps { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
     cluster.lose(TWO);
-    cluster.refuse(ComputeCommand::Create(on_two), "host_inactive", "palisade cluster status");
+    cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
     cluster.report(ONE, Report::Survey(None, 20));
     cluster.create(new("anywhere"));
     assert_eq!(cluster.vps("anywhere").place.host, THREE);
@@ -230,9 +220,9 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
 fn a_server_from_an_image_needs_a_root_password_of_its_own() {
     let mut cluster = Cluster::new();
     let image = NewVps::named("oci", Source::Image("/srv/image".to_owned()));
-    cluster.refuse(ComputeCommand::Create(image.clone()), "invalid_value", "--root-password-stdin");
+    cluster.refuse(create(image.clone()), "invalid_value", "--root-password-stdin");
     let key = SecretId::new([1; 16]);
-    cluster.grant(ComputeCommand::Create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
+    cluster.grant(create(NewVps { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
     assert!(matches!(&cluster.actions(ONE)[0], Action::Request(_, Some(sealed)) if sealed.key == key));
     assert_eq!(cluster.state().secret_keys(), [key].into());
     cluster.work_until(None);
@@ -277,7 +267,7 @@ impl Cluster {
 #[test]
 fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     let mut cluster = Cluster::new();
-    let limit = ComputeCommand::change(cluster.pbx, VpsChange::default(), vec![VpsOption::Cpus(Cpus(150))]);
+    let limit = ComputeCommand::Change(cluster.pbx, VpsChange::default(), vec![VpsOption::Cpus(Cpus(150))]);
     let add = ComputeCommand::AddAddress(cluster.pbx, NicRequest::default());
     for (command, expected) in [
         (limit, ["options", "address_filter/on", "cpus/1.5, address_filter/on"]),
@@ -309,7 +299,7 @@ fn each_command_needs_its_privilege() {
         site: PoolSite::Default,
     };
     let edits = [
-        ComputeCommand::Create(new("a")),
+        create(new("a")),
         clone_of(pbx, "a"),
         rename(pbx, "a"),
         ComputeCommand::Delete(pbx),
@@ -332,14 +322,7 @@ fn each_command_needs_its_privilege() {
                 ComputeCommand::Drill(pbx, TWO),
             ],
         ),
-        (
-            "storage.edit",
-            vec![
-                pool,
-                ComputeCommand::RemoveNetwork("lan".to_owned()),
-                ComputeCommand::SetDecoys("lan".to_owned(), true),
-            ],
-        ),
+        ("storage.edit", vec![pool, ComputeCommand::RemoveNetwork("lan".to_owned()), set_decoys_in_lan()]),
         ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
@@ -356,7 +339,7 @@ fn a_partition_sees_and_names_only_its_own() {
     let (pbx, taken, foreign) = (cluster.pbx, cluster.nic("pbx").mac, cluster.job());
     cluster.add_partition("acme");
     let own_network = VpsNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
-    cluster.grant(ComputeCommand::AddNetwork(own_network));
+    cluster.grant(ComputeCommand::add_plain_network(own_network));
     cluster.act_as("partition-admin", &["acme"]);
     let own = cluster.create(new("own"));
     assert_eq!(
@@ -374,17 +357,15 @@ fn a_partition_sees_and_names_only_its_own() {
         cluster.refuse(command, "not_found", "in your partitions");
     }
     let image = NewVps::named("a", Source::Image("/etc".to_owned()));
-    for command in [
-        ComputeCommand::Move(own, Some(TWO)),
-        ComputeCommand::Create(image),
-        ComputeCommand::Run("geo".to_owned()),
-    ] {
+    for command in
+        [ComputeCommand::Move(own, Some(TWO)), create(image), ComputeCommand::Run("geo".to_owned())]
+    {
         cluster.refuse(command, "not_found", "partition system");
     }
     cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another partition");
     cluster.refuse(with_card(at("10.1.0.9")), "invalid_value", "no network that this server can use");
     let elsewhere = NewVps { partition: Some(SYSTEM.to_owned()), ..new("a") };
-    cluster.refuse(ComputeCommand::Create(elsewhere), "invalid_value", "not one of your partitions");
+    cluster.refuse(create(elsewhere), "invalid_value", "not one of your partitions");
 }
 
 #[test]
@@ -405,7 +386,7 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     cluster.complete(ComputeCommand::Delete(cluster.vps("pbx").id));
     cluster.add_partition("acme");
     cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
-    cluster.grant(ComputeCommand::AddNetwork(network("lan", "10.1.0.0/24", "acme")));
+    cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", "acme")));
     cluster.complete(restore);
     assert_eq!(cluster.vps("pbx").profile.nics, []);
 }
@@ -427,10 +408,10 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
     let applied = LicenseApplied { terms, file, forced: false, by: Actor::System };
     cluster.order(CommandBody::License(Box::new(applied.into())));
     cluster.world.pass(14 * 86_400);
-    cluster.grant(ComputeCommand::AddSchedule(geo(2)));
+    cluster.grant(ComputeCommand::add_schedule(geo(2)));
     cluster.world.pass(86_400);
-    let schedule = ComputeCommand::AddSchedule(Schedule { name: "more".to_owned(), ..geo(1) });
-    for command in [ComputeCommand::Create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
+    let schedule = ComputeCommand::add_schedule(Schedule { name: "more".to_owned(), ..geo(1) });
+    for command in [create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
         cluster.refuse(command, "license_expired", "palisade update-license");
     }
     cluster.run("geo");
@@ -452,7 +433,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
         (ComputeCommand::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
         (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),
-        (ComputeCommand::Create(new("pbx")), "vps.add", Some("task.end")),
+        (create(new("pbx")), "vps.add", Some("task.end")),
     ] {
         cluster.grant(command);
         let record = cluster.record().unwrap();

@@ -41,7 +41,7 @@ impl Cluster {
         let pairing =
             Pairing { id: PAIRING, key: sealed(), pin: [8; 32], address: "192.0.2.7:7443".to_owned() };
         cluster.ask_remote(RemoteCommand::AddSite(name(), pairing)).unwrap();
-        cluster.grant(ComputeCommand::AddSchedule(Schedule {
+        cluster.grant(ComputeCommand::add_schedule(Schedule {
             destination: Destination::Site(name(), 2),
             ..geo(2)
         }));

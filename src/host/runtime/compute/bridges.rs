@@ -36,10 +36,7 @@ impl EngineHost {
     /// Checks this host's bridges, and reports those whose state the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
         let _guard = self.reporting_bridges.lock().await;
-        let networks: Vec<VpsNetwork> = {
-            let compute = &self.host.views().compute;
-            compute.networks().filter(|_| compute.has_level_5()).cloned().collect()
-        };
+        let networks: Vec<VpsNetwork> = self.host.views().compute.networks().cloned().collect();
         if networks.is_empty() || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
         }

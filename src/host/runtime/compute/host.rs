@@ -156,10 +156,7 @@ impl EngineHost {
         else {
             return Ok(());
         };
-        let is_news = {
-            let compute = &self.host.views().compute;
-            compute.has_level_9() && compute.is_capacity_news(self.local_host_id(), &capacity)
-        };
+        let is_news = self.host.views().compute.is_capacity_news(self.local_host_id(), &capacity);
         if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
     }
 

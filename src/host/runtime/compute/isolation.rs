@@ -79,8 +79,7 @@ impl IsolationTask {
     fn news_in(&self, found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
         let (host, now) = (&self.engines.host, self.engines.host.clocks.now().wall);
         let compute = &host.views().compute;
-        let own =
-            compute.servers().filter(|vps| compute.has_level_9() && vps.place.host == host.identity.host);
+        let own = compute.servers().filter(|vps| vps.place.host == host.identity.host);
         let packets_of =
             |vps| found.iter().find(|report| report.vps == vps).map(|report| report.packets.clone());
         own.map(|vps| (vps.id, packets_of(vps.id).unwrap_or_default()))

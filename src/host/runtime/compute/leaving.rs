@@ -24,7 +24,7 @@ impl EngineHost {
     pub(crate) async fn leave(&self) {
         let is_of_use = self.reconcile(|reconciler, at, _| {
             reconciler.stop();
-            let is_known = at.compute.has_level_11() && at.compute.host(self.local_host_id()).is_some();
+            let is_known = at.compute.host(self.local_host_id()).is_some();
             is_known && at.compute.servers().any(|vps| at.compute.is_leased(vps))
         });
         if !is_of_use {

@@ -73,7 +73,7 @@ impl BackgroundTask for SnapshotSizeTask {
         }
         let next = {
             let compute = &self.engines.host.views().compute;
-            let is_due = compute.has_level_5() && self.done_at != Some(compute.revision());
+            let is_due = self.done_at != Some(compute.revision());
             let mut left =
                 is_due.then(|| compute.unmeasured(self.engines.local_host_id())).into_iter().flatten();
             let next = left.find(|point| !self.tried.contains_key(&point.id));
@@ -108,7 +108,7 @@ impl EngineHost {
             let own = compute
                 .points_of(vps)
                 .iter()
-                .filter(|point| compute.has_level_5() && point.place.host == self.local_host_id())
+                .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.repository_of(point).is_none());
             own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
         }

@@ -191,7 +191,7 @@ impl UsageTask {
             let (before, after): (Vec<HostId>, _) =
                 active.map(|row| row.host).partition(|id| *id <= host.identity.host);
             let next = after.into_iter().chain(before).filter(|id| *id != host.identity.host).take(COPIES);
-            let may_keep = is_peer(host.identity.host) && views.compute.has_level_13();
+            let may_keep = is_peer(host.identity.host);
             Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
         });
         let answers = join_all(asked.iter().map(|id| self.shared.open_usage(*id))).await;
@@ -218,7 +218,7 @@ impl UsageTask {
             }
             HostState::Removed => days.report(*of, book, Calendar::UTC.day_of(now).next()),
         });
-        own.into_iter().chain(of_others).filter(|_| views.compute.has_level_13()).collect()
+        own.into_iter().chain(of_others).collect()
     }
 }
 

@@ -51,11 +51,8 @@ impl BackgroundTask for AlertListTask {
 }
 
 /// Asks the leader to begin and end alerts. What does not reach the log comes again with the next
-/// look. A cluster with an older host records none.
+/// look.
 pub(super) async fn record(host: &HostHandle, Changes { raised, ended }: Changes) {
-    if !host.views().compute.has_level_10() {
-        return;
-    }
     let ended =
         (!ended.is_empty()).then(|| CommandBody::mail(AlertsEnded { alerts: ended, is_silenced: false }));
     let raised =

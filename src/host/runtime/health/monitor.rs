@@ -217,7 +217,7 @@ impl ServiceMonitor {
             watched.watch.check_changed();
             watched.check.clone_from(&check);
         }
-        let heard_on = watched.hear(vps, &summary, now).filter(|_| compute.has_level_10());
+        let heard_on = watched.hear(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
             look.questions.extend(due.and_then(|check| question(blocks, vps, check)));

@@ -1,17 +1,16 @@
 //! Posts incidents to the webhook directly from the log. This covers log entries from before the
-//! cluster had an outbox, which it gets only when all hosts are new enough to read its events.
+//! cluster had an outbox, which an old log gets when its level is raised.
 //!
 //! In their pings, hosts exchange the log index up to which all incidents were delivered. Each host
 //! saves that index, so that the next leader continues there.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::incidents::{self, Incident};
 use api::ports::Tail;
-use log_format::event::{FailureScope, Topic};
+use log_format::event::FailureScope;
 use log_format::ids::LogIndex;
 use projections::decide::MAX_DEFERRAL;
 
@@ -38,8 +37,6 @@ pub(super) struct Backlog {
     /// webhook.
     delivered: Option<LogIndex>,
     saved: LogIndex,
-    /// The ids of the incidents about failing firewalls that were delivered.
-    failing: BTreeSet<String>,
     /// While the webhook fails: the monotonic times of the first failure and of the next attempt.
     outage: Option<(Duration, Duration)>,
 }
@@ -47,19 +44,12 @@ pub(super) struct Backlog {
 impl Backlog {
     pub(super) fn new(notifier: Arc<Notifier>) -> Self {
         let data = DataDirectory::open(&notifier.host.data);
-        Self {
-            notifier,
-            data,
-            delivered: None,
-            saved: LogIndex::default(),
-            failing: BTreeSet::new(),
-            outage: None,
-        }
+        Self { notifier, data, delivered: None, saved: LogIndex::default(), outage: None }
     }
 
     /// Delivers the pending incidents. Returns `None` if this host has none left from before the
     /// outbox.
-    pub(super) async fn run(&mut self, failures: &[Topic]) -> Option<TaskOutcome> {
+    pub(super) async fn run(&mut self) -> Option<TaskOutcome> {
         let host = Arc::clone(&self.notifier.host);
         if host.views().settings.current().webhook.is_empty() {
             if self.delivered.take().is_some() {
@@ -73,12 +63,7 @@ impl Backlog {
             self.delivered.unwrap_or_else(|| self.initial_log_index()).max(heard.unwrap_or_default());
         self.set_delivered_index(delivered, SAVE_INDEX_AFTER_ENTRIES);
         let end = host.views().mail.outbox_since();
-        if !host.is_leader() || end.is_some_and(|end| end <= delivered) {
-            return None;
-        }
-        if end.is_none() {
-            self.deliver_failures(failures).await;
-        }
+        let end = end.filter(|end| host.is_leader() && delivered < *end)?;
         self.deliver_log(delivered, end).await;
         Some(TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)))
     }
@@ -109,19 +94,7 @@ impl Backlog {
         }
     }
 
-    async fn deliver_failures(&mut self, failures: &[Topic]) {
-        let (cluster, now) = (self.notifier.host.cluster(), self.notifier.host.clocks.now().wall);
-        let all: Vec<Incident> =
-            failures.iter().filter_map(|topic| incidents::of_failure(topic, now, &cluster)).collect();
-        self.failing.retain(|id| all.iter().any(|incident| incident.id == *id));
-        for incident in all {
-            if !self.failing.contains(&incident.id) && self.try_deliver(&incident).await {
-                self.failing.insert(incident.id);
-            }
-        }
-    }
-
-    async fn deliver_log(&mut self, mut delivered: LogIndex, end: Option<LogIndex>) {
+    async fn deliver_log(&mut self, mut delivered: LogIndex, end: LogIndex) {
         let host = Arc::clone(&self.notifier.host);
         while host.is_leader() {
             let (entries, upto) = match host.events_after(delivered, LOG_ENTRIES_PER_READ) {
@@ -131,9 +104,6 @@ impl Backlog {
                     (Vec::new(), host.cluster().applied)
                 }
             };
-            // The cluster may have switched to the outbox within these entries, so read the end
-            // again.
-            let end = end.or(host.views().mail.outbox_since()).unwrap_or(upto);
             for (index, envelope) in entries.into_iter().filter(|(index, _)| *index <= end) {
                 let incidents = incidents::of_entry(index, &envelope, &host.cluster());
                 for incident in &incidents {

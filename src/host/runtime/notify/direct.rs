@@ -1,5 +1,5 @@
-//! The task `direct_alerts`: sends the alerts that the log cannot record, `no-leader` and
-//! `version`, without the outbox. See docs/internals/outbox.md.
+//! The task `direct_alerts`: sends the alert that the log cannot record, `no-leader`, without the
+//! outbox. See docs/internals/outbox.md.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,9 +7,8 @@ use std::time::Duration;
 use actuators::fetch::Undelivered;
 use api::ports::{ClusterView, HostView};
 use futures_util::future::join;
-use log_format::event::{HostRole, Kind};
-use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
+use log_format::event::{HostRole, OLDEST_LEVEL};
+use projections::alerts::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
 use projections::decide::{Channel, HostState};
 use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
@@ -36,9 +35,9 @@ impl BackgroundTask for DirectAlertTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let host = Arc::clone(&self.notifier.host);
         let (cluster, now) = (host.cluster(), host.clocks.now().wall);
-        // Before its first tick a host knows no others, which would end the alerts about them.
+        // Before its first tick a host does not know whether there is a leader.
         if !cluster.hosts.is_empty() {
-            let findings = findings(&host.views(), &cluster, now);
+            let findings = findings(&host.views(), &cluster);
             self.alerts.update(&findings, now);
             self.save().await;
         }
@@ -96,30 +95,22 @@ fn load(data: &DataDirectory) -> anyhow::Result<DirectOutbox> {
     Ok(if text.is_empty() { DirectOutbox::default() } else { serde_json::from_str(&text)? })
 }
 
-fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> DirectFindings {
+fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     let row = |host: &HostView| views.hosts.get(host.id).filter(|row| row.state != HostState::Removed);
-    let is_new = |host: &HostView| {
-        host.status.as_ref().is_some_and(|status| Kind::AlertsRaised.level() <= status.level)
-    };
-    // A sensor-only host lacks the key of the mail server's password, and an older one this task.
+    // A sensor-only host lacks the key of the mail server's password, and one that is too old
+    // is no part of the cluster.
     let can_send = |host: &&HostView| {
         let may_vote = row(host).is_some_and(|row| row.role == HostRole::VoterCapable);
-        host.unknown_since.is_none() && may_vote && is_new(host)
+        host.unknown_since.is_none()
+            && may_vote
+            && host.status.as_ref().is_some_and(|status| OLDEST_LEVEL <= status.level)
     };
     let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
-    // The alert about an older host lasts while that host is down.
-    let older = cluster.hosts.iter().filter(|host| row(host).is_some() && !is_new(host));
-    let undecided = Vec::from_iter(older.map(|host| About::host(host.id, &host.name).id(AlertKind::Version)));
-    let mut found = Vec::new();
-    if !views.compute.has_level_10() && !undecided.is_empty() {
-        found = api::alerts::findings(views, cluster, now).found;
-        found.retain(|alert| undecided.contains(&alert.id));
-    }
-    found.extend(cluster.no_leader_alert());
+    let found = Vec::from_iter(cluster.no_leader_alert());
     let notifications = &views.mail.notifications;
     let is_mailing = views.mail.server.is_some() && notifications.is_enabled;
     let recipients = notifications.recipients.iter().filter(|_| is_mailing).cloned().map(Some);
     let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
     let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
-    DirectFindings { found, undecided, is_sender, addressees: recipients.chain(webhook).collect() }
+    DirectFindings { found, is_sender, addressees: recipients.chain(webhook).collect() }
 }

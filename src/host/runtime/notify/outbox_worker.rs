@@ -6,7 +6,7 @@ use std::time::Duration;
 use actuators::fetch::Undelivered;
 use api::ports::SubmitError;
 use log_format::event::{
-    Addressees, Attempt, FailureScope, Kind, MailEvent, MessageClaimed, MessageDeferred, MessageFailed,
+    Addressees, Attempt, FailureScope, MailEvent, MessageClaimed, MessageDeferred, MessageFailed,
     MessageSent, MessagesQueued, Text, Topic,
 };
 use log_format::ids::HostId;
@@ -68,7 +68,6 @@ impl OutboxWorker {
         Ok(())
     }
 
-    /// While a host cannot read the server's wish for a pause, the usual pauses apply.
     fn failure_event(
         &self,
         attempt: Attempt,
@@ -76,8 +75,8 @@ impl OutboxWorker {
     ) -> MailEvent {
         let (channel, number) = (self.channel.name(), attempt.message);
         tracing::warn!(channel, %number, attempt = attempt.number, reason, "a message was not delivered");
-        let (reason, level) = (Text::new(reason.as_bytes()), self.notifier.host.views().level());
-        match retry_after.filter(|_| Kind::MessageDeferred.level() <= level) {
+        let reason = Text::new(reason.as_bytes());
+        match retry_after {
             Some(pause) => MessageDeferred {
                 attempt,
                 seconds: u32::try_from(pause.as_secs()).unwrap_or(u32::MAX),

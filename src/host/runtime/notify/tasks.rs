@@ -1,14 +1,10 @@
-//! The background tasks `mail` and `webhook`. Each queues the messages that no log event triggers,
-//! such as daily summaries, and sends the messages in its queue.
+//! The background tasks `mail` and `webhook`. Each sends the messages in its queue. `mail` also
+//! queues those that no log event triggers, such as daily summaries.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log_format::event::{Text, Topic};
-use log_format::ids::{HostId, LogIndex};
 use projections::decide::Channel;
-use projections::host_status::FirewallMode;
 
 use super::backlog::Backlog;
 use super::notifier::Notifier;
@@ -19,9 +15,6 @@ use crate::runtime::runner::{BackgroundTask, TaskOutcome};
 const DUE_MAIL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The most summaries and token warnings that one check queues.
 const MAX_MAILS_QUEUED_PER_CHECK: usize = 100;
-/// How long a host's firewall updates must keep failing before the webhook is notified. The updates
-/// are retried every 2 s.
-const MIN_FIREWALL_FAILURE_DURATION: Duration = Duration::from_secs(10);
 
 pub(crate) struct MailTask {
     worker: OutboxWorker,
@@ -64,20 +57,14 @@ impl BackgroundTask for MailTask {
 pub(crate) struct WebhookTask {
     worker: OutboxWorker,
     backlog: Backlog,
-    /// When each firewall failure was first seen, by the monotonic clock.
-    failing: BTreeMap<(HostId, LogIndex), Duration>,
 }
 
 impl BackgroundTask for WebhookTask {
     const NAME: &'static str = "webhook";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let failures = self.persistent_firewall_failures();
-        if let Some(ran) = self.backlog.run(&failures).await {
+        if let Some(ran) = self.backlog.run().await {
             return ran;
-        }
-        for topic in failures {
-            self.worker.queue(topic).await;
         }
         self.worker.run().await
     }
@@ -86,32 +73,6 @@ impl BackgroundTask for WebhookTask {
 impl WebhookTask {
     pub(crate) fn new(notifier: Arc<Notifier>) -> Self {
         let backlog = Backlog::new(Arc::clone(&notifier));
-        Self { worker: OutboxWorker::new(notifier, Channel::Webhook), backlog, failing: BTreeMap::new() }
-    }
-
-    /// The failing firewalls that the leader has to report, while the cluster records no alerts.
-    fn persistent_firewall_failures(&mut self) -> Vec<Topic> {
-        let host = &self.worker.notifier.host;
-        let before = std::mem::take(&mut self.failing);
-        let is_alert = host.views().compute.has_level_10();
-        if is_alert || !host.is_leader() || host.views().settings.current().webhook.is_empty() {
-            return Vec::new();
-        }
-        let (now, mut lasting) = (host.clocks.now().monotonic, Vec::new());
-        for seen in host.cluster().hosts {
-            let Some(status) = seen.status.filter(|status| status.firewall.mode == FirewallMode::Failing)
-            else {
-                continue;
-            };
-            let key = (seen.id, status.enforced);
-            let since = *self.failing.entry(key).or_insert_with(|| before.get(&key).copied().unwrap_or(now));
-            if since + MIN_FIREWALL_FAILURE_DURATION <= now
-                && host.views().mail.is_new_failure(seen.id, status.enforced)
-            {
-                let reason = Text::new(status.firewall.reason.as_bytes());
-                lasting.push(Topic::FirewallFailing { host: seen.id, enforced: status.enforced, reason });
-            }
-        }
-        lasting
+        Self { worker: OutboxWorker::new(notifier, Channel::Webhook), backlog }
     }
 }

@@ -9,7 +9,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkSource, FilePart, Serving, StreamRequest};
 use log_format::disk::StdDisk;
-use log_format::event::{HostRole, Kind};
+use log_format::event::HostRole;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::wal::LogEntry;
@@ -33,7 +33,7 @@ pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
 /// Request to the leader for a new authority; the name of the person follows. The answer is the
 /// key's hash.
 const WANTS_AUTHORITY: &[u8] = b"new-authority:";
-/// The same with the caller's credential, for clusters that record it.
+/// The same with the caller's credential.
 const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
 
 pub(crate) struct Source {
@@ -128,11 +128,10 @@ pub(crate) async fn ask_for_authority(
     by: &Caller,
 ) -> anyhow::Result<[u8; 32]> {
     let mut client = host.connect(leader, address).await?;
-    let request =
-        match wire::encode_caller(by).filter(|_| Kind::ChangeRequested.level() <= host.views().level()) {
-            Some(caller) => [WANTS_AUTHORITY_AS, &caller].concat(),
-            None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
-        };
+    let request = match wire::encode_caller(by) {
+        Some(caller) => [WANTS_AUTHORITY_AS, &caller].concat(),
+        None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
+    };
     let answer = client.owner(request.into()).await?;
     answer.as_ref().try_into().context("the leader's answer does not make sense")
 }

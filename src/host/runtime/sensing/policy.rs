@@ -61,8 +61,6 @@ pub(crate) struct Servers {
     /// Of the state from which this was made.
     pub(crate) revision: u64,
     all: Vec<VirtualServer>,
-    /// Whether all hosts can block a server at other servers only.
-    may_be_blocked: bool,
     decoys: Vec<IpNet>,
     rules: BTreeMap<IpAddr, SystemRules>,
 }
@@ -79,7 +77,6 @@ impl Servers {
         Self {
             revision: compute.revision(),
             all: compute.servers().map(|vps| virtual_server(compute, vps)).collect(),
-            may_be_blocked: compute.has_level_9(),
             decoys: compute.decoys(hosts),
             rules: own.collect(),
         }
@@ -90,8 +87,7 @@ impl Servers {
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
         policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
-        let (servers, may_block_servers) = (self.all.clone(), self.may_be_blocked);
-        Policy { systems: self.rules.clone(), servers, may_block_servers, ..policy }
+        Policy { systems: self.rules.clone(), servers: self.all.clone(), ..policy }
     }
 }
 

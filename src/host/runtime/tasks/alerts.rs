@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use actuators::fetch::Fetcher;
 use actuators::system::has_address;
-use api::ports::{ClusterView, HostView};
+use api::ports::ClusterView;
 use config::secret_files::SecretFiles;
 use log_format::event::{LEVEL, OLDEST_LEVEL, TOO_OLD};
-use log_format::ids::HostId;
+use log_format::ids::{HostId, Level};
 use projections::decide::Times;
 use projections::host_status::Alert;
 
@@ -24,50 +24,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long a refused copy of a host is shown after its last attempt.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
-/// What waits for the upgrade of a host of each level. Add a row with each new level.
-const HELD_UP: [(u32, &str); 13] = [
-    (2, "mail cannot be set up, and no licence can be applied"),
-    (3, "no host can have virtual servers"),
-    (
-        4,
-        "moves and takeovers do not check their target, lost recovery points and failed checks are not marked or \
-         mailed, and a host may make a bridge that it lacks",
-    ),
-    (
-        5,
-        "hosts do not share which phones work, a restart forgets them, and business partners cannot be removed",
-    ),
-    (
-        6,
-        "virtual servers get no limit for the processor, and their addresses cannot be added, changed or removed",
-    ),
-    (
-        7,
-        "virtual servers cannot be entered, restarted or rolled back, and have no snapshots, added images, name servers or NAT",
-    ),
-    (
-        8,
-        "virtual servers get no address filter and no limits for disk, I/O or bandwidth, quotas cannot be set, and \
-         hosts report no capacity",
-    ),
-    (9, "alerts are neither recorded nor mailed, silent servers raise none, and checks cannot be chosen"),
-    (
-        10,
-        "no server fails over by itself, a takeover waits for lease and grace period, a stop of Palisade takes no \
-         long lease, and hosts cannot be drained",
-    ),
-    (11, "there are no sites and no repositories, and no server is imported or adopted"),
-    (
-        12,
-        "partitions have no lists and no mails of their own and cannot be suspended, and usage waits on each host",
-    ),
-    (13, "virtual machines have no ISO, no screen and no guest agent, and cannot move live"),
-    (
-        14,
-        "mail has no OAuth 2 and no name for EHLO, and a session holds at other hosts for its first hour only",
-    ),
-];
-const _: () = assert!(HELD_UP.len() as u32 == LEVEL.get() - OLDEST_LEVEL.get());
+/// What waits for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one below
+/// [`LEVEL`]. Each sentence continues "Until it is upgraded,".
+const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] = [];
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -88,8 +47,13 @@ impl BackgroundTask for AlertTask {
         let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
         let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
         let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
-        let older =
-            cluster.hosts.iter().filter_map(|host| Some(alert(host.id, "version", held_up_by(host)?)));
+        let older = cluster.hosts.iter().filter_map(|host| {
+            Some(alert(
+                host.id,
+                "version",
+                host.status.as_ref().and_then(|status| held_up_by(status.level, &HELD_UP))?,
+            ))
+        });
         let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
         let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
@@ -166,16 +130,29 @@ impl AlertTask {
     }
 }
 
-/// What the cluster cannot do because of this host's version.
-fn held_up_by(host: &HostView) -> Option<String> {
-    let level = host.status.as_ref()?.level;
-    if level < OLDEST_LEVEL {
+/// What the cluster cannot do because a host has this level.
+fn held_up_by(level: Level, sentences: &[&str]) -> Option<String> {
+    let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
         return Some(format!("its version is too old, so newer hosts refuse it. {TOO_OLD}"));
-    }
-    let (_, held_up) = HELD_UP.into_iter().find(|(known, _)| *known == level.get())?;
+    };
+    let held_up = sentences.get(row as usize)?;
     Some(format!("it runs an older version. Until it is upgraded, {held_up}"))
 }
 
 fn alert(host: HostId, kind: &str, detail: String) -> Alert {
     Alert { host, kind: kind.to_owned(), detail }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_host_is_named_with_what_waits_for_it_or_with_the_way_to_upgrade_it() {
+        let said = |level| held_up_by(Level::new(level), &["there are no sites"]);
+        let oldest = OLDEST_LEVEL.get();
+        assert!(said(oldest - 1).unwrap().ends_with(TOO_OLD));
+        assert!(said(oldest).unwrap().ends_with("Until it is upgraded, there are no sites"));
+        assert_eq!([said(oldest + 1), held_up_by(LEVEL, &HELD_UP)], [None, None]);
+    }
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::SignInReporter;
-use log_format::event::Kind;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -24,9 +23,7 @@ impl BackgroundTask for SignInTask {
     const NAME: &'static str = "sign_ins";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        // The reports wait until older hosts are upgraded; an alert says so.
-        let is_readable = Kind::SignedIn.level() <= self.host.views().level();
-        if is_readable && let Err(error) = self.reporter.run_once(self.host.identity.host).await {
+        if let Err(error) = self.reporter.run_once(self.host.identity.host).await {
             return TaskOutcome::failed(
                 Next::After(RETRY_AFTER),
                 format!("sign-ins are not in the log yet: {error}"),

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
-use log_format::event::Kind;
+use anyhow::Context;
 use projections::decide::{Caller, CommandBody};
 
 use crate::runtime::handle::HostHandle;
@@ -36,8 +35,6 @@ impl SupportNotes {
     async fn submit(&self) -> anyhow::Result<()> {
         let mut damaged = Ok(());
         for file in support::waiting(&self.host.data)? {
-            let level = self.host.views().level();
-            ensure!(Kind::RequestNoted.level() <= level, "the cluster has older hosts");
             match Note::read(&file) {
                 Ok(note) => {
                     self.host.submit(note.id, Caller::SYSTEM, CommandBody::account(note.event())).await?;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use log_format::event::{HostVersionsReported, Kind, Text};
+use log_format::event::{HostVersionsReported, Text};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
@@ -27,7 +27,7 @@ impl BackgroundTask for VersionReporter {
         let (host, own) = (self.host.identity.host, (version, kernel));
         let is_due = {
             let views = self.host.views();
-            Kind::HostVersionsReported.level() <= views.level()
+            views.hosts.get(host).is_some()
                 && views.circumstances.versions(host, views.applied()) != Some(&own)
         };
         if !is_due {

@@ -1,5 +1,5 @@
-//! Evaluates checks (test boots of recovery points and backups), and queues the mails about failed
-//! checks and lost snapshots.
+//! Evaluates checks (test boots of recovery points and backups), and queues the mails about lost
+//! snapshots and failed rollbacks.
 
 use log_format::event::{
     ComputeEvent, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point, PointChecked, Problem,
@@ -76,31 +76,24 @@ impl Rules<'_> {
             };
             leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
         }
-        events.extend(verdict.and_then(|problem| self.point_checked_event(point, problem)));
+        events.extend(verdict.map(|problem| self.point_checked_event(point, problem)));
     }
 
     pub(in crate::decide::compute) fn point_checked_event(
         &self,
         point: &Point,
         problem: Option<Problem>,
-    ) -> Option<Event> {
+    ) -> Event {
         let (subject, host, keeper) =
             (self.compute.subject_of(point), point.place.host, point.keeper.clone());
-        self.compute
-            .has_level_5()
-            .then(|| PointChecked { subject, point: point.id, host, keeper, problem }.into())
+        PointChecked { subject, point: point.id, host, keeper, problem }.into()
     }
 
-    /// Queues one mail if these events show that snapshots were lost, that a rollback has failed to
-    /// replace a volume, or, in a cluster without alerts, that a server's checks have begun to fail
-    /// or pass again.
-    pub(in crate::decide::compute) fn mail_about_checks_and_losses(&self, events: &[Event]) -> Option<Event> {
+    /// Queues one mail if these events show that snapshots were lost, or that a rollback has failed
+    /// to replace a volume.
+    pub(in crate::decide::compute) fn mail_about_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
             let Event::Compute(event) = event else { return false };
-            if let ComputeEvent::PointChecked(checked) = &**event {
-                let has_changed = checked.problem.is_some() != self.previous_check_failed(checked);
-                return has_changed && !self.compute.has_level_10();
-            }
             if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
                 return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
             }
@@ -108,15 +101,6 @@ impl Rules<'_> {
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
         self.queue_mails(vec![Topic::Incident { ordinal }])
-    }
-
-    /// Whether the previous check failed, among this server's snapshots with the same host and
-    /// purpose.
-    fn previous_check_failed(&self, checked: &PointChecked) -> bool {
-        let is_peer = |point: &&Point| point.keeper == checked.keeper && point.place.host == checked.host;
-        let peers = self.compute.points_of(checked.subject.id).iter().filter(is_peer);
-        let last = peers.filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
-        last.is_some_and(|check| check.problem.is_some())
     }
 }
 

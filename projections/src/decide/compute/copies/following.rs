@@ -28,7 +28,7 @@ impl Compute {
         let (Destination::Host(target, _), own) = (&plan.schedule.destination, vps.place.host) else {
             return None;
         };
-        let former = vps.former_place.as_ref().map(|place| place.host).filter(|_| self.has_level_11());
+        let former = vps.former_place.as_ref().map(|place| place.host);
         #[cfg(bug = "protection_stays_behind")]
         let former = former.filter(|_| !log_format::planted::is_on("protection_stays_behind"));
         let Some(former) = former.filter(|former| *target == own || target == former) else {
@@ -51,7 +51,7 @@ impl Compute {
         &'a self,
         plan: &'a ScheduleState,
     ) -> impl Iterator<Item = &'a Vps> {
-        let is_ready = self.has_level_11() && plan.schedule.is_enabled && plan.is_replication();
+        let is_ready = plan.schedule.is_enabled && plan.is_replication();
         self.servers().take_while(move |_| is_ready).filter(|vps| {
             let is_new = |host| plan.copied_to.get(&vps.id) != Some(&host) && self.takes_copy(host, vps);
             vps.former_place.is_some()
@@ -83,9 +83,7 @@ impl Rules<'_> {
         keeper: &SnapshotPurpose,
     ) -> Vec<Leftover> {
         let plan = if let SnapshotPurpose::Replica(name) = keeper { self.compute.plan(name) } else { None };
-        let Some(Destination::Host(target, _)) =
-            plan.filter(|_| self.compute.has_level_11()).map(|plan| &plan.schedule.destination)
-        else {
+        let Some(Destination::Host(target, _)) = plan.map(|plan| &plan.schedule.destination) else {
             return Vec::new();
         };
         let points = self.compute.points_of(vps.id);

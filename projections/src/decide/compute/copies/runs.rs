@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
-    ProblemCode, RunClaimed, Skip, SnapshotPurpose, Text, Topic, VpsChanged, VpsSpec,
+    ProblemCode, RunClaimed, Skip, SnapshotPurpose, VpsChanged, VpsSpec,
 };
 use log_format::ids::{HostId, RunId};
 use log_format::time::Timestamp;
@@ -38,7 +38,7 @@ impl Compute {
         let is_due = |plan: &ScheduleState| {
             plan.open_run().is_some()
                 || plan.next_slot().is_some_and(|slot| slot <= now)
-                || (self.has_level_5() && plan.is_ahead_of_clock(now))
+                || plan.is_ahead_of_clock(now)
                 || self.awaiting_first_copy(plan).next().is_some()
         };
         !self.open.is_empty()
@@ -89,7 +89,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn advance_runs(&self) -> Option<Vec<Event>> {
         let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of_clock(self.now.clock);
         let reset =
-            self.compute.plans().find(is_ahead).and_then(|plan| self.reset_slots(&plan.schedule.name, None));
+            self.compute.plans().find(is_ahead).map(|plan| self.reset_slots(&plan.schedule.name, None));
         reset.map(|reset| vec![reset]).or_else(|| {
             self.compute.plans().find_map(|plan| {
                 self.claim_slot(plan).or_else(|| match plan.open_run() {
@@ -247,19 +247,10 @@ impl Rules<'_> {
         })
     }
 
-    /// Adds the mails about a copy: its first failure, its recovery, and a change in its link's
-    /// speed.
-    pub(in crate::decide::compute) fn add_mails_about_copy(
-        &self,
-        job: &Job,
-        outcome: &JobOutcome,
-        events: &mut Vec<Event>,
-    ) {
-        let (Some((plan, run)), Some(subject)) =
-            (job.run().and_then(|run| self.compute.run(run)), &job.subject)
-        else {
-            return;
-        };
+    /// The event that says that a copy has found its link too slow, or fast enough again.
+    pub(in crate::decide::compute) fn link_judged_event(&self, job: &Job) -> Option<Event> {
+        let (plan, run) = self.compute.run(job.run()?)?;
+        let rate = job.transfers().last()?.rate;
         let target = match &run.settings.0 {
             Destination::Host(host, _) => {
                 self.host_name(job.work.target().filter(|to| **to != job.at).map_or(*host, |to| to.host))
@@ -267,31 +258,13 @@ impl Rules<'_> {
             Destination::Dataset(name) => format!("the dataset {name}"),
             Destination::Site(name, _) => format!("the site {name}"),
         };
-        let text = |text: &str| Text::new(text.as_bytes());
-        let (server, to) = (text(&subject.name), text(&target));
-        let mut topics: Vec<Topic> = match (outcome, plan.failing.contains(&subject.id)) {
-            (JobOutcome::Failed(problem), false) => {
-                vec![Topic::ReplicationFailed { server, target: to, reason: text(&problem.detail) }]
-            }
-            (JobOutcome::Completed, true) => vec![Topic::ReplicationRecovered { server, target: to }],
-            _ => Vec::new(),
+        let is_slow = rate.limiter == Limiter::Link
+            && link_mbps(&rate) * f64::from(self.copies_beside(job)) < SLOW_LINK_MBPS;
+        let is_news = match plan.is_slow {
+            true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
+            false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),
         };
-        if let Some(rate) = job.transfers().last().map(|transfer| transfer.rate) {
-            let is_slow = rate.limiter == Limiter::Link
-                && link_mbps(&rate) * f64::from(self.copies_beside(job)) < SLOW_LINK_MBPS;
-            let is_news = match plan.is_slow {
-                true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
-                false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),
-            };
-            if is_news {
-                // `LinkJudged` is at this index in the entry, since the event of the copy's last
-                // step comes before `events`.
-                topics.push(Topic::Incident { ordinal: u16::try_from(events.len() + 1).unwrap_or(u16::MAX) });
-                events
-                    .push(LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into());
-            }
-        }
-        events.extend(self.queue_mails_without_alerts(topics));
+        is_news.then(|| LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into())
     }
 }
 

@@ -8,6 +8,7 @@ use log_format::time::Timestamp;
 
 use super::slots::{CYCLES, MIN_CYCLE_WITH_START_TIME, Slots};
 use crate::decide::access::reach::allow;
+use crate::decide::compute::command::ScheduleDefinition;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::ScheduleState;
@@ -19,13 +20,6 @@ pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
 /// of a dataset.
 pub(in crate::decide::compute) const MAX_KEPT_POINTS: u32 = 64;
-
-/// Whether a command adds its schedule or changes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::decide::compute) enum ScheduleChange {
-    New,
-    Changed,
-}
 
 impl<'a> Rules<'a> {
     fn need_replication_privilege(&self) -> Result<(), Refused> {
@@ -51,25 +45,23 @@ impl<'a> Rules<'a> {
         allow(reaches_all, "the job copies servers outside your partitions; ask an administrator of all")
     }
 
-    pub(in crate::decide::compute) fn define_schedule(
-        &self,
-        schedule: Schedule,
-        definition: ScheduleChange,
-    ) -> Decided {
-        let schedule = self.checked_schedule(schedule, definition)?;
+    pub(in crate::decide::compute) fn define_schedule(&self, definition: ScheduleDefinition) -> Decided {
+        let schedule = self.checked_schedule(&definition)?;
+        let failover = definition.failover.map(|policy| {
+            Self::check_failover_to_site(&schedule, policy)
+                .and_then(|()| self.set_failover(&schedule, policy))
+        });
+        let failover = failover.transpose()?.unwrap_or_default();
         let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
-        Ok(if is_same { Vec::new() } else { self.schedule_defined_events(schedule, None) })
-    }
-
-    /// Adds or changes a schedule, and skips all runs until its configured start time.
-    pub(in crate::decide::compute) fn start_schedule_at(
-        &self,
-        schedule: Schedule,
-        definition: ScheduleChange,
-    ) -> Decided {
-        let schedule = self.checked_schedule(schedule, definition)?;
-        let first = Slots::of(&schedule).first_after(self.now.clock);
-        Ok(self.schedule_defined_events(schedule, first))
+        let defined = if definition.awaits_start_time {
+            let first = Slots::of(&schedule).first_after(self.now.clock);
+            self.schedule_defined_events(schedule, first)
+        } else if is_same {
+            Vec::new()
+        } else {
+            self.schedule_defined_events(schedule, None)
+        };
+        Ok([defined, failover].concat())
     }
 
     /// The events that give a schedule these settings.
@@ -81,26 +73,22 @@ impl<'a> Rules<'a> {
         // A schedule with a short interval has no start time, so it runs at its next regular time.
         let first = first.or((schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
-        [ScheduleDefined { schedule }.into()].into_iter().chain(reset).collect()
+        vec![ScheduleDefined { schedule }.into(), reset]
     }
 
     /// The event that makes a schedule continue from now, by the leader's clock. Without `first`, a
     /// pending first run is kept. A slot that a leader with a slightly faster clock has claimed
     /// stays claimed, so that it does not run twice.
-    pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Option<Event> {
+    pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Event {
         let clock = self.now.clock;
         let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of_clock(clock));
         let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
         let first = first.or(sound.and_then(|plan| plan.first_slot)).filter(|first| after < *first);
-        self.compute.has_level_5().then(|| SlotsReset { schedule: name.to_owned(), after, first }.into())
+        SlotsReset { schedule: name.to_owned(), after, first }.into()
     }
 
-    fn checked_schedule(
-        &self,
-        mut schedule: Schedule,
-        definition: ScheduleChange,
-    ) -> Result<Schedule, Refused> {
-        let is_new = definition == ScheduleChange::New;
+    fn checked_schedule(&self, definition: &ScheduleDefinition) -> Result<Schedule, Refused> {
+        let (mut schedule, is_new) = (definition.schedule.clone(), definition.is_new);
         self.need_replication_privilege()?;
         check_name("name", &schedule.name)?;
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };

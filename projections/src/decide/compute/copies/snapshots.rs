@@ -68,8 +68,7 @@ impl Rules<'_> {
             return Err(Refused::InUse(label.to_owned(), "tasks at work"));
         }
         let removed = SnapshotRemoved { subject, point: point.id, label: label.to_owned() };
-        let audited = self.compute.has_level_9().then(|| removed.into());
-        Ok(audited.into_iter().chain(self.mark_for_removal(None, vec![snapshot(point)])).collect())
+        Ok([removed.into()].into_iter().chain(self.mark_for_removal(None, vec![snapshot(point)])).collect())
     }
 
     pub(in crate::decide::compute) fn roll_back(&self, id: PointId) -> Decided {

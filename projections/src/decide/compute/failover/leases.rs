@@ -74,8 +74,7 @@ impl Compute {
             }
             is_forced || self.is_away(host) || Some(host) == leaving
         };
-        self.has_level_11()
-            && self.is_leased(vps)
+        self.is_leased(vps)
             && self.takeover_of(vps).is_none()
             && self.replication_targets(vps).all(is_harmless)
     }

@@ -88,7 +88,7 @@ impl Rules<'_> {
         self.record_image_of(job, &ending, &mut events, &mut leftovers);
         self.record_check_result(job, &ending, &mut events, &mut leftovers);
         events.extend(self.mark_for_removal(Some(job.id), leftovers));
-        self.add_mails_about_copy(job, &ending, &mut events);
+        events.extend(self.link_judged_event(job));
         events
     }
 
@@ -283,7 +283,7 @@ impl Rules<'_> {
                     ProblemCode::Missing,
                     format!("the check could not start: {}", Rejection::from(refused)),
                 );
-                Vec::from_iter(self.point_checked_event(&point, Some(problem)))
+                vec![self.point_checked_event(&point, Some(problem))]
             }
             None => Vec::new(),
         };

@@ -55,8 +55,7 @@ impl Compute {
     /// calls would end all the same.
     fn suits_live_move(&self, vps: &Vps) -> bool {
         let last_move = self.jobs().find(|job| job.vps() == Some(vps.id) && job.changes_host());
-        self.has_level_14()
-            && self.networks_of(&vps.profile).all(|network| self.is_own(network) != Some(true))
+        self.networks_of(&vps.profile).all(|network| self.is_own(network) != Some(true))
             && !last_move
                 .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
     }

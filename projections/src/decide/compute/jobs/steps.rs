@@ -47,9 +47,7 @@ pub(super) fn current_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
 }
 
 impl Rules<'_> {
-    /// The event that lists the steps of a new job, if they differ from [`default_steps`]. While
-    /// any host cannot read that event, the job keeps the default steps, so an upgrade delays no
-    /// job.
+    /// The event that lists the steps of a new job, if they differ from [`default_steps`].
     pub(in crate::decide::compute) fn job_planned_event(
         &self,
         JobStarted { job, work, at, .. }: &JobStarted,
@@ -57,7 +55,7 @@ impl Rules<'_> {
         let is_upload =
             matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
         let steps = if is_upload { &[Step::Snapshot, Step::Upload] } else { current_steps(work, at) };
-        let planned = Event::from(JobPlanned { job: *job, steps: steps.to_vec(), cause: None });
-        (steps != default_steps(work, at) && planned.level() <= self.model.level()).then_some(planned)
+        (steps != default_steps(work, at))
+            .then(|| JobPlanned { job: *job, steps: steps.to_vec(), cause: None }.into())
     }
 }

@@ -24,10 +24,9 @@ impl Compute {
         self.bridges_of(network)?.is_own
     }
 
-    /// Whether hosts must wait for a network's bridge instead of creating it. Below log format
-    /// level 5 hosts cannot report bridges, so each host decides from its own routes.
+    /// Whether hosts must wait for a network's bridge instead of creating it.
     pub fn awaits_bridge(&self, network: &VpsNetwork) -> bool {
-        self.has_level_5() && self.is_own(network) != Some(true)
+        self.is_own(network) != Some(true)
     }
 
     /// What a host last reported of a network's bridge.

@@ -3,7 +3,7 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
-    Topic, VpsOption, VpsSpec,
+    VpsOption, VpsSpec,
 };
 use log_format::ids::HostId;
 
@@ -119,14 +119,9 @@ impl Rules<'_> {
         if !self.compute.is_capacity_news(host, &capacity) {
             return Vec::new();
         }
-        let judged =
-            Vec::from_iter(capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room)));
-        let mailed =
-            (1..).zip(&judged).filter(|(_, pool)| self.compute.capacities.is_mail_due(pool, self.now.log));
-        let mails =
-            self.queue_mails_without_alerts(mailed.map(|(ordinal, _)| Topic::Incident { ordinal }).collect());
-        let measured = Event::from(CapacityMeasured { host, capacity });
-        [measured].into_iter().chain(judged.into_iter().map(Event::from)).chain(mails).collect()
+        let judged = capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room));
+        let judged = Vec::from_iter(judged.map(Event::from));
+        [CapacityMeasured { host, capacity }.into()].into_iter().chain(judged).collect()
     }
 
     pub(in crate::decide::compute) fn set_overbooking(&self, memory_percent: u32) -> Decided {

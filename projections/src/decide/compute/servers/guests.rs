@@ -29,29 +29,24 @@ impl Rules<'_> {
         // What a shell is for a container, the serial console is for a machine.
         let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
         let access = if is_console { GuestAccess::Console } else { access };
-        self.check_engine(&subject.name, engine, &access)?;
+        Self::check_engine(&subject.name, engine, &access)?;
         check_access(&access)?;
         Ok(vec![VpsEntered { subject, access }.into()])
     }
 
     /// Refuses a kind of access that this kind of server does not have.
-    fn check_engine(&self, name: &str, engine: EngineKind, access: &GuestAccess) -> Result<(), Refused> {
-        let advice = match (engine, access) {
+    fn check_engine(name: &str, engine: EngineKind, access: &GuestAccess) -> Result<(), Refused> {
+        match (engine, access) {
             (EngineKind::Lxc, GuestAccess::Screen) => {
-                return Err(Refused::Conflict(
-                    "not_a_machine",
-                    format!("{name} is a container, which has no screen; use its terminal"),
-                ));
+                let detail = format!("{name} is a container, which has no screen; use its terminal");
+                Err(Refused::Conflict("not_a_machine", detail))
             }
-            (EngineKind::Lxc, _) | (_, GuestAccess::Export(_)) => return Ok(()),
-            (_, GuestAccess::Download { point: Some(_), .. }) => {
-                "restore this copy as another server, and take the files from there"
+            (EngineKind::Qemu, GuestAccess::Download { point: Some(_), .. }) => {
+                let advice = "restore this copy as another server, and take the files from there";
+                Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
             }
-            (_, GuestAccess::Console | GuestAccess::Output) if self.compute.has_level_13() => return Ok(()),
-            _ if self.compute.has_level_14() => return Ok(()),
-            _ => "use SSH until all hosts are upgraded",
-        };
-        Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
+            _ => Ok(()),
+        }
     }
 }
 

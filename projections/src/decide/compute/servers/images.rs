@@ -20,7 +20,6 @@ use crate::decide::{Refused, SYSTEM};
 const MAX_IMAGES: usize = 512;
 /// The most partitions that an image is offered to by name.
 const MAX_PARTITIONS_PER_IMAGE: usize = 1_000;
-const ISO_TOO_EARLY: &str = "is an ISO, which can be used once all hosts are upgraded";
 
 impl Compute {
     /// Every image, in order of name.
@@ -87,9 +86,6 @@ impl<'a> Rules<'a> {
         }
         if MAX_IMAGES <= names.len() {
             return Err(Refused::Full("images", MAX_IMAGES));
-        }
-        if Image::is_iso(&source) && !self.compute.has_level_14() {
-            return Err(Refused::invalid("source", &source, ISO_TOO_EARLY));
         }
         let place = self.place_on(
             host,
@@ -160,7 +156,6 @@ impl<'a> Rules<'a> {
     ) -> Result<Option<VpsOption>, Refused> {
         let advice = match VpsOption::disk_bytes(options) {
             _ if !self.compute.is_iso(source) => return Ok(None),
-            _ if !self.compute.has_level_14() => ISO_TOO_EARLY,
             None if profile.engine == EngineKind::Qemu => {
                 "needs an empty disk to install on; add its size, such as --disk 20G"
             }

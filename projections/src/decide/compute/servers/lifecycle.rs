@@ -1,9 +1,9 @@
 //! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
-    BackupExclusion, EngineKind, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules, Point, PoolRef,
-    Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption, VpsPowerSet,
-    VpsSpec,
+    AddressFilter, BackupExclusion, EngineKind, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules, Point,
+    PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, VpsAdded, VpsChanged, VpsOption,
+    VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{PointId, VpsId};
 
@@ -39,10 +39,6 @@ impl<'a> Rules<'a> {
         if !self.compute.is_iso(&new.source) {
             check_root_access(&new, &origin, setup.as_ref())?;
         }
-        if engine == EngineKind::Qemu && setup.is_some() && !self.compute.has_level_13() {
-            let advice = "takes SSH keys and user data once all hosts are upgraded";
-            return Err(Refused::invalid("engine", "qemu", advice));
-        }
         let mut profile = VpsSpec {
             nics: Vec::new(),
             name: new.name,
@@ -57,7 +53,7 @@ impl<'a> Rules<'a> {
             options: Vec::new(),
         };
         self.give_first_address(&mut profile, &new.card)?;
-        self.switch_filter_on(&mut profile);
+        profile.set(VpsOption::AddressFilter(AddressFilter::On));
         let iso = self.iso_option(&new.source, &profile, &options)?;
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         let needs =

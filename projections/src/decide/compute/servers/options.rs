@@ -57,9 +57,6 @@ impl Rules<'_> {
         let (VpsOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
         let advice = match VpsOption::disk_bytes(&spec.options) {
             None if *wanted == 0 => return Ok(()),
-            _ if !self.compute.has_level_13() => {
-                "can be set for a virtual machine once all hosts are upgraded".to_owned()
-            }
             Some(had) if wanted < had => {
                 format!("would shrink the disk; use {} or more", bytes_in_words(*had))
             }
@@ -85,19 +82,11 @@ impl Rules<'_> {
                 }
                 None => {
                     spec.set(VpsOption::AllowedAddresses(AllowedAddresses::default()));
-                    self.switch_filter_on(&mut spec);
+                    spec.set(VpsOption::AddressFilter(AddressFilter::On));
                 }
             }
         }
         spec.options
-    }
-
-    /// Switches a server's filter on, unless a host is too old to read that.
-    pub(in crate::decide::compute) fn switch_filter_on(&self, spec: &mut VpsSpec) {
-        let on = VpsOption::AddressFilter(AddressFilter::On);
-        if on.level() <= self.model.level() {
-            spec.set(on);
-        }
     }
 
     /// Whether an option gives a server more of what it shares with its neighbours. Memory,

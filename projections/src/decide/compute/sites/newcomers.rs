@@ -2,8 +2,8 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    AllowedAddresses, Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention,
-    SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsOption, VpsSpec,
+    AddressFilter, AllowedAddresses, Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef,
+    Privilege, Retention, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, VpsId};
 
@@ -75,7 +75,7 @@ impl Rules<'_> {
         }
         let mut options = given.options.clone();
         if !self.is_provider() {
-            self.switch_filter_on(&mut spec);
+            spec.set(VpsOption::AddressFilter(AddressFilter::On));
             options.retain(|option| !self.loosens(&spec, option));
         }
         self.set_options(&mut spec, options).map(|()| spec)
@@ -96,7 +96,7 @@ impl Rules<'_> {
         ] {
             spec.set(default);
         }
-        self.switch_filter_on(&mut spec);
+        spec.set(VpsOption::AddressFilter(AddressFilter::On));
         Ok(spec)
     }
 

@@ -37,7 +37,7 @@ impl Capacities {
         self.warnings.retain(|place, _| place.host != host);
     }
 
-    pub(in crate::decide::compute) fn is_mail_due(&self, judged: &PoolJudged, at: Timestamp) -> bool {
+    fn is_mail_due(&self, judged: &PoolJudged, at: Timestamp) -> bool {
         let last = self.warnings.get(&judged.place);
         judged.is_nearly_full && last.is_none_or(|last| POOL_MAIL_INTERVAL <= at.since(last.mailed_at))
     }
@@ -51,6 +51,7 @@ impl Capacities {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct PoolWarning {
     pub(in crate::decide::compute) is_nearly_full: bool,
+    /// No rule reads it, but it is part of the state hash that hosts of two versions compare.
     mailed_at: Timestamp,
 }
 

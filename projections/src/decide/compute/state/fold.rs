@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, HostEvent, HostSurveyed,
-    JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind, LeftoversNoted,
-    MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection, Step, VpsAdded,
-    VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
+    ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature, HostEvent,
+    HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind,
+    LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection,
+    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -196,13 +196,13 @@ impl Compute {
         }
     }
 
-    /// Running containers get the new name servers at once. From level 9 on machines are marked
-    /// too, since a host changes its NAT only when it starts or reconfigures a server.
+    /// Running containers get the new name servers at once. Machines are marked too, since
+    /// a host changes its NAT only when it starts or reconfigures a server.
     fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
         self.services.insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |vps: &&Vps| {
             vps.is_on
-                && (vps.profile.engine == EngineKind::Lxc || self.has_level_9())
+                && (vps.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
                 && vps.profile.addresses().any(|own| own.network == *name)
         };
         for id in Vec::from_iter(self.servers().filter(is_affected).map(|vps| vps.id)) {
@@ -299,15 +299,14 @@ impl Compute {
         self.retire_addresses(before.addresses_beyond(after));
     }
 
-    /// Whether a running server has to be reconfigured for a change. Hosts below level 9 fold the
-    /// same log, and leave a container's memory to its next start.
+    /// Whether a running server has to be reconfigured for a change.
     fn applies_while_running(&self, before: &VpsSpec, after: &VpsSpec) -> bool {
         let is_of_port_or_disk = |option: &&VpsOption| !matches!(option, VpsOption::Cpus(_));
         match after.engine {
             EngineKind::Lxc => {
                 after.engine_options().ne(before.engine_options())
                     || after.addresses().ne(before.addresses())
-                    || (self.has_level_9() && after.memory_bytes != before.memory_bytes)
+                    || (Feature::LiveMemory.is_in(self.level) && after.memory_bytes != before.memory_bytes)
             }
             EngineKind::Qemu => after
                 .engine_options()

@@ -12,8 +12,7 @@ use crate::decide::{Closed, Model, Pair, Verdict};
 pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let BlockReason::Attack { victim, .. } = offence.reason else { return None };
     let source = offence.source;
-    // An older host would drop all that the server sends.
-    if !model.compute.has_level_9() || model.compute.is_outgoing(source, victim) {
+    if model.compute.is_outgoing(source, victim) {
         return None;
     }
     let held = model.addresses.blocks.strongest(source, at).filter(|held| held.is_firm());

@@ -1,0 +1,213 @@
+//! The commands about virtual servers as they travel between hosts. Some operations have several
+//! forms here, and one command inside the rules. A host sends the oldest form that holds the value.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy, NetworkServices,
+    PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, VpsNetwork, VpsOption,
+};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    ComputeCommand, IdleWork, NetworkChange, NetworkOffer, NewClone, NewImage, NewVps, NicRequest,
+    PartitionCommand, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition, SealedSetup,
+    VpsChange,
+};
+
+/// A variant is encoded by its position. So variants are only added at the end, and their fields
+/// never change.
+#[derive(Serialize, Deserialize)]
+pub(super) enum WireCommand {
+    Report(Report),
+    MakePool {
+        host: HostId,
+        name: String,
+        kind: StoreKind,
+        site: PoolSite,
+    },
+    AddNetwork(VpsNetwork),
+    SetDecoys(String, bool),
+    RemoveNetwork(String),
+    Create(NewVps),
+    Clone {
+        original: VpsId,
+        name: String,
+        card: NicRequest,
+        replicate: Option<String>,
+        exclusion: BackupExclusion,
+    },
+    Restore {
+        point: PointId,
+        name: Option<String>,
+        card: Option<NicRequest>,
+    },
+    Change(VpsId, VpsChange),
+    Start(VpsId),
+    Stop(VpsId, Option<u32>),
+    Delete(VpsId),
+    Move(VpsId, Option<HostId>),
+    Takeover {
+        vps: VpsId,
+        to: HostId,
+        point: Option<PointId>,
+        is_forced: bool,
+        reason: String,
+    },
+    Drill(VpsId, HostId),
+    Check(PointId),
+    RemovePoint(PointId),
+    Cancel(JobId),
+    AddSchedule(Schedule),
+    ChangeSchedule(Schedule),
+    RemoveSchedule(String),
+    Run(String),
+    AddDataset(Dataset),
+    RemoveDataset(String, bool),
+    StartScheduleAt {
+        schedule: Schedule,
+        is_new: bool,
+    },
+    CreateWith(NewVps, Vec<VpsOption>),
+    ChangeWith(VpsId, VpsChange, Vec<VpsOption>),
+    AddAddress(VpsId, NicRequest),
+    RemoveAddress(VpsId, IpAddr),
+    ChangeAddress(VpsId, IpAddr, NicRequest),
+    CreateWithSetup(NewVps, Vec<VpsOption>, SealedSetup),
+    CloneWith(NewClone),
+    Enter(VpsId, GuestAccess),
+    Restart(VpsId),
+    Snapshot(VpsId, String),
+    RemoveSnapshot(VpsId, String),
+    Rollback(PointId),
+    AddImage(NewImage),
+    OfferImage(String, ImageOffer),
+    RemoveImage(String),
+    AddNetworkWith(VpsNetwork, NetworkServices),
+    ChangeNetwork(String, NetworkChange),
+    AddNetworkWithPolicy(VpsNetwork, NetworkServices, NetworkPolicy),
+    ChangeNetworkWithPolicy(String, NetworkChange, PolicyChange),
+    SetQuotas(String, Vec<(Resource, Option<u64>)>),
+    SetOverbooking(u32),
+    ChangePool(PoolRef, PoolChange),
+    DefineReplication {
+        schedule: Schedule,
+        is_new: bool,
+        awaits_start_time: bool,
+        failover: FailoverPolicy,
+    },
+    WhenIdle(VpsId, IdleWork, u32),
+    Drain(HostId, u32),
+    Undrain(HostId, u32),
+    Remote(RemoteCommand),
+    RemoteReport(RemoteReport),
+    Partition(String, PartitionCommand),
+    OfferNetwork(NetworkOffer),
+    MoveLive(VpsId, HostId),
+}
+
+/// A `match` from one enum to the other: these arms, and one for each variant that both have alike.
+macro_rules! convert {
+    ($value:ident: $from:ident { $($arms:tt)* }) => {
+        convert!($value: $from { $($arms)* } alike:
+            Report(a), MakePool { host, name, kind, site }, RemoveNetwork(a),
+            Restore { point, name, card }, Start(a), Stop(a, b), Delete(a), Move(a, b),
+            Takeover { vps, to, point, is_forced, reason }, Drill(a, b), Check(a), RemovePoint(a),
+            Cancel(a), RemoveSchedule(a), Run(a), AddDataset(a), RemoveDataset(a, b), AddAddress(a, b),
+            RemoveAddress(a, b), ChangeAddress(a, b, c), Enter(a, b), Restart(a), Snapshot(a, b),
+            RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
+            SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
+            Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
+        )
+    };
+    ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {
+        match $value {
+            $($arms)*
+            $( $from::$variant $fields => Self::$variant $fields, )+
+        }
+    };
+}
+
+impl From<WireCommand> for ComputeCommand {
+    fn from(sent: WireCommand) -> Self {
+        use WireCommand as Wire;
+        convert!(sent: Wire {
+            Wire::Create(new) => Self::Create(new, Vec::new(), None),
+            Wire::CreateWith(new, options) => Self::Create(new, options, None),
+            Wire::CreateWithSetup(new, options, setup) => Self::Create(new, options, Some(setup)),
+            Wire::Clone { original, name, card, replicate, exclusion } => {
+                Self::Clone(NewClone { original, name, card, replicate, exclusion, is_on: true })
+            }
+            Wire::CloneWith(new) => Self::Clone(new),
+            Wire::Change(vps, change) => Self::Change(vps, change, Vec::new()),
+            Wire::ChangeWith(vps, change, options) => Self::Change(vps, change, options),
+            Wire::AddNetwork(network) => Self::add_plain_network(network),
+            Wire::AddNetworkWith(network, services) => {
+                Self::AddNetwork(network, services, NetworkPolicy::default())
+            }
+            Wire::AddNetworkWithPolicy(network, services, policy) => {
+                Self::AddNetwork(network, services, policy)
+            }
+            Wire::SetDecoys(name, has_decoys) => {
+                let change = NetworkChange { has_decoys: Some(has_decoys), ..NetworkChange::default() };
+                Self::ChangeNetwork(name, change, PolicyChange::default())
+            }
+            Wire::ChangeNetwork(name, change) => Self::ChangeNetwork(name, change, PolicyChange::default()),
+            Wire::ChangeNetworkWithPolicy(name, change, policy) => Self::ChangeNetwork(name, change, policy),
+            Wire::AddSchedule(schedule) => Self::add_schedule(schedule),
+            Wire::ChangeSchedule(schedule) => Self::change_schedule(schedule),
+            Wire::StartScheduleAt { schedule, is_new } => {
+                let (awaits_start_time, failover) = (true, None);
+                Self::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover })
+            }
+            Wire::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
+                let failover = Some(failover);
+                Self::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover })
+            }
+        })
+    }
+}
+
+impl From<ComputeCommand> for WireCommand {
+    fn from(asked: ComputeCommand) -> Self {
+        use ComputeCommand as Asked;
+        convert!(asked: Asked {
+            Asked::Create(new, options, Some(setup)) => Self::CreateWithSetup(new, options, setup),
+            Asked::Create(new, options, None) if options.is_empty() => Self::Create(new),
+            Asked::Create(new, options, None) => Self::CreateWith(new, options),
+            Asked::Clone(NewClone { original, name, card, replicate, exclusion, is_on: true }) => {
+                Self::Clone { original, name, card, replicate, exclusion }
+            }
+            Asked::Clone(stopped) => Self::CloneWith(stopped),
+            Asked::Change(vps, change, options) if options.is_empty() => Self::Change(vps, change),
+            Asked::Change(vps, change, options) => Self::ChangeWith(vps, change, options),
+            Asked::AddNetwork(network, services, policy) if policy != NetworkPolicy::default() => {
+                Self::AddNetworkWithPolicy(network, services, policy)
+            }
+            Asked::AddNetwork(network, services, _) if services != NetworkServices::default() => {
+                Self::AddNetworkWith(network, services)
+            }
+            Asked::AddNetwork(network, ..) => Self::AddNetwork(network),
+            Asked::ChangeNetwork(name, change, policy) if policy != PolicyChange::default() => {
+                Self::ChangeNetworkWithPolicy(name, change, policy)
+            }
+            Asked::ChangeNetwork(name, change, _) => match change {
+                NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {
+                    Self::SetDecoys(name, has_decoys)
+                }
+                change => Self::ChangeNetwork(name, change),
+            },
+            Asked::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover }) => {
+                match failover {
+                    Some(failover) => {
+                        Self::DefineReplication { schedule, is_new, awaits_start_time, failover }
+                    }
+                    None if awaits_start_time => Self::StartScheduleAt { schedule, is_new },
+                    None if is_new => Self::AddSchedule(schedule),
+                    None => Self::ChangeSchedule(schedule),
+                }
+            }
+        })
+    }
+}
