@@ -47,7 +47,6 @@ mod tls;
 mod visibility;
 mod write;
 
-pub use api_types::cluster::ClusterAlert as Alert;
 use api_types::csv;
 pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};

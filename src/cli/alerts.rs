@@ -1,16 +1,14 @@
 //! `palisade alerts`: lists the cluster's alerts, and silences one.
 
-use anyhow::Context;
-use api::Alert;
+use api_types::cluster::{ClusterAlert, PutSilence};
 use clap::{Args, Subcommand};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
 
 use super::address::seconds;
 use super::client::{escaped, named};
-use super::print::{plain, time};
-use super::untyped::all_pages;
-use super::{Failure, Format, Host, ask, output};
+use super::print::{or_never, plain};
+use super::table::all_pages;
+use super::{Failure, Format, Host, Received, ask, output};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -55,16 +53,12 @@ pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), F
     match command {
         None => return list(host, *all, *format),
         Some(Command::Silence { id, length, host }) => {
-            ask(
-                host,
-                "PUT",
-                &path(id),
-                Some(&json!({ "seconds": u32::try_from(*length).unwrap_or(u32::MAX) })),
-            )?;
+            let silence = PutSilence { seconds: u32::try_from(*length).unwrap_or(u32::MAX) };
+            ask::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
             println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
         }
         Some(Command::Unsilence { id, host }) => {
-            ask(host, "DELETE", &path(id), None)?;
+            ask::send_empty::<IgnoredAny>(host, "DELETE", &path(id))?;
             println!("the alert {id} is not silenced");
         }
     }
@@ -72,36 +66,32 @@ pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), F
 }
 
 fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
-    let rows = all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
+    let rows: Vec<Received<ClusterAlert>> = all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
     match format {
         Format::Json => output::list(&rows),
         Format::Text if rows.is_empty() => println!("no alerts"),
-        Format::Text => println!("{}", Vec::from_iter(parse(&rows)?.iter().map(paragraph)).join("\n\n")),
+        Format::Text => println!("{}", Vec::from_iter(rows.iter().map(|row| paragraph(row))).join("\n\n")),
     }
     Ok(())
 }
 
-pub(crate) fn parse(rows: &[Value]) -> Result<Vec<Alert>, Failure> {
-    Ok(rows.iter().map(Alert::deserialize).collect::<Result<_, _>>().context("read the host's answer")?)
-}
-
 /// Sentences are too long for a table, so each alert has lines of its own.
-fn paragraph(alert: &Alert) -> String {
+fn paragraph(alert: &ClusterAlert) -> String {
     let times =
         [("since", &alert.since), ("ended", &alert.ended_at), ("silenced until", &alert.silenced_until)];
     let times =
-        times.into_iter().filter_map(|(word, at)| Some(format!("  {word} {}", time(&json!(at.as_ref()?)))));
+        times.into_iter().filter_map(|(word, at)| Some(format!("  {word} {}", or_never(Some(at.as_ref()?)))));
     let head = plain(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
     let remedy = alert.ended_at.is_none().then(|| format!("\n  {}", plain(&alert.remedy)));
     format!("{head}{}\n  {}{}", String::from_iter(times), plain(&alert.text), remedy.unwrap_or_default())
 }
 
 /// One line for each alert, with its remedy. Alerts that differ only in their subject share one.
-pub(crate) fn lines(alerts: &[Alert]) -> Vec<String> {
+pub(crate) fn lines(alerts: &[ClusterAlert]) -> Vec<String> {
     let mut groups: Vec<(Vec<&str>, String)> = Vec::new();
     for alert in alerts {
         let silenced =
-            alert.silenced_until.as_ref().map(|until| format!("; silenced until {}", time(&json!(until))));
+            alert.silenced_until.as_ref().map(|until| format!("; silenced until {}", or_never(Some(until))));
         let line = format!("{} ({}){}", alert.text, alert.remedy, silenced.unwrap_or_default());
         let name = alert.subject.name.as_str();
         let Some(trouble) = line.strip_prefix(name).filter(|rest| rest.starts_with(": ")) else {
@@ -118,21 +108,28 @@ pub(crate) fn lines(alerts: &[Alert]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use api_types::Time;
+    use api_types::cluster::AlertSubject;
+
     use super::*;
 
     #[test]
     fn alerts_that_differ_only_in_their_subject_share_a_line() {
-        let alert =
-            |name: &str, text: &str| json!({ "subject": { "name": name }, "text": text, "remedy": "do" });
+        let alert = |name: &str, text: &str| ClusterAlert {
+            subject: AlertSubject { name: name.to_owned(), ..AlertSubject::default() },
+            text: text.to_owned(),
+            remedy: "do".to_owned(),
+            ..ClusterAlert::default()
+        };
         let mut rows =
             [("h1", "h1: no sensor"), ("h3", "h3 is down"), ("h2", "h2: no sensor"), ("h4", "h4: no sensor")]
                 .map(|(name, text)| alert(name, text));
-        rows[3]["silenced_until"] = json!("2026-03-01T00:00:00Z");
+        rows[3].silenced_until = Some(Time("2026-03-01T00:00:00Z".to_owned()));
         let expected = [
             "h1, h2: no sensor (do)",
             "h3 is down (do)",
             "h4: no sensor (do); silenced until 2026-03-01 00:00:00 UTC",
         ];
-        assert_eq!(lines(&parse(&rows).ok().unwrap()), expected);
+        assert_eq!(lines(&rows), expected);
     }
 }

@@ -1,10 +1,6 @@
 //! `palisade cluster`: creates a cluster, shows it, and changes its hosts.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it draws an identity")]
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
 
 mod authority;
 mod membership;
@@ -13,20 +9,22 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use api_types::Time;
+use api_types::cluster::{self, Cluster};
 use clap::{Args, Subcommand};
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost};
 use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 use projections::read::moment;
-use serde_json::Value;
+use serde::Serialize;
 
 pub use self::membership::enrol;
 use super::compute::{drain, figures};
-use super::print::{number, text, time};
-use super::untyped::Table;
-use super::{Failure, Format, Host, ask, output, selftest};
+use super::print::{or_dash, or_never};
+use super::table::Table;
+use super::{Failure, Format, Host, Received, ask, output, selftest};
 
-const HOSTS: Table<9> = Table {
+const HOSTS: Table<cluster::Host, 9> = Table {
     headings: ["ID", "HOST", "ROLE", "STATUS", "APPLIED", "ENFORCED", "CLOCK", "FIREWALL", "SENSOR"],
     row,
     empty: "no hosts",
@@ -110,6 +108,13 @@ pub fn run(command: Command) -> Result<(), Failure> {
     }
 }
 
+/// A host in the result of `init`.
+#[derive(Serialize)]
+struct MadeHost {
+    id: String,
+    configuration: String,
+}
+
 fn init(arguments: Init) -> Result<(), Failure> {
     let mut id = [0; 16];
     getrandom::fill(&mut id).map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
@@ -128,11 +133,8 @@ fn init(arguments: Init) -> Result<(), Failure> {
     output::set("cluster", &cluster.id.to_string());
     output::set("ca_key", &arguments.out.join("ca.key").to_string_lossy());
     for host in &made {
-        let configuration = host.configuration.to_string_lossy();
-        output::push(
-            "hosts",
-            &serde_json::json!({ "id": host.host.to_string(), "configuration": configuration }),
-        );
+        let configuration = host.configuration.to_string_lossy().into_owned();
+        output::push("hosts", &MadeHost { id: host.host.to_string(), configuration });
         println!("host {}: {}", host.host, host.configuration.display());
     }
     if arguments.devices.is_empty() {
@@ -158,113 +160,111 @@ fn named_address(text: &str) -> Result<(String, SocketAddr), String> {
 
 fn status(arguments: &Status) -> Result<(), Failure> {
     let path = if arguments.state_hash { "/cluster?state_hash=true" } else { "/cluster" };
-    let cluster = ask(&arguments.host, "GET", path, None)?;
-    let hosts = cluster.get("hosts").and_then(Value::as_array).cloned().unwrap_or_default();
+    let cluster: Received<Cluster> = ask::get(&arguments.host, path)?;
     if arguments.format == Format::Json {
         output::document(&cluster);
     } else {
-        print_cluster(&cluster, &hosts);
+        print_cluster(&cluster);
         server_notes(&cluster).iter().for_each(|note| println!("{note}"));
-        print_protection(&hosts);
-        print_alerts(&hosts);
+        print_protection(&cluster.hosts);
+        print_alerts(&cluster.hosts);
     }
     verdict(&cluster)
 }
 
 /// Fails unless the host is part of a working cluster.
-pub fn verdict(cluster: &Value) -> Result<(), Failure> {
-    if cluster.get("removed") == Some(&Value::Bool(true)) {
+pub fn verdict(cluster: &Cluster) -> Result<(), Failure> {
+    if cluster.removed {
         return Err(Failure::Removed);
     }
-    if cluster.get("leader").is_none_or(Value::is_null) { Err(Failure::NoLeader) } else { diverged(cluster) }
+    if cluster.leader.is_none() { Err(Failure::NoLeader) } else { diverged(cluster) }
 }
 
 /// Fails if a projection of the host has ever differed from the log, even if it is right again.
-fn diverged(cluster: &Value) -> Result<(), Failure> {
-    let names = cluster["diverged"].as_array().into_iter().flatten().map(text).collect::<Vec<_>>();
-    if names.is_empty() {
+fn diverged(cluster: &Cluster) -> Result<(), Failure> {
+    if cluster.diverged.is_empty() {
         return Ok(());
     }
     Err(Failure::Failed(anyhow::anyhow!(
         "DIVERGED: {} of this host differed from the log (`palisade projections list`); keep its data directory \
          and its log output for analysis",
-        names.join(", ")
+        cluster.diverged.join(", ")
     )))
 }
 
-fn print_cluster(cluster: &Value, hosts: &[Value]) {
+fn print_cluster(cluster: &Cluster) {
     println!("{}", cluster_line(cluster));
-    HOSTS.print(hosts, Format::Text);
-    for host in hosts {
-        let reason = text(&host["firewall"]["reason"]);
+    HOSTS.print(&Vec::from_iter(cluster.hosts.iter().cloned().map(Received::from)), Format::Text);
+    for host in &cluster.hosts {
+        let cluster::HostFirewall { mode, reason } = &host.firewall;
         if let Some(unknown) = unknown_since(host) {
-            println!("{}: {unknown}", text(&host["name"]));
+            println!("{}: {unknown}", host.name);
         } else if !reason.is_empty() {
-            println!("{}: firewall {}: {reason}", text(&host["name"]), text(&host["firewall"]["mode"]));
+            println!("{}: firewall {mode}: {reason}", host.name);
         }
     }
 }
 
 /// A line for each host that is drained, has stopped in order, or keeps the waits of older
 /// versions.
-pub fn server_notes(cluster: &Value) -> Vec<String> {
-    let parsed = |at: &Value| Timestamp::parse(text(at));
-    let of_host = |host: &Value| {
-        let (name, until) = (text(&host["name"]), &host["long_lease_until"]);
+pub fn server_notes(cluster: &Cluster) -> Vec<String> {
+    let parsed = |Time(at): &Time| Timestamp::parse(at);
+    let of_host = |host: &cluster::Host| {
+        let (name, until) = (&host.name, host.long_lease_until.as_ref());
         let drained =
             format!("drained, so it takes no new servers; `palisade cluster undrain {name}` ends that");
-        let stopped = match parsed(&cluster["now"]) < parsed(until) {
+        let stopped = match parsed(&cluster.now) < until.and_then(parsed) {
             true => {
-                format!("Palisade has stopped in order; its replicated servers run on until {}", time(until))
+                format!(
+                    "Palisade has stopped in order; its replicated servers run on until {}",
+                    or_never(until)
+                )
             }
-            false => format!("Palisade has stopped in order; its long lease ended at {}", time(until)),
+            false => format!("Palisade has stopped in order; its long lease ended at {}", or_never(until)),
         };
         let old = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
                    unplug servers (an older host in the cluster, engine service or kernel)";
         let notes = [
-            (host["draining"] == true, drained),
-            (until.is_string(), stopped),
-            (host["unplugs"] == false, old.to_owned()),
+            (host.draining, drained),
+            (until.is_some(), stopped),
+            (host.unplugs == Some(false), old.to_owned()),
         ];
         Vec::from_iter(
             notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("{name}: {note}")),
         )
     };
-    cluster["hosts"].as_array().into_iter().flatten().flat_map(of_host).collect()
+    cluster.hosts.iter().flat_map(of_host).collect()
 }
 
-fn print_protection(hosts: &[Value]) {
+fn print_protection(hosts: &[cluster::Host]) {
     for host in hosts {
-        for line in selftest::protection(
-            &serde_json::from_value::<Vec<_>>(host["protection"].clone()).unwrap_or_default(),
-        ) {
-            println!("{}: {line}", text(&host["name"]));
+        for line in selftest::protection(&host.protection) {
+            println!("{}: {line}", host.name);
         }
     }
 }
 
-fn print_alerts(hosts: &[Value]) {
+fn print_alerts(hosts: &[cluster::Host]) {
     for host in hosts {
-        for alert in host["alerts"].as_array().into_iter().flatten() {
-            println!("{}: WARNING: {}", text(&host["name"]), text(&alert["detail"]));
+        for alert in &host.alerts {
+            println!("{}: WARNING: {}", host.name, alert.detail);
         }
     }
 }
 
-fn cluster_line(cluster: &Value) -> String {
-    let (id, term, commit) = (text(&cluster["cluster_id"]), &cluster["term"], &cluster["commit"]);
-    let line = format!("cluster {id}   term {}   commit {}", number(term), number(commit));
-    let hash = &cluster["state_hash"];
-    match hash["hash"].as_str().and_then(|hash| hash.get(..16)) {
-        Some(state) => format!("{line}   state {state} at {}", number(&hash["index"])),
+fn cluster_line(cluster: &Cluster) -> String {
+    let Cluster { cluster_id, term, commit, state_hash, .. } = cluster;
+    let line = format!("cluster {cluster_id}   term {term}   commit {commit}");
+    match state_hash.as_ref().and_then(|state| Some((state.hash.get(..16)?, state.index))) {
+        Some((state, index)) => format!("{line}   state {state} at {index}"),
         None => line,
     }
 }
 
 /// Since when a silent host's state is unknown: its last report may be wrong by now.
-pub fn unknown_since(host: &Value) -> Option<String> {
-    let since = Timestamp::parse(host["unknown_since"].as_str()?)?;
-    let heard = match host["last_heard_ms"].as_u64() {
+pub fn unknown_since(host: &cluster::Host) -> Option<String> {
+    let since = Timestamp::parse(&host.unknown_since.as_ref()?.0)?;
+    let heard = match host.last_heard_ms {
         Some(ago) => format!("last heard {} ago", span(Duration::from_millis(ago))),
         None => "no contact since this host started".to_owned(),
     };
@@ -282,78 +282,102 @@ pub fn span(time: Duration) -> String {
 }
 
 /// A host's row. The last report of a silent host is not its state, and is left out.
-fn row(host: &Value) -> [String; 9] {
-    let known = if host["unknown_since"].is_null() { host } else { &Value::Null };
-    let cell = |value: &Value| text(value).to_owned();
+fn row(host: &cluster::Host) -> [String; 9] {
+    let known = Some(host).filter(|host| host.unknown_since.is_none());
     [
-        cell(&host["id"]),
-        cell(&host["name"]),
-        cell(&known["role"]),
-        cell(&host["status"]),
-        number(&known["applied"]),
-        number(&known["enforced"]),
-        known["clock_offset_ms"].as_i64().map_or_else(|| "-".to_owned(), |skew| format!("{skew:+} ms")),
-        if known.is_null() { "unknown".to_owned() } else { cell(&host["firewall"]["mode"]) },
-        cell(&known["sensor"]["source"]),
+        host.id.clone(),
+        host.name.clone(),
+        or_dash(known.map(|host| &host.role)),
+        host.status.to_string(),
+        or_dash(known.and_then(|host| host.applied)),
+        or_dash(known.and_then(|host| host.enforced)),
+        or_dash(known.and_then(|host| host.clock_offset_ms).map(|skew| format!("{skew:+} ms"))),
+        known.map_or("unknown", |host| host.firewall.mode.as_str()).to_owned(),
+        or_dash(known.and_then(|host| host.sensor.as_ref()).map(|sensor| &sensor.source)),
     ]
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api_types::cluster::{ConsensusRole, FirewallMode, HostFirewall, Presence, Sensor, StateHash};
 
     use super::*;
 
+    fn at(time: &str) -> Time {
+        Time(time.to_owned())
+    }
+
+    /// A leader that has not reported.
+    fn host(number: u8) -> cluster::Host {
+        cluster::Host {
+            id: number.to_string(),
+            name: format!("h{number}"),
+            role: ConsensusRole::Leader,
+            status: Presence::Active,
+            applied: Some(12),
+            clock_offset_ms: Some(-3),
+            firewall: HostFirewall { mode: FirewallMode::Unknown, reason: String::new() },
+            ..Default::default()
+        }
+    }
+
     #[test]
     fn the_clusters_line_has_the_state_and_its_index() {
-        let hash = json!({ "index": 7, "hash": "00112233445566778899aabbccddeeff" });
-        let cluster = json!({ "cluster_id": "09", "term": 2, "commit": 8, "state_hash": hash });
+        let state_hash = Some(StateHash { index: 7, hash: "00112233445566778899aabbccddeeff".to_owned() });
+        let mut cluster =
+            Cluster { cluster_id: "09".to_owned(), term: 2, commit: 8, state_hash, ..Cluster::default() };
         assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8   state 0011223344556677 at 7");
-        let cluster = json!({ "cluster_id": "09", "term": 2, "commit": 8, "state_hash": null });
+        cluster.state_hash = None;
         assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8");
     }
 
     #[test]
     fn a_drain_a_long_lease_and_old_waits_each_get_a_line() {
-        let mut cluster = json!({ "now": "2026-01-02T10:00:00Z", "hosts": [
-            { "name": "h1", "draining": true, "long_lease_until": "2026-01-02T11:00:00Z", "unplugs": true },
-            { "name": "h2", "draining": false, "long_lease_until": null, "unplugs": false },
-            { "name": "h3", "unplugs": null },
-        ] });
+        let long_lease_until = Some(at("2026-01-02T11:00:00Z"));
+        let hosts = vec![
+            cluster::Host { draining: true, long_lease_until, unplugs: Some(true), ..host(1) },
+            cluster::Host { unplugs: Some(false), ..host(2) },
+            host(3),
+        ];
+        let mut cluster = Cluster { now: at("2026-01-02T10:00:00Z"), hosts, ..Cluster::default() };
         let [drained, stopped, old] = server_notes(&cluster).try_into().unwrap();
         assert!(drained.starts_with("h1: drained") && old.starts_with("h2: keeps the old waits"));
         assert!(stopped.ends_with("run on until 2026-01-02 11:00:00 UTC"), "{stopped}");
-        cluster["now"] = json!("2026-01-02T11:00:01Z");
+        cluster.now = at("2026-01-02T11:00:01Z");
         assert!(server_notes(&cluster)[1].contains("its long lease ended"));
     }
 
     #[test]
     fn a_host_that_diverged_is_a_failure() {
-        assert!(diverged(&json!({ "diverged": [] })).is_ok());
-        let failure = diverged(&json!({ "diverged": ["views@1"] })).unwrap_err();
+        assert!(diverged(&Cluster::default()).is_ok());
+        let failure =
+            diverged(&Cluster { diverged: vec!["views@1".to_owned()], ..Cluster::default() }).unwrap_err();
         assert!(failure.to_string().starts_with("DIVERGED: views@1 of this host differed"), "{failure}");
     }
 
     #[test]
     fn the_last_report_of_a_silent_host_is_not_shown_as_its_state() {
-        let mut host = json!({
-            "id": "2", "name": "host2", "role": "unknown", "status": "unknown", "applied": 12, "enforced": 12, "clock_offset_ms": -3,
-            "last_heard_ms": 130_000, "unknown_since": "2026-01-02T10:31:04.000000Z",
-            "firewall": { "mode": "enforcing", "reason": "" }, "sensor": { "source": "eth0" },
-        });
-        assert_eq!(row(&host).join(" "), "2 host2 - unknown - - - unknown -");
+        let mut host = cluster::Host {
+            status: Presence::Unknown,
+            enforced: Some(12),
+            last_heard_ms: Some(130_000),
+            unknown_since: Some(at("2026-01-02T10:31:04.000000Z")),
+            firewall: HostFirewall { mode: FirewallMode::Enforcing, reason: String::new() },
+            sensor: Some(Sensor { source: "eth0".to_owned(), ..Sensor::default() }),
+            ..host(2)
+        };
+        assert_eq!(row(&host).join(" "), "2 h2 - unknown - - - unknown -");
         let said = "unknown since 2026-01-02 10:31:04 UTC, last heard 2 min ago";
         assert_eq!(unknown_since(&host).as_deref(), Some(said));
-        host["last_heard_ms"] = Value::Null;
+        host.last_heard_ms = None;
         assert!(unknown_since(&host).unwrap().ends_with(", no contact since this host started"));
-        host["unknown_since"] = Value::Null;
+        host.unknown_since = None;
         assert_eq!(unknown_since(&host), None);
         assert_eq!(row(&host)[7..], ["enforcing", "eth0"]);
     }
 
     #[test]
     fn a_host_without_a_report_has_the_same_columns() {
-        let host = json!({ "id": "1", "name": "host1", "role": "leader", "status": "active", "applied": 12, "enforced": null, "clock_offset_ms": -3 });
-        assert_eq!(row(&host).join(" "), "1 host1 leader active 12 - -3 ms - -");
+        assert_eq!(row(&host(1)).join(" "), "1 h1 leader active 12 - -3 ms unknown -");
     }
 }

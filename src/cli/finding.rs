@@ -1,6 +1,6 @@
 //! The lines that `palisade doctor` and `palisade check` print.
 
-use serde_json::json;
+use serde::Serialize;
 
 use super::{Failure, Format, output};
 
@@ -17,6 +17,14 @@ pub struct Finding {
     pub subject: &'static str,
     pub health: Health,
     pub detail: String,
+}
+
+/// A finding as JSON.
+#[derive(Serialize)]
+struct Line<'a> {
+    check: &'a str,
+    health: &'a str,
+    detail: &'a str,
 }
 
 /// Prints the findings, and fails if one is bad.
@@ -39,8 +47,6 @@ fn print(finding: &Finding, format: Format) {
     };
     match format {
         Format::Text => println!("{health:<8} {:<10} {}", finding.subject, finding.detail),
-        Format::Json => {
-            output::item(&json!({ "check": finding.subject, "health": health, "detail": finding.detail }));
-        }
+        Format::Json => output::item(&Line { check: finding.subject, health, detail: &finding.detail }),
     }
 }

@@ -1,19 +1,16 @@
 //! `palisade history`: everything that the log says of an address.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::cluster::Entry;
+use api_types::protection::Explanation;
 use clap::Args;
 use ipnet::IpNet;
+use serde::Deserialize;
 
 use super::client::escaped;
 use super::lists::network;
-use super::print::{number, plain, text, time};
-use super::untyped::items;
+use super::print::{or_never, plain};
 use super::when::{Period, exact};
-use super::{Failure, Format, Host, ask, output};
+use super::{Failure, Format, Host, Received, ask, output};
 
 #[derive(Args)]
 pub struct Arguments {
@@ -29,6 +26,13 @@ pub struct Arguments {
     host: Host,
 }
 
+/// An `EntryList` whose entries can be printed as the host sent them.
+#[derive(Deserialize)]
+struct Page {
+    items: Vec<Received<Entry>>,
+    next: Option<u64>,
+}
+
 pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<(), Failure> {
     period.check()?;
     let source = escaped(&address.to_string());
@@ -36,8 +40,8 @@ pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<()
     path.extend(period.until.map(|until| format!("&until={}", exact(until))));
     let (mut since, mut is_empty) = (period.since.map_or_else(|| "1".to_owned(), exact), true);
     loop {
-        let page = ask(host, "GET", &format!("{path}&since={since}"), None)?;
-        for entry in items(&page) {
+        let page: Page = ask::get(host, &format!("{path}&since={since}"))?;
+        for entry in &page.items {
             if *format == Format::Json {
                 output::item(entry);
                 continue;
@@ -45,12 +49,12 @@ pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<()
             if std::mem::take(&mut is_empty) {
                 println!("{}", columns("TIME", "ENTRY", "EVENT"));
             }
-            for event in items(&entry["events"]) {
-                let sentence = plain(text(&event["sentence"]));
-                println!("{}", columns(&time(&entry["at"]), &number(&entry["index"]), &sentence));
+            for event in &entry.events {
+                let sentence = plain(&event.sentence);
+                println!("{}", columns(&or_never(Some(&entry.at)), &entry.index.to_string(), &sentence));
             }
         }
-        let Some(next) = page["next"].as_u64() else { break };
+        let Some(next) = page.next else { break };
         since = next.to_string();
     }
     if *format == Format::Json {
@@ -64,7 +68,8 @@ pub fn run(Arguments { address, period, format, host }: &Arguments) -> Result<()
     }
     if is_single {
         // A feed or a country blocks without an event about the address.
-        println!("Now: {}", plain(text(&ask(host, "GET", &format!("/ip/{name}"), None)?["sentence"])));
+        let explanation: Explanation = ask::get(host, &format!("/ip/{name}"))?;
+        println!("Now: {}", plain(&explanation.sentence));
     }
     Ok(())
 }

@@ -1,10 +1,6 @@
 //! `palisade update-license` and `palisade license`: the cluster's optional licence.
 
 #![expect(clippy::disallowed_methods, reason = "reads the file that is applied")]
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
 
 mod issue;
 
@@ -13,12 +9,14 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use api_types::access::{Problem, ProblemCode, Written};
+use api_types::cluster::{FetchLicense, License, LicenseApplied, LicenseState, Licensing, PutLicense};
 use clap::{Args, Subcommand};
 use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
-use serde_json::{Value, json};
+use serde::Deserialize;
 
-use super::print::{plain, text, time};
-use super::{Failure, Format, Host, ask, block_on, checked, output};
+use super::print::{or_never, plain};
+use super::{Failure, Format, Host, Received, ask, block_on, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -67,29 +65,28 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(arguments) => show(arguments),
         Command::Issue(arguments) => issue::run(arguments),
         Command::Remove(Remove { host }) => {
-            let answer = ask(host, "DELETE", "/license", None)?;
-            println!(
-                "removed the licence; the cluster has no host limit (log index {})",
-                answer["log_index"]
-            );
+            let Written { log_index } = ask::send_empty(host, "DELETE", "/license")?;
+            println!("removed the licence; the cluster has no host limit (log index {log_index})");
             Ok(())
         }
     }
 }
 
 pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
+    let (key, force) = (key.clone(), *force);
     let (method, path, body) = match file {
-        Some(path) => ("PUT", "/license", json!({ "file": read(path)?, "key": key, "force": force })),
-        None => ("POST", "/license/fetch", json!({ "key": key, "force": force })),
+        Some(path) => ("PUT", "/license", ask::request(&PutLicense { file: read(path)?, key, force })?),
+        None => ("POST", "/license/fetch", ask::request(&FetchLicense { key, force })?),
     };
     let answer = block_on(host.client()?.ask(method, path, Some(&body)))?;
-    if answer.body["code"] == "license_not_fetched" {
-        return Err(anyhow!("nothing was changed: {}", plain(text(&answer.body["detail"]))).into());
+    if let Ok(Problem { code: ProblemCode::LicenseNotFetched, detail, .. }) =
+        Problem::deserialize(&answer.body)
+    {
+        return Err(anyhow!("nothing was changed: {}", plain(&detail)).into());
     }
-    let answer = checked(answer)?;
-    output::merge(&answer);
+    let answer: LicenseApplied = ask::read_change(answer)?;
     applied_lines(&answer).iter().for_each(|line| println!("{line}"));
-    warnings(&answer).iter().for_each(|warning| eprintln!("warning: {warning}"));
+    warnings(&answer.licensing).iter().for_each(|warning| eprintln!("warning: {warning}"));
     Ok(())
 }
 
@@ -107,76 +104,89 @@ fn read(path: &Path) -> Result<String, Failure> {
     Ok(file.to_string())
 }
 
-fn applied_lines(answer: &Value) -> [String; 3] {
-    let license = &answer["license"];
-    let active: Vec<&str> = answer["active_hosts"].as_array().into_iter().flatten().map(text).collect();
-    let result = if answer["changed"] == true { "is in force" } else { "is up to date" };
-    let (key, end) = (text(&license["key"]), time(&license["expires_at"]));
+fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
+    let License { key, host_limit, expires_at, .. } = answer.licensing.license.clone().unwrap_or_default();
+    let result = if answer.changed { "is in force" } else { "is up to date" };
     [
-        format!("* Applying license on {} ...", text(&answer["host"])),
-        format!("* Reloading license on {} ...", active.join(", ")),
-        format!("licence {key} {result}: host limit {}, expires {end}", license["host_limit"]),
+        format!("* Applying license on {} ...", answer.host),
+        format!("* Reloading license on {} ...", answer.active_hosts.join(", ")),
+        format!("licence {key} {result}: host limit {host_limit}, expires {}", or_never(Some(&expires_at))),
     ]
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let answer = ask(host, "GET", "/license", None)?;
-    let license = &answer["license"];
+    let answer: Received<Licensing> = ask::get(host, "/license")?;
     if *format == Format::Json {
         output::document(&answer);
-    } else if license.is_null() {
-        println!("no licence: the cluster needs none, and has no host limit and no expiry date");
-    } else {
+    } else if let Some(license) = &answer.license {
+        let [expires, issued, applied] =
+            [&license.expires_at, &license.issued_at, &license.applied_at].map(Some).map(or_never);
         for (name, value) in [
-            ("licence", format!("{} ({})", text(&license["key"]), text(&license["state"]))),
-            ("customer", plain(text(&license["customer"]))),
-            ("expiry date", time(&license["expires_at"])),
-            ("host limit", format!("{} ({} in use)", license["host_limit"], answer["hosts"])),
-            (
-                "issued",
-                format!("{} by authority {}", time(&license["issued_at"]), text(&license["authority"])),
-            ),
-            ("applied", format!("{} by {}", time(&license["applied_at"]), plain(text(&license["by"])))),
+            ("licence", format!("{} ({})", license.key, license.state)),
+            ("customer", plain(&license.customer)),
+            ("expiry date", expires),
+            ("host limit", format!("{} ({} in use)", license.host_limit, answer.hosts)),
+            ("issued", format!("{issued} by authority {}", license.authority)),
+            ("applied", format!("{applied} by {}", plain(&license.by))),
         ] {
             println!("{name:<12} {value}");
         }
         warnings(&answer).iter().for_each(|warning| eprintln!("warning: {warning}"));
+    } else {
+        println!("no licence: the cluster needs none, and has no host limit and no expiry date");
     }
     Ok(())
 }
 
 /// What keeps hosts from joining, now or soon.
-fn warnings(answer: &Value) -> Vec<String> {
-    let (license, hosts) = (&answer["license"], &answer["hosts"]);
-    let (end, grace) = (time(&license["expires_at"]), time(&license["grace_until"]));
-    let expiry = match text(&license["state"]) {
-        "expiring" => Some(format!("the licence expires at {end}, and from {grace} no host can join")),
-        "grace" => Some(format!("the licence expired at {end}, and from {grace} no host can join")),
-        "expired" => Some(format!("the licence expired at {end}, so no host can join")),
-        _ => None,
+fn warnings(Licensing { license, hosts }: &Licensing) -> Vec<String> {
+    let Some(license) = license else { return Vec::new() };
+    let [end, grace] = [&license.expires_at, &license.grace_until].map(Some).map(or_never);
+    let expiry = match license.state {
+        LicenseState::Expiring => {
+            Some(format!("the licence expires at {end}, and from {grace} no host can join"))
+        }
+        LicenseState::Grace => {
+            Some(format!("the licence expired at {end}, and from {grace} no host can join"))
+        }
+        LicenseState::Expired => Some(format!("the licence expired at {end}, so no host can join")),
+        LicenseState::Valid | LicenseState::Other(_) => None,
     };
-    let limit = &license["host_limit"];
-    let over = (limit.as_u64() < hosts.as_u64())
+    let limit = u64::from(license.host_limit);
+    let over = (limit < *hosts as u64)
         .then(|| format!("the cluster has {hosts} hosts and the host limit is {limit}, so no host can join"));
     expiry.into_iter().chain(over).map(|warning| format!("{warning}; protection goes on")).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use api_types::Time;
+
     use super::*;
 
-    fn answer(state: &str, hosts: u32) -> Value {
-        let license = json!({
-            "key": "D14D7D0E", "host_limit": 2, "state": state,
-            "expires_at": "2030-01-01T23:59:59Z", "grace_until": "2030-01-15T23:59:59Z",
-        });
-        json!({ "license": license, "hosts": hosts, "changed": true, "host": "a", "active_hosts": ["a", "b"] })
+    fn answer(state: &str, hosts: usize) -> Licensing {
+        let license = License {
+            key: "D14D7D0E".to_owned(),
+            host_limit: 2,
+            state: state.into(),
+            expires_at: Time("2030-01-01T23:59:59Z".to_owned()),
+            grace_until: Time("2030-01-15T23:59:59Z".to_owned()),
+            ..License::default()
+        };
+        Licensing { license: Some(license), hosts }
     }
 
     #[test]
     fn an_update_names_the_hosts_and_the_result() {
+        let applied = LicenseApplied {
+            licensing: answer("valid", 2),
+            changed: true,
+            host: "a".to_owned(),
+            active_hosts: vec!["a".to_owned(), "b".to_owned()],
+            log_index: 7,
+        };
         assert_eq!(
-            applied_lines(&answer("valid", 2)),
+            applied_lines(&applied),
             [
                 "* Applying license on a ...",
                 "* Reloading license on a, b ...",

@@ -1,43 +1,39 @@
 //! `palisade mail`: the mail server, tests of it, and the outbox.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use api_types::access::Written;
+use api_types::cluster::{
+    Encryption, Letter, MailSettings, MessageState, OauthProvider, OutboxMessage, PostMailTest,
+    PutMailServer, PutOauth, Trial,
+};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use projections::mail_text::EXAMPLES;
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
 
 use super::client::{escaped, named};
-use super::print::{number, plain, text, time};
-use super::untyped::{Table, all_pages, items};
-use super::{Failure, Format, Host, ask, output, secret};
+use super::print::{or_dash, or_never, plain};
+use super::table::{Table, all_pages};
+use super::{Failure, Format, Host, Received, ask, output, secret};
 
 /// Bytes that are read of a file with a secret: more than the host takes.
 const LONGEST_SECRET_FILE: u64 = 16_384;
 
-const QUEUE_TABLE: Table<8> = Table {
+const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {
     headings: ["ID", "STATE", "KIND", "TO", "QUEUED", "ATTEMPTS", "NEXT ATTEMPT", "LAST ERROR"],
     row: |message| {
-        let [state, kind, error] = ["state", "kind", "error"].map(|key| text(&message[key]).to_owned());
-        let to = message["to"].as_str().unwrap_or("(webhook)").to_owned();
-        let next =
-            Some(&message["next_attempt_at"]).filter(|next| !next.is_null()).map(time).unwrap_or_default();
         [
-            number(&message["id"]),
-            state,
-            kind,
-            to,
-            time(&message["queued_at"]),
-            number(&message["attempts"]),
-            next,
-            error,
+            message.id.to_string(),
+            message.state.to_string(),
+            message.kind.clone(),
+            message.to.as_deref().unwrap_or("(webhook)").to_owned(),
+            or_never(Some(&message.queued_at)),
+            message.attempts.to_string(),
+            or_dash(message.next_attempt_at.as_ref().map(Some).map(or_never)),
+            or_dash(message.error.as_ref()),
         ]
     },
     empty: "nothing waits, and nothing has failed",
@@ -147,42 +143,36 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set_mail_server(arguments)?,
         Command::Show { host } => show_mail_server(host)?,
         Command::Remove { host } => {
-            println!(
-                "no mail server (log index {})",
-                ask(host, "DELETE", "/mail/server", None)?["log_index"]
-            );
+            let Written { log_index } = ask::send_empty(host, "DELETE", "/mail/server")?;
+            println!("no mail server (log index {log_index})");
         }
         Command::Test { to, example, host } => {
-            print_delivery_test(&ask(
-                host,
-                "POST",
-                "/mail/test",
-                Some(&json!({ "to": to, "example": example })),
-            )?)?;
+            let test = PostMailTest { to: to.clone(), example: example.clone() };
+            print_delivery_test(&ask::send(host, "POST", "/mail/test", &test)?)?;
         }
         Command::Queue { all, format, host } => {
-            let mut messages = all_pages(host, "/outbox", "")?;
-            messages.retain(|message| *all || message["state"] != "sent");
+            let mut messages: Vec<Received<OutboxMessage>> = all_pages(host, "/outbox", "")?;
+            messages.retain(|message| *all || message.state != MessageState::Sent);
             QUEUE_TABLE.print(&messages, *format);
         }
         Command::Retry { host } => {
-            ask(host, "POST", "/outbox/retry", None)?;
+            ask::send_empty::<IgnoredAny>(host, "POST", "/outbox/retry")?;
             println!(
                 "all waiting and failed messages are tried now; `palisade mail queue` shows how it goes"
             );
         }
         Command::Preview { what, html, host } => {
-            let letter = ask(host, "GET", &format!("{}/{}", preview_base_path(what), escaped(what)), None)?;
+            let letter: Received<Letter> =
+                ask::get(host, &format!("{}/{}", preview_base_path(what), escaped(what)))?;
             if output::is_json() {
                 output::indented(&letter);
                 return Ok(());
             }
             if !html {
-                println!("Subject: {}\n", plain(text(&letter["subject"])));
+                println!("Subject: {}\n", plain(&letter.subject));
             }
-            text(&letter[if *html { "html" } else { "text" }])
-                .lines()
-                .for_each(|line| println!("{}", plain(line)));
+            let body = if *html { &letter.html } else { &letter.text };
+            body.lines().for_each(|line| println!("{}", plain(line)));
         }
     }
     Ok(())
@@ -190,31 +180,37 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 fn set_mail_server(set: &Set) -> Result<(), Failure> {
     let Set { port, encryption, user, from, host, oauth, .. } = set;
-    let is_google = oauth.as_deref() == Some("google");
+    let provider = oauth.as_deref().map(OauthProvider::from);
+    let is_google = provider == Some(OauthProvider::Google);
     let name = set.name.as_deref().unwrap_or(if is_google { "smtp.gmail.com" } else { "smtp.office365.com" });
     let password = match &set.secret_file {
         Some(path) => Some(read_secret_file(path)?),
         None => set.password_stdin.then(secret::password).transpose()?,
     };
-    let encryption = encryption.as_deref().unwrap_or(if *port == Some(465) { "tls" } else { "starttls" });
+    let usual = if *port == Some(465) { Encryption::Tls } else { Encryption::StartTls };
+    let encryption = encryption.as_deref().map_or(usual, Encryption::from);
     let port = port.unwrap_or(match encryption {
-        "tls" => 465,
-        "starttls" => 587,
-        _ => 25,
+        Encryption::Tls => 465,
+        Encryption::StartTls => 587,
+        Encryption::None | Encryption::Other(_) => 25,
     });
-    let mut body = json!({
-        "host": name, "port": port, "encryption": encryption, "from": from,
-        "user": user.clone().unwrap_or_default(), "password": password,
-    });
-    // An older host refuses members that it does not know.
-    if let Some(ehlo_name) = &set.ehlo_name {
-        body["ehlo_name"] = json!(ehlo_name);
-    }
-    if oauth.is_some() {
-        body["oauth"] = json!({ "provider": oauth, "tenant": set.tenant, "client_id": set.client_id, "token_url": set.token_url });
-    }
-    let index = &ask(host, "PUT", "/mail/server", Some(&body))?["log_index"];
-    println!("mail server: {}, port {port}, encryption {encryption} (log index {index})", plain(name));
+    let body = PutMailServer {
+        host: name.to_owned(),
+        port,
+        encryption: encryption.clone(),
+        user: user.clone().unwrap_or_default(),
+        password,
+        from: from.clone(),
+        ehlo_name: set.ehlo_name.clone(),
+        oauth: provider.map(|provider| PutOauth {
+            provider,
+            tenant: set.tenant.clone(),
+            client_id: set.client_id.clone(),
+            token_url: set.token_url.clone(),
+        }),
+    };
+    let Written { log_index } = ask::send(host, "PUT", "/mail/server", &body)?;
+    println!("mail server: {}, port {port}, encryption {encryption} (log index {log_index})", plain(name));
     eprintln!(
         "Try it with `palisade mail test`; `palisade notifications set --recipients ADDRESS` says where mail goes."
     );
@@ -232,35 +228,34 @@ fn read_secret_file(path: &Path) -> Result<String, Failure> {
 }
 
 fn show_mail_server(host: &Host) -> Result<(), Failure> {
-    let answer = ask(host, "GET", "/mail/server", None)?;
+    let answer: Received<MailSettings> = ask::get(host, "/mail/server")?;
     if output::is_json() {
         output::indented(&answer);
         return Ok(());
     }
-    let server = &answer["server"];
-    if server.is_null() {
+    let Some(server) = &answer.server else {
         println!("no mail server; set one with `palisade mail set --host NAME --from ADDRESS`");
         return Ok(());
-    }
+    };
     let [name, encryption, user, from] =
-        ["host", "encryption", "user", "from"].map(|key| plain(text(&server[key])));
-    let user = match server["oauth"]["token_url"].as_str() {
-        Some(url) => format!("{user}, with OAuth 2 at {}", plain(url)),
+        [&server.host, server.encryption.as_str(), &server.user, &server.from].map(plain);
+    let user = match &server.oauth {
+        Some(oauth) => format!("{user}, with OAuth 2 at {}", plain(&oauth.token_url)),
         None if user.is_empty() => "none".to_owned(),
         None => format!("{user}, with a password"),
     };
-    println!("host: {name}\nport: {}\nencryption: {encryption}\nuser: {user}\nfrom: {from}", server["port"]);
-    if let Some(name) = server["ehlo_name"].as_str().filter(|name| !name.is_empty()) {
-        println!("name for EHLO: {}", plain(name));
+    println!("host: {name}\nport: {}\nencryption: {encryption}\nuser: {user}\nfrom: {from}", server.port);
+    if !server.ehlo_name.is_empty() {
+        println!("name for EHLO: {}", plain(&server.ehlo_name));
     }
     Ok(())
 }
 
 /// Prints how a test of the mail server or the webhook went.
-pub(crate) fn print_delivery_test(trial: &Value) -> Result<(), Failure> {
-    items(&trial["dialogue"]).iter().for_each(|line| println!("{}", plain(text(line))));
-    let [to, host, error] = ["to", "host", "error"].map(|key| plain(text(&trial[key])));
-    if trial["accepted"] != true {
+pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
+    trial.dialogue.iter().for_each(|line| println!("{}", plain(line)));
+    let [to, host, error] = [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| plain(text));
+    if !trial.accepted {
         return Err(anyhow!("the test from {host} to {to} failed: {error}").into());
     }
     println!("the server accepted the test from {host} to {to}");

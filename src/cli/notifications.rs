@@ -1,17 +1,13 @@
 //! `palisade notifications`: which mails the cluster sends, and where.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::cluster::{MailChoice, MailChoiceShown, Notifications, PutNotifications};
 use clap::{Args, Subcommand, ValueEnum};
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
 
 use super::client::{escaped, named};
-use super::print::{plain, text};
-use super::untyped::joined;
-use super::{Failure, Format, Host, ask, output};
+use super::print::plain;
+use super::table::joined;
+use super::{Failure, Format, Host, Received, ask, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -79,7 +75,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set(arguments),
         Command::Show { format: Format::Text, host } => show(host),
         Command::Show { format: Format::Json, host } => {
-            output::document(&ask(host, "GET", "/notifications", None)?);
+            output::document(&ask::get::<Received<Notifications>>(host, "/notifications")?);
             Ok(())
         }
         Command::Choose(arguments) => choose(arguments),
@@ -89,35 +85,38 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 fn set(
     Set { recipients, each_attack, daily, time_zone, enabled, console_url, host }: &Set,
 ) -> Result<(), Failure> {
-    let recipients: Option<Vec<&str>> = recipients.as_ref().map(|typed| {
+    let recipients = recipients.as_ref().map(|typed| {
         let addresses = typed.iter().flat_map(|list| list.split([',', ';'])).map(str::trim);
-        addresses.filter(|address| !["", "none"].contains(address)).collect()
+        addresses.filter(|address| !["", "none"].contains(address)).map(str::to_owned).collect()
     });
-    let mut body = json!({
-        "recipients": recipients, "each_attack": is_on(*each_attack), "enabled": is_on(*enabled),
-        "daily_summary": daily.as_ref().map(|daily| daily != "off"),
-        "daily_at": daily.as_deref().filter(|daily| !["on", "off"].contains(daily)),
-        "time_zone": time_zone, "console_url": console_url.as_deref().map(|url| if url == "auto" { "" } else { url }),
-    });
-    body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| !value.is_null()));
-    if body == json!({}) {
+    let body = PutNotifications {
+        enabled: is_on(*enabled),
+        recipients,
+        each_attack: is_on(*each_attack),
+        daily_summary: daily.as_ref().map(|daily| daily != "off"),
+        daily_at: daily.clone().filter(|daily| daily != "on" && daily != "off"),
+        time_zone: time_zone.clone(),
+        console_url: console_url.clone().map(|url| if url == "auto" { String::new() } else { url }),
+        ..PutNotifications::default()
+    };
+    if body == PutNotifications::default() {
         let advice = "say what to change, as in --recipients noc@example.net; --help lists the options";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    ask(host, "PUT", "/notifications", Some(&body))?;
+    ask::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
     show(host)
 }
 
 fn show(host: &Host) -> Result<(), Failure> {
-    let set = ask(host, "GET", "/notifications", None)?;
+    let set: Received<Notifications> = ask::get(host, "/notifications")?;
     output::merge(&set);
-    let daily = if set["daily_summary"] == true { text(&set["daily_at"]) } else { "off" };
-    let console = Some(text(&set["console_url"])).filter(|url| !url.is_empty()).unwrap_or("auto");
-    println!("enabled: {}", switch(&set["enabled"]));
-    println!("recipients: {}", plain(&joined(&set["recipients"], "none")));
-    println!("each attack: {}\ndaily: {daily}", switch(&set["each_attack"]));
-    println!("time zone: {}\nconsole url: {}", plain(text(&set["time_zone"])), plain(console));
-    if set["has_mail_server"] == false {
+    let daily = if set.daily_summary { &set.daily_at } else { "off" };
+    let console = if set.console_url.is_empty() { "auto" } else { &set.console_url };
+    println!("enabled: {}", switch(set.enabled));
+    println!("recipients: {}", plain(&joined(&set.recipients, "none")));
+    println!("each attack: {}\ndaily: {daily}", switch(set.each_attack));
+    println!("time zone: {}\nconsole url: {}", plain(&set.time_zone), plain(console));
+    if !set.has_mail_server {
         eprintln!("warning: no mail is sent until `palisade mail set` names a server");
     }
     Ok(())
@@ -129,21 +128,22 @@ fn choose(Choose { user, each_attack, daily, host }: &Choose) -> Result<(), Fail
     }
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
-    let mut choice = ask(host, "GET", &path, None)?;
+    let mut choice: Received<MailChoiceShown> = ask::get(host, &path)?;
     if each_attack.is_some() || daily.is_some() {
-        let or_kept = |new, key: &str| is_on(new).unwrap_or(choice[key] == true);
-        let body = json!({ "each_attack": or_kept(*each_attack, "each_attack"), "daily_summary": or_kept(*daily, "daily_summary") });
-        ask(host, "PUT", &path, Some(&body))?;
-        choice = ask(host, "GET", &path, None)?;
+        let body = MailChoice {
+            each_attack: is_on(*each_attack).unwrap_or(choice.each_attack),
+            daily_summary: is_on(*daily).unwrap_or(choice.daily_summary),
+        };
+        ask::send::<IgnoredAny>(host, "PUT", &path, &body)?;
+        choice = ask::get(host, &path)?;
     }
     output::merge(&choice);
-    for (name, key) in [("each attack", "each_attack"), ("daily", "daily_summary")] {
-        let is_held = choice[key] == true && choice["cluster_sends"][key] == false;
-        println!(
-            "{name}: {}{}",
-            switch(&choice[key]),
-            if is_held { " (but the cluster sends none)" } else { "" }
-        );
+    for (name, is_wanted, is_sent) in [
+        ("each attack", choice.each_attack, choice.cluster_sends.each_attack),
+        ("daily", choice.daily_summary, choice.cluster_sends.daily_summary),
+    ] {
+        let note = if is_wanted && !is_sent { " (but the cluster sends none)" } else { "" };
+        println!("{name}: {}{note}", switch(is_wanted));
     }
     Ok(())
 }
@@ -152,6 +152,6 @@ fn is_on(switch: Option<Switch>) -> Option<bool> {
     switch.map(|switch| switch == Switch::On)
 }
 
-fn switch(value: &Value) -> &'static str {
-    if *value == true { "on" } else { "off" }
+fn switch(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
 }

@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use api_types::List;
+use api_types::cluster::{Projection, RebuildOutcome, Rebuilding};
 use clap::{Args, Subcommand};
-use serde_json::Value;
 
-use super::print::{number, text};
+use super::print::or_dash;
 use super::progress::{Extent, Progress, Unit};
-use super::untyped::Table;
-use super::{Failure, Format, Host, ask};
+use super::table::Table;
+use super::{Failure, Format, Host, Received, ask};
 
 /// How often the progress of a rebuild is read.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-const TABLE: Table<6> =
+const TABLE: Table<Projection, 6> =
     Table { headings: ["PROJECTION", "APPLIED", "LAG", "CHECKPOINT", "STATE", "REBUILD"], row, empty: "" };
 
 #[derive(Subcommand)]
@@ -45,20 +46,19 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn rebuild(which: &Which) -> Result<(), Failure> {
-    let asked = ask(&which.host, "POST", "/projections/rebuild", None)?;
-    let number = asked.get("number").and_then(Value::as_u64).unwrap_or_default();
+    let Rebuilding { number } = ask::send_empty(&which.host, "POST", "/projections/rebuild")?;
     // Nothing is ever sent: the receiver only waits, because sleeping is banned.
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
     let mut progress = Progress::new(Unit::Entries);
     loop {
         let items = items(&which.host)?;
-        if items.iter().all(|item| number <= at(item, "/last_rebuild/number").as_u64().unwrap_or_default()) {
+        if items.iter().all(|item| number <= item.last_rebuild.as_ref().map_or(0, |last| last.number)) {
             drop(progress);
             TABLE.print(&items, which.format);
             return verdict(&items);
         }
-        if let Some(done) = items.iter().filter_map(|item| at(item, "/rebuild/folded").as_u64()).min() {
-            let total = items.iter().filter_map(|item| at(item, "/applied").as_u64()).max();
+        if let Some(done) = items.iter().filter_map(|item| Some(item.rebuild.as_ref()?.folded)).min() {
+            let total = items.iter().map(|item| item.applied).max();
             progress.show("rebuilding", Extent { done, total });
         }
         let _over = pause.recv_timeout(POLL_EVERY);
@@ -66,15 +66,15 @@ fn rebuild(which: &Which) -> Result<(), Failure> {
 }
 
 /// Fails unless every old projection was equal to its rebuilt one.
-fn verdict(items: &[Value]) -> Result<(), Failure> {
-    let with = |outcome: &str| {
-        let with = items.iter().filter(|item| at(item, "/last_rebuild/outcome") == outcome);
-        with.map(label).collect::<Vec<_>>()
+fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
+    let ended = items.iter().filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
+    let with = |outcome: RebuildOutcome| {
+        let with = ended.clone().filter(|(_, last)| last.outcome == outcome);
+        with.map(|(item, _)| label(item)).collect::<Vec<_>>()
     };
-    let (failed, differed) = (with("failed"), with("differed"));
+    let (failed, differed) = (with(RebuildOutcome::Failed), with(RebuildOutcome::Differed));
     if !failed.is_empty() {
-        let details = items.iter().map(|item| text(at(item, "/last_rebuild/detail")));
-        let detail = details.max().unwrap_or_default();
+        let detail = ended.map(|(_, last)| last.detail.as_str()).max().unwrap_or_default();
         return Err(Failure::Failed(anyhow!("could not rebuild {}: {detail}", failed.join(", "))));
     }
     if !differed.is_empty() {
@@ -87,48 +87,50 @@ fn verdict(items: &[Value]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn items(host: &Host) -> Result<Vec<Value>, Failure> {
-    let answer = ask(host, "GET", "/projections", None)?;
-    Ok(answer.get("items").and_then(Value::as_array).cloned().unwrap_or_default())
+fn items(host: &Host) -> Result<Vec<Received<Projection>>, Failure> {
+    Ok(ask::get::<List<_>>(host, "/projections")?.items)
 }
 
-fn row(item: &Value) -> [String; 6] {
-    let rebuild = match (at(item, "/rebuild/folded").as_u64(), at(item, "/last_rebuild/outcome").as_str()) {
-        (Some(folded), _) => format!("at {folded}"),
-        (None, Some("equal")) => format!("equal at {}", number(at(item, "/last_rebuild/index"))),
-        (None, Some("differed")) => format!("DIFFERED at {}", number(at(item, "/last_rebuild/index"))),
-        (None, Some(_)) => format!("failed: {}", text(at(item, "/last_rebuild/detail"))),
+fn row(item: &Projection) -> [String; 6] {
+    let rebuild = match (&item.rebuild, &item.last_rebuild) {
+        (Some(running), _) => format!("at {}", running.folded),
+        (None, Some(last)) => match last.outcome {
+            RebuildOutcome::Equal => format!("equal at {}", or_dash(last.index)),
+            RebuildOutcome::Differed => format!("DIFFERED at {}", or_dash(last.index)),
+            RebuildOutcome::Failed | RebuildOutcome::Other(_) => format!("failed: {}", last.detail),
+        },
         (None, None) => "-".to_owned(),
     };
     [
         label(item),
-        number(at(item, "/applied")),
-        number(at(item, "/lag")),
-        number(at(item, "/checkpoint")),
-        text(at(item, "/state_hash")).get(..16).unwrap_or("-").to_owned(),
+        item.applied.to_string(),
+        item.lag.to_string(),
+        or_dash(item.checkpoint),
+        or_dash(item.state_hash.get(..16)),
         rebuild,
     ]
 }
 
-fn label(item: &Value) -> String {
-    format!("{}@{}", text(at(item, "/name")), number(at(item, "/version")))
-}
-
-fn at<'a>(item: &'a Value, pointer: &str) -> &'a Value {
-    item.pointer(pointer).unwrap_or(&Value::Null)
+fn label(item: &Projection) -> String {
+    format!("{}@{}", item.name, item.version)
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api_types::cluster::RebuildEnded;
 
     use super::*;
 
-    fn item(outcome: &str) -> Value {
-        let last = json!({ "number": 1, "outcome": outcome, "index": 40, "detail": "" });
-        json!({
-            "name": "views", "version": 1, "applied": 41, "lag": 0, "state_hash": "00112233445566778899",
-            "checkpoint": null, "rebuild": null, "last_rebuild": last,
+    fn item(outcome: &str) -> Received<Projection> {
+        let last =
+            RebuildEnded { number: 1, outcome: outcome.into(), index: Some(40), detail: String::new() };
+        Received::from(Projection {
+            name: "views".to_owned(),
+            version: 1,
+            applied: 41,
+            state_hash: "00112233445566778899".to_owned(),
+            last_rebuild: Some(last),
+            ..Projection::default()
         })
     }
 

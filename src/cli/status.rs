@@ -1,21 +1,22 @@
 //! `palisade status`: one screen with the hosts, what is really dropped, and what needs attention.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::Alert;
+use anyhow::Context;
+use api_types::cluster::{BlockedNow, Cluster, ClusterAlert, FirewallMode, Host as ClusterHost, Summary};
+use api_types::compute::{HostStorage, Schedule, ScheduleKind, Service, ServiceState, Vps};
+use api_types::protection::{EnforcementMode, Feed, FirewallSettings, RuleMode};
+use api_types::{List, Time};
 use clap::Args;
 use engine_protocol::bytes_in_words;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::print::{counted, number, plain, text, time};
+use super::print::{counted, or_dash, or_never, plain};
 use super::settings::countries_of;
-use super::untyped::{Table, items, pages};
-use super::{Answer, Failure, Format, Host, alerts, ask, block_on, checked, cluster, output};
+use super::table::{Table, pages};
+use super::{Answer, Client, Failure, Format, Host, Received, alerts, ask, block_on, cluster, output};
 
 /// Things that need attention on the screen; `jsonl` has all.
 const MAX_SHOWN: usize = 20;
@@ -31,96 +32,135 @@ pub struct Arguments {
 }
 
 /// The answers of the API that the screen is made of.
-#[derive(Default)]
 struct Facts {
-    cluster: Value,
-    summary: Value,
-    settings: Value,
-    feeds: Value,
-    servers: Vec<Value>,
-    may_see_servers: bool,
-    /// Null, like `storage`, if the caller may not see them.
-    jobs: Value,
-    storage: Value,
-    alerts: Vec<Alert>,
+    cluster: Received<Cluster>,
+    summary: Received<Summary>,
+    settings: Received<FirewallSettings>,
+    feeds: Vec<Feed>,
+    /// `None`, like `jobs` and `storage`, if the caller may not see them.
+    servers: Option<Vec<Vps>>,
+    jobs: Option<Vec<Schedule>>,
+    storage: Option<Vec<HostStorage>>,
+    alerts: Vec<ClusterAlert>,
 }
 
-const HOSTS: Table<5> =
+/// The screen as JSON.
+#[derive(Serialize)]
+struct Status<'a> {
+    now: &'a Time,
+    leader: &'a Option<String>,
+    mode: &'a EnforcementMode,
+    hosts_dropping: usize,
+    attacks: Value,
+    blocked_now: Value,
+    geo: Value,
+    attention: Vec<String>,
+    alerts: &'a [ClusterAlert],
+    hosts: Value,
+}
+
+/// The parts of answers that `Status` passes on as the host sent them.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct AsSent {
+    attacks: Value,
+    blocked_now: Value,
+    geo: Value,
+    hosts: Value,
+}
+
+impl AsSent {
+    fn of<T>(answer: &Received<T>) -> anyhow::Result<Self> {
+        serde_json::to_value(answer).and_then(serde_json::from_value).context("read the host's answer")
+    }
+}
+
+const HOSTS: Table<ClusterHost, 5> =
     Table { headings: ["HOST", "ROLE", "FIREWALL", "SENSOR", "SIP MESSAGES"], row, empty: "" };
 
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
     let facts = Facts::ask(host)?;
     match format {
         Format::Text => facts.lines().iter().for_each(|line| println!("{line}")),
-        Format::Json => output::document(&facts.json()),
+        Format::Json => output::document(&facts.json()?),
     }
     cluster::verdict(&facts.cluster)
 }
 
+/// Reads without a warning that the host is behind: the first answer has given it.
+fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
+    ask::read(Answer { behind: None, ..block_on(client.ask("GET", path, None))? })
+}
+
+fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Failure> {
+    get(client, path).map(|list: List<T>| list.items)
+}
+
+/// Reads what only the text shows. A role may see attacks, and not this.
+fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match (!output::is_json()).then(read).transpose() {
+        Err(Failure::Refused(_)) => Ok(None),
+        answer => answer,
+    }
+}
+
 impl Facts {
     fn ask(host: &Host) -> Result<Self, Failure> {
-        let (cluster, client) = (ask(host, "GET", "/cluster", None)?, host.client()?);
-        // The first answer has warned if the host is behind.
-        let get = |path: &str| checked(Answer { behind: None, ..block_on(client.ask("GET", path, None))? });
-        // A role may see attacks, and not these.
-        let if_allowed = |path: &str| match get(path) {
-            Err(Failure::Refused(_)) => Ok(Value::Null),
-            answer => answer,
-        };
-        let for_text = |path: &str| if output::is_json() { Ok(Value::Null) } else { if_allowed(path) };
+        let (cluster, client) = (ask::get(host, "/cluster")?, &host.client()?);
         Ok(Self {
             cluster,
-            summary: get("/summary")?,
-            settings: get("/settings/firewall")?,
-            feeds: if_allowed("/feeds")?,
-            may_see_servers: !for_text("/vps?per=1")?.is_null(),
-            jobs: for_text("/schedules")?,
-            storage: for_text("/storage")?,
-            servers: pages(|page| if_allowed(&format!("/vps?{page}")))?,
-            alerts: alerts::parse(&pages(|page| get(&format!("/alerts?{page}")))?)?,
+            summary: get(client, "/summary")?,
+            settings: get(client, "/settings/firewall")?,
+            feeds: for_text(|| items(client, "/feeds"))?.unwrap_or_default(),
+            servers: for_text(|| pages(|page| get(client, &format!("/vps?{page}"))))?,
+            jobs: for_text(|| items(client, "/schedules"))?,
+            storage: for_text(|| items(client, "/storage"))?,
+            alerts: pages(|page| get(client, &format!("/alerts?{page}")))?,
         })
     }
 
-    fn hosts(&self) -> &[Value] {
-        items(&self.cluster["hosts"])
+    fn hosts(&self) -> &[ClusterHost] {
+        &self.cluster.hosts
     }
 
     fn dropping(&self) -> usize {
-        self.hosts().iter().filter(|host| is_heard(host) && host["firewall"]["mode"] == "enforcing").count()
+        self.hosts()
+            .iter()
+            .filter(|host| is_heard(host) && host.firewall.mode == FirewallMode::Enforcing)
+            .count()
     }
 
-    fn json(&self) -> Value {
-        let Self { cluster, summary, settings, .. } = self;
-        json!({
-            "now": cluster["now"], "leader": cluster["leader"], "mode": summary["mode"],
-            "hosts_dropping": self.dropping(), "attacks": summary["attacks"], "blocked_now": summary["blocked_now"],
-            "geo": settings["geo"], "attention": alerts::lines(&self.alerts), "alerts": self.alerts,
-            "hosts": cluster["hosts"],
+    fn json(&self) -> Result<Status<'_>, Failure> {
+        let AsSent { attacks, blocked_now, .. } = AsSent::of(&self.summary)?;
+        Ok(Status {
+            now: &self.cluster.now,
+            leader: &self.cluster.leader,
+            mode: &self.summary.mode,
+            hosts_dropping: self.dropping(),
+            attacks,
+            blocked_now,
+            geo: AsSent::of(&self.settings)?.geo,
+            attention: alerts::lines(&self.alerts),
+            alerts: &self.alerts,
+            hosts: AsSent::of(&self.cluster)?.hosts,
         })
     }
 
     fn lines(&self) -> Vec<String> {
-        let (attacks, blocked) = (&self.summary["attacks"], &self.summary["blocked_now"]);
-        let [hour, day] = ["last_hour", "last_24_hours"].map(|key| number(&attacks[key]));
-        let [dynamic, soft, denied] = ["dynamic", "soft", "denied"].map(|key| number(&blocked[key]));
+        let (hour, day) = (self.summary.attacks.last_hour, self.summary.attacks.last_24_hours);
+        let BlockedNow { dynamic, soft, denied, .. } = self.summary.blocked_now;
         let mut lines = vec![self.headline(), String::new()];
         lines.extend(HOSTS.lines(self.hosts()));
         lines.extend(cluster::server_notes(&self.cluster));
         lines.push(String::new());
         lines.extend([
-            format!(
-                "Servers    {}",
-                self.service().as_deref().unwrap_or(if self.may_see_servers { "none" } else { NOT_ALLOWED })
-            ),
+            format!("Servers    {}", self.service()),
             format!("Backups    {}", self.backups()),
             format!("Space      {}", self.space()),
             format!("Attacks    {hour} in the last hour, {day} in the last 24 hours"),
             format!("Blocks     {dynamic} blocked, {soft} soft-blocked, {denied} on the denylist"),
             format!("Feeds      {}", self.feeds_in_force()),
-            format!(
-                "Countries  {}",
-                countries_of(&serde_json::from_value(self.settings["geo"].clone()).unwrap_or_default())
-            ),
+            format!("Countries  {}", countries_of(&self.settings.geo)),
             String::new(),
         ]);
         let needs = alerts::lines(&self.alerts);
@@ -146,55 +186,58 @@ impl Facts {
         }
     }
 
-    /// The servers by state, with their phones and calls; `None` without servers.
-    fn service(&self) -> Option<String> {
-        let mut states: BTreeMap<String, usize> = BTreeMap::new();
-        self.servers
-            .iter()
-            .for_each(|vps| *states.entry(text(&vps["state"]).replace('_', " ")).or_default() += 1);
-        let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
-        let serving = self.servers.iter().filter(|vps| vps["service"]["state"] != "unknown");
-        let sum = |figure: &str, one| {
-            let counts =
-                Vec::from_iter(self.servers.iter().filter_map(|vps| vps["service"][figure].as_u64()));
-            let at_least =
-                if serving.clone().any(|vps| vps["service"][figure].is_null()) { "at least " } else { "" };
-            (!counts.is_empty()).then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, figure)))
+    /// The servers by state, with their phones and calls.
+    fn service(&self) -> String {
+        let servers = match self.servers.as_deref() {
+            None => return NOT_ALLOWED.to_owned(),
+            Some([]) => return "none".to_owned(),
+            Some(servers) => servers,
         };
-        let figures = String::from_iter([sum("phones", "phone"), sum("calls", "call")].into_iter().flatten());
-        (!states.is_empty()).then(|| states.join(", ") + &figures)
+        let mut states: BTreeMap<String, usize> = BTreeMap::new();
+        servers.iter().for_each(|vps| *states.entry(vps.state.as_str().replace('_', " ")).or_default() += 1);
+        let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
+        let services = servers.iter().map(|vps| &vps.service);
+        let serving = services.clone().filter(|service| service.state != ServiceState::Unknown);
+        let sum = |figure: fn(&Service) -> Option<u32>, one, many| {
+            let counts = Vec::from_iter(services.clone().filter_map(figure).map(u64::from));
+            let at_least =
+                if serving.clone().any(|service| figure(service).is_none()) { "at least " } else { "" };
+            (!counts.is_empty()).then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, many)))
+        };
+        let figures =
+            [sum(|service| service.phones, "phone", "phones"), sum(|service| service.calls, "call", "calls")];
+        states.join(", ") + &String::from_iter(figures.into_iter().flatten())
     }
 
     /// How many servers the active backup jobs cover, and how the newest run went.
     fn backups(&self) -> String {
-        let jobs = Vec::from_iter(items(&self.jobs).iter().filter(|job| job["kind"] == "backup"));
+        let Some(jobs) = &self.jobs else { return NOT_ALLOWED.to_owned() };
+        let jobs = Vec::from_iter(jobs.iter().filter(|job| job.kind == ScheduleKind::Backup));
         if jobs.is_empty() {
-            return if self.jobs.is_null() { NOT_ALLOWED } else { "no job" }.to_owned();
+            return "no job".to_owned();
         }
-        let active = jobs.iter().filter(|job| job["enabled"] == true);
-        let covered =
-            BTreeSet::from_iter(active.flat_map(|job| items(&job["vps"])).map(|vps| text(&vps["id"])));
-        let runs = jobs.iter().map(|job| &job["last_run"]).filter(|run| !run.is_null());
-        let last = runs.max_by_key(|run| text(&run["started_at"])).map_or("no run yet".to_owned(), |run| {
-            format!("last run {}: {}", time(&run["started_at"]), plain(text(&run["state"])).replace('_', " "))
+        let active = jobs.iter().filter(|job| job.enabled);
+        let covered = BTreeSet::from_iter(active.flat_map(|job| &job.vps).map(|vps| &vps.id));
+        let runs = jobs.iter().filter_map(|job| job.last_run.as_ref());
+        let last = runs.max_by_key(|run| &run.started_at.0).map_or("no run yet".to_owned(), |run| {
+            let state = plain(run.state.as_str()).replace('_', " ");
+            format!("last run {}: {state}", or_never(Some(&run.started_at)))
         });
-        let all = counted(self.servers.len() as u64, "server", "servers");
+        let all = counted(self.servers.as_ref().map_or(0, Vec::len) as u64, "server", "servers");
         format!("{} of {all} in an active job; {last}", covered.len())
     }
 
     /// The free space for servers and backups, and the host that has the smallest share left.
     fn space(&self) -> String {
-        let pools = items(&self.storage)
-            .iter()
-            .flat_map(|host| items(&host["pools"]).iter().map(move |pool| (host, pool)));
+        let Some(storage) = &self.storage else { return NOT_ALLOWED.to_owned() };
+        let pools = storage.iter().flat_map(|host| host.pools.iter().map(move |pool| (host, pool)));
         let sizes = Vec::from_iter(pools.clone().filter_map(|(host, pool)| {
-            let total = pool["total_bytes"].as_u64().filter(|total| 0 < *total)?;
-            Some((pool["free_bytes"].as_u64()?, total, text(&host["host"]["name"])))
+            let total = pool.total_bytes.filter(|total| 0 < *total)?;
+            Some((pool.free_bytes?, total, &host.host.name))
         }));
         let shares = sizes.iter().map(|(free, total, host)| (free.saturating_mul(100) / total, host));
         let Some((least, host)) = shares.min() else {
-            let none = if pools.count() == 0 { "no storage for servers" } else { "unknown" };
-            return if self.storage.is_null() { NOT_ALLOWED } else { none }.to_owned();
+            return if pools.count() == 0 { "no storage for servers" } else { "unknown" }.to_owned();
         };
         let (free, total) = (sizes.iter().map(|size| size.0).sum(), sizes.iter().map(|size| size.1).sum());
         format!(
@@ -206,10 +249,12 @@ impl Facts {
     }
 
     fn feeds_in_force(&self) -> String {
-        let in_force = items(&self.feeds)
+        let files = self
+            .feeds
             .iter()
-            .filter(|feed| feed["mode"] == "enforce" && feed["file"]["holds"] == true);
-        let entries: Vec<u64> = in_force.filter_map(|feed| feed["file"]["entries"].as_u64()).collect();
+            .filter(|feed| feed.mode == RuleMode::Enforce)
+            .filter_map(|feed| feed.file.as_ref());
+        let entries: Vec<u64> = files.filter(|file| file.holds).map(|file| u64::from(file.entries)).collect();
         match entries.len() {
             0 => "none in force".to_owned(),
             feeds => format!("{feeds} in force, with {}", counted(entries.iter().sum(), "entry", "entries")),
@@ -218,52 +263,68 @@ impl Facts {
 }
 
 /// Whether a host's last report still counts.
-fn is_heard(host: &Value) -> bool {
-    host["unknown_since"].is_null() && host["firewall"]["mode"] != "unknown"
+fn is_heard(host: &ClusterHost) -> bool {
+    host.unknown_since.is_none() && host.firewall.mode != FirewallMode::Unknown
 }
 
-fn row(host: &Value) -> [String; 5] {
-    let name = format!("{}{}", text(&host["name"]), if host["this"] == true { " (this)" } else { "" });
+fn row(host: &ClusterHost) -> [String; 5] {
+    let name = format!("{}{}", host.name, if host.this { " (this)" } else { "" });
     if !is_heard(host) {
         return [name, String::new(), "unknown".to_owned(), String::new(), String::new()];
     }
-    let [role, firewall, sensor] = [&host["role"], &host["firewall"]["mode"], &host["sensor"]["source"]]
-        .map(|cell| text(cell).to_owned());
-    [name, role, firewall, sensor, number(&host["sensor"]["sip_messages"])]
+    let (source, messages) = host.sensor.as_ref().map(|sensor| (&sensor.source, sensor.sip_messages)).unzip();
+    [name, host.role.to_string(), host.firewall.mode.to_string(), or_dash(source), or_dash(messages)]
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{from_value, json};
+
     use super::*;
 
     /// Hosts that are well.
     fn facts(hosts: usize) -> Facts {
-        let host = |number| {
-            json!({
-                "name": format!("host{number}"), "role": "follower", "firewall": { "mode": "enforcing", "reason": "" },
-                "sensor": { "source": "eth0", "sip_messages": 7 }, "geo": { "digest": "00", "problem": "" },
-            })
-        };
-        let hosts: Vec<Value> = (1..=hosts).map(host).collect();
+        let host = |number| json!({ "name": format!("host{number}"), "firewall": { "mode": "enforcing" }, "newer": true });
         Facts {
-            cluster: json!({ "leader": "1", "now": "2026-03-01T00:00:00Z", "hosts": hosts }),
-            ..Facts::default()
+            cluster: from_value(json!({ "leader": "1", "hosts": Vec::from_iter((1..=hosts).map(host)) }))
+                .unwrap(),
+            summary: Summary::default().into(),
+            settings: FirewallSettings::default().into(),
+            feeds: Vec::new(),
+            servers: Some(Vec::new()),
+            jobs: Some(Vec::new()),
+            storage: Some(Vec::new()),
+            alerts: Vec::new(),
         }
+    }
+
+    #[test]
+    fn json_has_the_hosts_as_they_were_sent() {
+        let status = json!(facts(1).json().ok().unwrap());
+        assert_eq!(
+            status["hosts"],
+            json!([{ "name": "host1", "firewall": { "mode": "enforcing" }, "newer": true }])
+        );
+        assert_eq!((&status["hosts_dropping"], &status["attacks"]["total"]), (&json!(1), &json!(0)));
+        assert!(status["blocked_now"].is_object() && status["geo"].is_object(), "{status}");
     }
 
     #[test]
     fn servers_backups_and_space_have_a_line_while_nothing_is_flagged() {
         let lines = |facts: &Facts| facts.lines().into_iter().skip(5).take(3).collect::<Vec<_>>();
-        let mut facts = Facts { may_see_servers: true, jobs: json!([]), storage: json!([]), ..facts(1) };
+        let mut facts = facts(1);
         assert_eq!(
             lines(&facts),
             ["Servers    none", "Backups    no job", "Space      no storage for servers"]
         );
-        facts.servers = vec![json!({ "state": "running" }); 2];
+        facts.servers = Some(vec![from_value(json!({ "state": "running" })).unwrap(); 2]);
         let run = json!({ "state": "completed", "started_at": "2026-01-02T02:30:00Z" });
-        facts.jobs = json!([{ "kind": "backup", "enabled": true, "vps": [{ "id": "1" }], "last_run": run }]);
+        facts.jobs = from_value(
+            json!([{ "kind": "backup", "enabled": true, "vps": [{ "id": "1" }], "last_run": run }]),
+        )
+        .unwrap();
         let host = |name, free: u64| json!({ "host": { "name": name }, "pools": [{ "free_bytes": free << 30, "total_bytes": 8_u64 << 30 }] });
-        facts.storage = json!([host("host1", 6), host("host2", 2)]);
+        facts.storage = from_value(json!([host("host1", 6), host("host2", 2)])).unwrap();
         assert_eq!(
             lines(&facts),
             [
@@ -279,8 +340,8 @@ mod tests {
         let mut facts = facts(3);
         assert_eq!(facts.headline(), "Blocked addresses are dropped on 3 of 3 hosts.");
         assert_eq!(facts.lines().last().unwrap(), "Nothing needs attention.");
-        facts.cluster["hosts"][1]["unknown_since"] = json!("2026-01-02T10:31:04Z");
-        facts.cluster["hosts"][2]["firewall"]["mode"] = json!("failing");
+        facts.cluster.typed.hosts[1].unknown_since = Some(Time("2026-01-02T10:31:04Z".to_owned()));
+        facts.cluster.typed.hosts[2].firewall.mode = FirewallMode::Failing;
         assert_eq!(facts.headline(), "Blocked addresses are dropped on 1 of 3 hosts; of 1 it is unknown.");
         assert_eq!(row(&facts.hosts()[1]), ["host2", "", "unknown", "", ""]);
     }

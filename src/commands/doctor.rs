@@ -1,10 +1,6 @@
 //! `palisade doctor`: checks this machine, and gives the remedy for each problem.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
 
 mod privileges;
 
@@ -17,16 +13,19 @@ use actuators::firewall::{self, Capability, DeviceName, Enforcement, Preview, Us
 use actuators::system;
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
+use api_types::List;
+use api_types::cluster::{Cluster, Host, MailSettings, Outbox, OutboxQueue, Task};
+use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
 use cli::cluster::span;
 use cli::finding::{Finding, Health, report};
-use cli::print::{counted, text};
-use cli::{Client, Failure, Format, block_on, check, checked, selftest};
+use cli::print::counted;
+use cli::{Answer, Client, Failure, Format, ask, block_on, check, selftest};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
 use palisade::runtime::{firewall_layout, no_report, suited_to_bridges};
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 
 /// The start of 2026: no correct clock is before it.
 const EARLIEST_CLOCK: u64 = 1_767_225_600;
@@ -57,7 +56,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .map_or_else(std::env::temp_dir, |config| check::nearest_folder(&config.data).to_owned());
     let covered = config.as_ref().filter(|config| config.firewall.enabled).map(covered).transpose()?;
     let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
-    let this = hosts.iter().find(|host| host["this"] == true);
+    let this = hosts.iter().find(|host| host.this);
     let mut findings = vec![
         firewall_finding(covered.as_ref()),
         fast_path_finding(config.as_ref().map(|config| &config.firewall), covered.as_ref()),
@@ -95,29 +94,37 @@ fn covered(config: &Config) -> anyhow::Result<Preview> {
 }
 
 /// The cluster's hosts as this one sees them; `None` if it does not run.
-fn hosts(config: &Config) -> Option<Vec<Value>> {
-    let client = Client::new(config).ok()?;
-    checked(block_on(client.ask("GET", "/cluster", None)).ok()?).ok()?["hosts"].as_array().cloned()
+fn hosts(config: &Config) -> Option<Vec<Host>> {
+    ask::read::<Cluster>(get(config, "/cluster")?).ok().map(|cluster| cluster.hosts)
+}
+
+fn get(config: &Config, path: &str) -> Option<Answer> {
+    block_on(Client::new(config).ok()?.ask("GET", path, None)).ok()
+}
+
+/// An answer of the running host. `hosts` has warned if the host is behind.
+fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
+    ask::read(Answer { behind: None, ..get(config, path)? }).ok()
 }
 
 /// A host's alert of this kind.
-fn alert(host: &Value, subject: &'static str) -> Option<Finding> {
-    let alert = host["alerts"].as_array()?.iter().find(|alert| alert["kind"] == subject)?;
-    let detail = format!("{}: {}", text(&host["name"]), text(&alert["detail"]));
+fn alert(host: &Host, subject: &'static str) -> Option<Finding> {
+    let alert = host.alerts.iter().find(|alert| alert.kind == subject)?;
+    let detail = format!("{}: {}", host.name, alert.detail);
     Some(Finding { subject, health: Health::Limited, detail })
 }
 
 /// Whether reports of telephone systems reach the running host.
-fn reports_finding(listen: SocketAddr, this: Option<&Value>, now: Timestamp) -> Finding {
+fn reports_finding(listen: SocketAddr, this: Option<&Host>, now: Timestamp) -> Finding {
     let subject = "reports";
     let limited = |detail| Finding { subject, health: Health::Limited, detail };
-    let Some(host) = this.filter(|host| host["reports"].is_object()) else {
+    let Some((host, reports)) = this.and_then(|host| Some((host, host.reports.as_ref()?))) else {
         return limited(format!("no report has come on {listen} that is known: start or restart the host"));
     };
-    let (reports, listen) = (&host["reports"], text(&host["reports"]["listen"]));
-    match Timestamp::parse(text(&reports["last_at"])) {
+    let listen = &reports.listen;
+    match reports.last_at.as_ref().and_then(|at| Timestamp::parse(&at.0)) {
         Some(last) if alert(host, "no-reports").is_none() => {
-            let count = counted(reports["received"].as_u64().unwrap_or_default(), "report", "reports");
+            let count = counted(reports.received, "report", "reports");
             let detail = format!("{count} received on {listen}, the last {} ago", span(now.since(last)));
             Finding { subject, health: Health::Good, detail }
         }
@@ -133,27 +140,22 @@ fn console_finding() -> Finding {
 
 /// Says so if the running host's cluster has no webhook.
 fn webhook_finding(config: &Config) -> Option<Finding> {
-    let answer = block_on(Client::new(config).ok()?.ask("GET", "/settings/firewall", None)).ok()?;
-    let is_off = answer.status == 200 && answer.body["webhook"].as_str().is_none_or(str::is_empty);
+    let is_off = read::<FirewallSettings>(config, "/settings/firewall")?.webhook.is_empty();
     let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
     is_off.then_some(Finding { subject: "webhook", health: Health::Off, detail })
 }
 
 /// Whether the running host's cluster has a mail server that takes its mail.
 fn mail_finding(config: &Config) -> Option<Finding> {
-    let read = |path| {
-        block_on(Client::new(config).ok()?.ask("GET", path, None)).ok().filter(|read| read.status == 200)
-    };
-    let queue = read("/outbox?per=1")?.body["mail"].take();
-    let failed = queue["failed"].as_u64().unwrap_or_default();
-    let (health, detail) = match queue["error"].as_str() {
-        _ if read("/mail/server")?.body["server"].is_null() => {
+    let OutboxQueue { failed, error, .. } = read::<Outbox>(config, "/outbox?per=1")?.mail;
+    let (health, detail) = match error {
+        _ if read::<MailSettings>(config, "/mail/server")?.server.is_none() => {
             (Health::Off, "no mail is sent until `palisade mail set` names a server".to_owned())
         }
         Some(error) => (Health::Limited, format!("mails wait (`palisade mail queue`): {error}")),
         None if 0 < failed => (
             Health::Limited,
-            format!("{} failed (`palisade mail queue`)", counted(failed, "mail has", "mails have")),
+            format!("{} failed (`palisade mail queue`)", counted(failed as u64, "mail has", "mails have")),
         ),
         None => (Health::Good, "a mail server is set".to_owned()),
     };
@@ -170,27 +172,23 @@ fn secrets_finding(config: &Config) -> Finding {
 
 /// Why the running host lacks keys of secrets, or cannot delete them.
 fn keys_finding(config: &Config) -> Option<Finding> {
-    let tasks = block_on(Client::new(config).ok()?.ask("GET", "/tasks", None)).ok()?.body;
-    let task = tasks["items"].as_array()?.iter().find(|task| task["name"] == "secret_keys")?;
-    Some(Finding { subject: "keys", health: Health::Bad, detail: task["problem"].as_str()?.to_owned() })
+    let tasks: List<Task> = read(config, "/tasks")?;
+    let task = tasks.items.into_iter().find(|task| task.name == "secret_keys")?;
+    Some(Finding { subject: "keys", health: Health::Bad, detail: task.problem? })
 }
 
-fn protection_of(host: &Value) -> Finding {
-    let tests = host["protection"].as_array().into_iter().flatten();
-    let outcomes: Vec<&str> = tests.filter_map(|test| test["outcome"].as_str()).collect();
-    let health = if outcomes.contains(&"unprotected") {
+fn protection_of(host: &Host) -> Finding {
+    let outcomes = Vec::from_iter(host.protection.iter().map(|test| &test.outcome));
+    let health = if outcomes.contains(&&TestOutcome::Unprotected) {
         Health::Bad
-    } else if outcomes.is_empty() || outcomes.iter().any(|outcome| *outcome != "passed") {
+    } else if outcomes.is_empty() || outcomes.iter().any(|outcome| **outcome != TestOutcome::Passed) {
         Health::Limited
     } else {
         Health::Good
     };
     let detail = match outcomes.is_empty() {
         true => "no telephone system has been tested yet; run `palisade selftest`".to_owned(),
-        false => selftest::protection(
-            &serde_json::from_value::<Vec<_>>(host["protection"].clone()).unwrap_or_default(),
-        )
-        .join("; "),
+        false => selftest::protection(&host.protection).join("; "),
     };
     Finding { subject: "protection", health, detail }
 }
@@ -302,7 +300,7 @@ fn kernel_finding() -> Finding {
     Finding { subject, health: Health::Good, detail: release }
 }
 
-fn clock_finding(this: Option<&Value>) -> Finding {
+fn clock_finding(this: Option<&Host>) -> Finding {
     let subject = "clock";
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
     if seconds < EARLIEST_CLOCK {
@@ -377,7 +375,9 @@ fn sync_times(data: &Path) -> anyhow::Result<Vec<u128>> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api_types::Time;
+    use api_types::cluster::{Alert, Reports};
+    use api_types::protection::Protection;
 
     use super::*;
 
@@ -405,19 +405,21 @@ mod tests {
 
     #[test]
     fn reports_are_good_only_while_they_come() {
-        let line = |host: Option<Value>| {
+        let line = |host: Option<Host>| {
             let now = Timestamp::parse("2026-01-02T10:02:00Z").unwrap();
             let finding = reports_finding(([127, 0, 0, 1], 9060).into(), host.as_ref(), now);
             (finding.health, finding.detail)
         };
         let host = |last: Option<&str>, kind: &str| {
-            let reports = json!({ "listen": "127.0.0.1:9060", "received": 7, "last_at": last });
-            Some(json!({ "reports": reports, "alerts": [{ "kind": kind }] }))
+            let last_at = last.map(|at| Time(at.to_owned()));
+            let reports = Some(Reports { listen: "127.0.0.1:9060".to_owned(), received: 7, last_at });
+            let alerts = vec![Alert { kind: kind.to_owned(), detail: String::new() }];
+            Some(Host { reports, alerts, ..Host::default() })
         };
         let last = Some("2026-01-02T10:00:00Z");
         let good = "7 reports received on 127.0.0.1:9060, the last 2 min ago".to_owned();
         assert_eq!(line(host(last, "clock")), (Health::Good, good));
-        for host in [None, Some(json!({})), host(None, "clock"), host(last, "no-reports")] {
+        for host in [None, Some(Host::default()), host(None, "clock"), host(last, "no-reports")] {
             let (health, detail) = line(host);
             assert!(health == Health::Limited && detail.starts_with("no report has come on 127"), "{detail}");
         }
@@ -426,11 +428,8 @@ mod tests {
     #[test]
     fn only_passed_tests_prove_protection() {
         let finding = |outcomes: &[&str]| {
-            let tests: Vec<Value> = outcomes
-                .iter()
-                .map(|outcome| json!({ "system": "192.0.2.1:5060", "outcome": outcome }))
-                .collect();
-            protection_of(&json!({ "protection": tests }))
+            let test = |outcome: &&str| Protection { outcome: (*outcome).into(), ..Protection::default() };
+            protection_of(&Host { protection: outcomes.iter().map(test).collect(), ..Host::default() })
         };
         assert_eq!(finding(&["passed", "passed"]).health, Health::Good);
         assert_eq!(finding(&["passed", "unanswered"]).health, Health::Limited);

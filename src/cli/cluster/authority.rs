@@ -1,8 +1,10 @@
 //! `palisade cluster authority`: replaces the authority of the hosts' certificates without a pause.
 
 use anyhow::anyhow;
+use api_types::cluster::{Cluster, Rotated};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde::de::IgnoredAny;
 
 use crate::{Failure, Host, ask, output};
 
@@ -30,17 +32,21 @@ pub(super) fn run(command: &Authority) -> Result<(), Failure> {
     }
 }
 
+/// An authority as JSON.
+#[derive(Serialize)]
+struct Listed<'a> {
+    authority: &'a str,
+    signs: bool,
+    hosts: Vec<&'a str>,
+}
+
 fn list(host: &Host) -> Result<(), Failure> {
-    let cluster = ask(host, "GET", "/cluster", None)?;
-    let authorities = authorities(&cluster);
+    let cluster: Cluster = ask::get(host, "/cluster")?;
+    let authorities = &cluster.authorities;
     if output::is_json() {
-        let hosts = cluster.get("hosts").and_then(Value::as_array).into_iter().flatten();
-        for authority in &authorities {
-            let signed =
-                hosts.clone().filter(|host| host.get("authority").is_some_and(|own| own == authority));
-            let names = Vec::from_iter(signed.filter_map(|host| host.get("name")));
+        for authority in authorities {
             let signs = authorities.last() == Some(authority);
-            output::item(&json!({ "authority": authority, "signs": signs, "hosts": names }));
+            output::item(&Listed { authority, signs, hosts: signed_by(&cluster, Some(authority)) });
         }
         return Ok(());
     }
@@ -56,11 +62,8 @@ fn list(host: &Host) -> Result<(), Failure> {
 }
 
 fn rotate(host: &Host) -> Result<(), Failure> {
-    let made = ask(host, "POST", "/authorities", Some(&json!({})))?;
-    println!(
-        "authority {} signs all new certificates.",
-        made.get("authority").and_then(Value::as_str).unwrap_or("-")
-    );
+    let Rotated { authority } = ask::send_empty(host, "POST", "/authorities")?;
+    println!("authority {authority} signs all new certificates.");
     println!(
         "The hosts renew their certificates within moments; `palisade cluster authority list` shows the progress."
     );
@@ -69,8 +72,7 @@ fn rotate(host: &Host) -> Result<(), Failure> {
 }
 
 fn retire(host: &Host) -> Result<(), Failure> {
-    let cluster = ask(host, "GET", "/cluster", None)?;
-    let authorities = authorities(&cluster);
+    let Cluster { authorities, .. } = ask::get(host, "/cluster")?;
     let (_, older) =
         authorities.split_last().ok_or_else(|| anyhow!("the host has just started; try again"))?;
     if older.is_empty() {
@@ -78,24 +80,22 @@ fn retire(host: &Host) -> Result<(), Failure> {
         println!("there is only one authority, and none to retire");
     }
     for authority in older {
-        ask(host, "DELETE", &format!("/authorities/{authority}"), None)?;
+        ask::send_empty::<IgnoredAny>(host, "DELETE", &format!("/authorities/{authority}"))?;
         output::push("retired", authority);
         println!("authority {authority} is retired: no host trusts it any more");
     }
     Ok(())
 }
 
-fn authorities(cluster: &Value) -> Vec<String> {
-    let listed = cluster.get("authorities").and_then(Value::as_array);
-    listed.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
 /// The hosts with a certificate of this authority; with `None`, those that have not reported
 /// theirs.
-fn names(cluster: &Value, authority: Option<&str>) -> String {
-    let hosts = cluster.get("hosts").and_then(Value::as_array).into_iter().flatten();
-    let shown = hosts.filter(|host| host.get("authority").and_then(Value::as_str) == authority);
-    let names: Vec<&str> = shown.filter_map(|host| host.get("name").and_then(Value::as_str)).collect();
+fn signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> {
+    let signed = cluster.hosts.iter().filter(|host| host.authority.as_deref() == authority);
+    signed.map(|host| host.name.as_str()).collect()
+}
+
+fn names(cluster: &Cluster, authority: Option<&str>) -> String {
+    let names = signed_by(cluster, authority);
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
 
@@ -105,15 +105,18 @@ mod tests {
 
     #[test]
     fn hosts_are_listed_under_the_authority_of_their_certificates() {
-        let host = |name: &str, authority: Value| json!({ "name": name, "authority": authority });
-        let hosts = [
-            host("one", json!("aa")),
-            host("two", json!("bb")),
-            host("six", json!("aa")),
-            host("off", Value::Null),
+        let host = |name: &str, authority: Option<&str>| api_types::cluster::Host {
+            name: name.to_owned(),
+            authority: authority.map(str::to_owned),
+            ..Default::default()
+        };
+        let hosts = vec![
+            host("one", Some("aa")),
+            host("two", Some("bb")),
+            host("six", Some("aa")),
+            host("off", None),
         ];
-        let cluster = json!({ "authorities": ["aa", "bb", "cc"], "hosts": hosts });
-        assert_eq!(authorities(&cluster), ["aa", "bb", "cc"]);
+        let cluster = Cluster { hosts, ..Cluster::default() };
         let of = |authority| names(&cluster, authority);
         assert_eq!(
             [of(Some("aa")), of(Some("bb")), of(Some("cc")), of(None)],

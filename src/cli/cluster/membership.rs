@@ -6,6 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
+use api_types::cluster::{self, Cluster, HostRole, PostJoinToken, PostTransfer, PutHostMode};
+use api_types::protection::EnforcementMode;
 use clap::{Args, Subcommand, ValueEnum};
 use config::installation::{Installation, USUAL_STATE};
 use config::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
@@ -14,11 +16,12 @@ use consensus::rt::tls::authority_hash;
 use log_format::event::LEVEL;
 use log_format::ids::JoinTokenId;
 use node::wire::{JoinAnswer, JoinDetails};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde::de::IgnoredAny;
 
 use crate::host::USUAL_CONFIG;
-use crate::print::{self, plain};
-use crate::untyped::{Table, items};
+use crate::print::{self, or_never, plain};
+use crate::table::Table;
 use crate::{Failure, Format, Host, ask, block_on, output, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
@@ -149,11 +152,19 @@ pub(super) fn token(command: &Token) -> Result<(), Failure> {
         Token::Issue(arguments) => issue(arguments),
         Token::List(arguments) => list(arguments),
         Token::Revoke(Revoke { id, host }) => {
-            ask(host, "DELETE", &format!("/join-tokens/{id}"), None)?;
+            ask::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
             println!("token {id} is revoked");
             Ok(())
         }
     }
+}
+
+/// What `issue` adds to its result.
+#[derive(Serialize)]
+struct Issued {
+    token: String,
+    id: String,
+    role: HostRole,
 }
 
 /// The secret is made here and printed once. The cluster gets only a key that verifies it.
@@ -167,14 +178,14 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     let token = JoinToken::new(authority, id, secret);
     let verifier = token.verifier().ok_or_else(|| anyhow!("make a key from the token"))?;
     let role = match role {
-        Role::VoterCapable => "voter-capable",
-        Role::SensorOnly => "sensor-only",
+        Role::VoterCapable => HostRole::VoterCapable,
+        Role::SensorOnly => HostRole::SensorOnly,
     };
     let verifier: String = verifier.iter().map(|byte| format!("{byte:02x}")).collect();
     let id = JoinTokenId::new(id).to_string();
-    let body = json!({ "id": id, "verifier": verifier, "role": role, "seconds": minutes.saturating_mul(60) });
-    ask(host, "POST", "/join-tokens", Some(&body))?;
-    output::merge(&json!({ "token": token.to_string(), "id": id, "role": role }));
+    let body = PostJoinToken { id, verifier, role, seconds: minutes.saturating_mul(60) };
+    ask::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
+    output::merge(&Issued { token: token.to_string(), id: body.id, role: body.role });
     print::secret(format_args!("{token}"));
     Ok(())
 }
@@ -182,8 +193,8 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
 /// The key hash by which a new host recognises the cluster.
 fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
-        let cluster = ask(host, "GET", "/cluster", None)?;
-        let digits = cluster.pointer("/authorities/0").and_then(Value::as_str).unwrap_or_default();
+        let cluster: Cluster = ask::get(host, "/cluster")?;
+        let digits = cluster.authorities.first().map_or("", String::as_str);
         let byte = |at: usize| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok();
         let hash = (0..32).map_while(byte).collect::<Vec<u8>>().try_into().ok();
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
@@ -194,19 +205,18 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
 }
 
 fn list(arguments: &List) -> Result<(), Failure> {
-    let answer = ask(&arguments.host, "GET", "/join-tokens", None)?;
-    let row = |token: &Value| {
-        let [id, role, expires] = ["id", "role", "expires"].map(|key| token.get(key).unwrap_or(&Value::Null));
-        [print::text(id).to_owned(), print::text(role).to_owned(), print::time(expires)]
+    let tokens: api_types::List<_> = ask::get(&arguments.host, "/join-tokens")?;
+    let row = |token: &cluster::JoinToken| {
+        [token.id.clone(), token.role.to_string(), or_never(Some(&token.expires))]
     };
     let empty = "no join tokens; `palisade cluster token issue` makes one";
-    Table { headings: ["ID", "ROLE", "EXPIRES"], row, empty }.print(items(&answer), arguments.format);
+    Table { headings: ["ID", "ROLE", "EXPIRES"], row, empty }.print(&tokens.items, arguments.format);
     Ok(())
 }
 
 pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
     let to = host_id(&arguments.host, &arguments.to)?;
-    ask(&arguments.host, "POST", "/cluster/transfer", Some(&json!({ "to": to })))?;
+    ask::send::<IgnoredAny>(&arguments.host, "POST", "/cluster/transfer", &PostTransfer { to: to.clone() })?;
     println!("host {to} is the leader");
     Ok(())
 }
@@ -216,7 +226,7 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id)?;
     }
-    ask(&arguments.host, "DELETE", &format!("/hosts/{id}"), None)?;
+    ask::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
     println!("host {id} is removed; its id is never used again");
     println!(
         "Before you stop another host, wait until `palisade cluster status` shows an odd number of hosts with a vote \
@@ -226,17 +236,13 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
 }
 
 fn confirm_removal(host: &Host, id: &str) -> Result<(), Failure> {
-    let cluster = ask(host, "GET", "/cluster", None)?;
-    let mut rows = cluster.get("hosts").and_then(Value::as_array).into_iter().flatten();
-    let row = rows.find(|row| row.get("id").is_some_and(|own| own == id));
-    let cell =
-        |key: &str| plain(row.and_then(|row| row.get(key)).and_then(Value::as_str).unwrap_or("unknown"));
+    let cluster: Cluster = ask::get(host, "/cluster")?;
+    let row = cluster.hosts.iter().find(|row| row.id == id);
+    let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
+    let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
     eprint!(
-        "Host {id} is {} ({}, {}). Removing it cannot be undone: the machine would have to join as a new host.\n\
-         Remove it? [y/N] ",
-        cell("name"),
-        cell("role"),
-        cell("status"),
+        "Host {id} is {name} ({role}, {status}). Removing it cannot be undone: the machine would have to join as a new host.\n\
+         Remove it? [y/N] "
     );
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).context("read the answer")?;
@@ -247,22 +253,27 @@ fn confirm_removal(host: &Host, id: &str) -> Result<(), Failure> {
 }
 
 pub(super) fn exclude(arguments: &SetMode) -> Result<(), Failure> {
-    let id = set_mode(arguments, "watch")?;
+    let id = set_mode(arguments, EnforcementMode::Watch)?;
     println!("host {id} drops nothing any more; `palisade cluster include {id}` ends that");
     Ok(())
 }
 
 pub(super) fn include(arguments: &SetMode) -> Result<(), Failure> {
-    let id = set_mode(arguments, "block")?;
+    let id = set_mode(arguments, EnforcementMode::Block)?;
     // An order at the host's own shell, or the cluster's setting, may still stop all drops.
     println!("host {id} is not excluded; `palisade cluster status` shows what its firewall does");
     Ok(())
 }
 
 /// Returns the host's id.
-fn set_mode(SetMode { id, note, host }: &SetMode, mode: &str) -> Result<String, Failure> {
+fn set_mode(SetMode { id, note, host }: &SetMode, mode: EnforcementMode) -> Result<String, Failure> {
     let id = host_id(host, id)?;
-    ask(host, "PUT", &format!("/hosts/{id}/mode"), Some(&json!({ "mode": mode, "note": note })))?;
+    ask::send::<IgnoredAny>(
+        host,
+        "PUT",
+        &format!("/hosts/{id}/mode"),
+        &PutHostMode { mode, note: note.clone() },
+    )?;
     Ok(id)
 }
 
@@ -271,11 +282,8 @@ fn host_id(host: &Host, named: &str) -> Result<String, Failure> {
     if named.parse::<u64>().is_ok() {
         return Ok(named.to_owned());
     }
-    let cluster = ask(host, "GET", "/cluster", None)?;
-    let text = |row: &Value, key: &str| row.get(key).and_then(Value::as_str).map(str::to_owned);
-    let mut rows = cluster.get("hosts").and_then(Value::as_array).into_iter().flatten();
-    let row = rows.find(|row| text(row, "name").as_deref() == Some(named));
-    row.and_then(|row| text(row, "id")).ok_or_else(|| {
+    let cluster: Cluster = ask::get(host, "/cluster")?;
+    cluster.hosts.into_iter().find(|row| row.name == named).map(|row| row.id).ok_or_else(|| {
         Failure::Usage(format!(
             "'{named}' is not the id or name of a host; `palisade cluster status` lists them"
         ))
@@ -305,7 +313,8 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
         return setup::install(&installation, &staging);
     };
     let Provisioned { host: id, configuration } = join_into(folder)?;
-    output::merge(&json!({ "host": id.to_string(), "configuration": configuration.to_string_lossy() }));
+    output::set("host", &id.to_string());
+    output::set("configuration", &configuration.to_string_lossy());
     println!("host {id}: {}", configuration.display());
     println!("Run `palisade serve --config {}`.", configuration.display());
     Ok(())

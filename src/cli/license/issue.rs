@@ -15,6 +15,7 @@ use projections::times::{self, Span};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject as _;
+use serde::Serialize;
 
 use crate::print::plain;
 use crate::{Failure, output};
@@ -42,6 +43,17 @@ pub struct Arguments {
     /// Folder for the file KEY.license; a web server makes it a licence server
     #[arg(long, value_name = "FOLDER", default_value = "licenses")]
     out: PathBuf,
+}
+
+/// The command's result.
+#[derive(Serialize)]
+struct Issued<'a> {
+    key: &'a str,
+    customer: &'a str,
+    host_limit: u32,
+    expires_at: String,
+    authority: &'a str,
+    file: &'a str,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -76,10 +88,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         eprintln!("warning: the private key is in {}; move it before you publish that folder", out.display());
     }
     let (end, signer) = (moment(*expires), fingerprint(&terms.authority));
-    output::merge(&serde_json::json!({
-        "key": terms.key, "customer": customer, "host_limit": hosts, "expires_at": expires.to_string(),
-        "authority": signer, "file": path.to_string_lossy(),
-    }));
+    output::merge(&Issued {
+        key: &terms.key,
+        customer,
+        host_limit: *hosts,
+        expires_at: expires.to_string(),
+        authority: &signer,
+        file: &path.to_string_lossy(),
+    });
     println!("issued licence {}: host limit {hosts}, expires {end}, authority {signer}", terms.key);
     println!("apply it with: palisade update-license --file {}", path.display());
     Ok(())

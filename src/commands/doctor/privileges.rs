@@ -1,8 +1,9 @@
 //! What confines the processes of a host, for `palisade doctor`.
 
-use api::ports::{Guard, ProcessView};
+use api::ports;
+use api_types::List;
+use api_types::cluster::{Guard, Process};
 use cli::finding::{Finding, Health};
-use cli::{Client, block_on, checked};
 use config::Config;
 use palisade::runtime::confinement;
 
@@ -12,13 +13,12 @@ pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
     [kernel(confinement::offered())].into_iter().chain(running.iter().map(process)).collect()
 }
 
-fn processes(config: &Config) -> Option<Vec<ProcessView>> {
-    let answer = block_on(Client::new(config).ok()?.ask("GET", "/processes", None)).ok()?;
-    serde_json::from_value(checked(answer).ok()?.get_mut("items")?.take()).ok()
+fn processes(config: &Config) -> Option<Vec<Process>> {
+    super::read::<List<Process>>(config, "/processes").map(|list| list.items)
 }
 
-fn kernel(guards: [Guard; 2]) -> Finding {
-    let (health, detail) = match guards.map(|guard| guard == Guard::InForce) {
+fn kernel(guards: [ports::Guard; 2]) -> Finding {
+    let (health, detail) = match guards.map(|guard| guard == ports::Guard::InForce) {
         [true, true] => (Health::Good, "the kernel has seccomp and Landlock"),
         [true, false] => (
             Health::Limited,
@@ -29,14 +29,15 @@ fn kernel(guards: [Guard; 2]) -> Finding {
     Finding { subject: "sandbox", health, detail: detail.to_owned() }
 }
 
-fn process(process: &ProcessView) -> Finding {
-    let ProcessView { name, id, capabilities, seccomp, landlock } = process;
+fn process(process: &Process) -> Finding {
+    let Process { name, id, capabilities, seccomp, landlock } = process;
     let kept = if capabilities.is_empty() { "no capabilities".to_owned() } else { capabilities.join(", ") };
     let guards = [("seccomp", seccomp), ("Landlock", landlock)].into_iter();
     let guards = guards.filter_map(|(name, guard)| match guard {
         Guard::InForce => Some(name.to_owned()),
         Guard::Unavailable => Some(format!("no {name}")),
         Guard::Unused => None,
+        Guard::Other(state) => Some(format!("{name} {state}")),
     });
     let is_limited = [seccomp, landlock].contains(&&Guard::Unavailable);
     Finding {
@@ -52,7 +53,7 @@ mod tests {
 
     #[test]
     fn a_missing_guard_is_named_and_limits_the_process() {
-        let view = |landlock| ProcessView {
+        let view = |landlock| Process {
             name: "sensor eth0".to_owned(),
             id: 7,
             capabilities: Vec::new(),
@@ -62,6 +63,6 @@ mod tests {
         let said = [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
         assert_eq!(said.each_ref().map(|line| line.health), [Health::Good, Health::Limited, Health::Good]);
         assert_eq!(said[1].detail, "sensor eth0 (7): no capabilities; seccomp, no Landlock");
-        assert_eq!(kernel([Guard::InForce, Guard::Unavailable]).health, Health::Limited);
+        assert_eq!(kernel([ports::Guard::InForce, ports::Guard::Unavailable]).health, Health::Limited);
     }
 }
