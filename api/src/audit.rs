@@ -12,6 +12,7 @@ use log_format::ids::LogIndex;
 use projections::audit::Record;
 
 pub use self::json::json;
+pub(crate) use self::json::shown;
 pub use self::pseudonyms::Pseudonyms;
 
 pub(crate) const fn media_type(format: Format) -> &'static str {

@@ -15,13 +15,12 @@
 //! | 503 | no leader, overload or an unknown outcome: repeat with the same `Idempotency-Key` |
 //! | 507 | the leader's disk is nearly full: only urgent changes are accepted |
 
-use std::borrow::Cow;
 use std::time::Duration;
 
+use api_types::access::Problem;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use projections::decide::{Refusal, Refused, Rejection};
-use serde_json::{Map, Value, json};
 use warp::reply::Response;
 
 use crate::ports::{NoRandomness, SecretError};
@@ -145,15 +144,12 @@ codes! {
 
 /// Why a request was not carried out. Boxed, so that the results of handlers stay small.
 #[derive(Debug)]
-pub(crate) struct ApiError(Box<Problem>);
+pub(crate) struct ApiError(Box<Answer>);
 
 #[derive(Debug)]
-struct Problem {
-    code: Cow<'static, str>,
+struct Answer {
+    problem: Problem,
     status: StatusCode,
-    title: &'static str,
-    detail: String,
-    members: Map<String, Value>,
     retry_after: Option<Duration>,
     allow: Option<String>,
     must_close: bool,
@@ -162,12 +158,15 @@ struct Problem {
 impl ApiError {
     /// An error with a sentence for people: what is wrong and what to do.
     pub(crate) fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self(Box::new(Problem {
-            code: Cow::Borrowed(code.text()),
+        Self(Box::new(Answer {
+            problem: Problem {
+                title: code.title().to_owned(),
+                status: code.status().as_u16(),
+                code: code.text().into(),
+                detail: detail.into(),
+                ..Problem::default()
+            },
             status: code.status(),
-            title: code.title(),
-            detail: detail.into(),
-            members: Map::new(),
             retry_after: None,
             allow: None,
             must_close: false,
@@ -195,37 +194,40 @@ impl ApiError {
             ("too_many_attempts", _) => {
                 return Self::new(Code::TooManyAttempts, detail).retry_after(Duration::from_secs(3_600));
             }
-            (_, Some(field)) => Self::new(Code::InvalidField, detail).with("field", field),
-            (_, None) => {
-                let mut refused = Self::new(Code::Refused, detail);
-                refused.0.code = Cow::Owned(code.clone());
-                refused
-            }
+            (_, Some(field)) => Self::new(Code::InvalidField, detail).in_field(field),
+            (_, None) => Self::new(Code::Refused, detail).with(|problem| problem.code = code.as_str().into()),
         };
-        error.with("rejection", code.as_str())
+        error.with(|problem| problem.rejection = Some(code.as_str().into()))
     }
 
     /// A value that is not allowed.
     pub(crate) fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
-        Self::new(Code::InvalidField, format!("{field}: {}", reason.into())).with("field", field)
+        Self::new(Code::InvalidField, format!("{field}: {}", reason.into())).in_field(field)
     }
 
     /// The same error for a member of the body that has fields of its own.
     pub(crate) fn within(self, member: &str) -> Self {
         let field = self.field().map(|field| format!("{member}.{field}"));
-        field.into_iter().fold(self, |error, field| error.with("field", field))
+        field.into_iter().fold(self, Self::in_field)
     }
 
     /// A parameter that cannot be read.
     pub(crate) fn invalid_parameter(name: &str, reason: impl Into<String>) -> Self {
-        Self::new(Code::InvalidParameter, format!("{name}: {}", reason.into())).with("parameter", name)
+        Self::new(Code::InvalidParameter, format!("{name}: {}", reason.into()))
+            .with(|problem| problem.parameter = Some(name.to_owned()))
     }
 
-    /// Adds a member to the problem object.
+    /// Sets further members of the problem.
     #[must_use]
-    pub(crate) fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
-        self.0.members.insert(name.to_owned(), value.into());
+    pub(crate) fn with(mut self, set: impl FnOnce(&mut Problem)) -> Self {
+        set(&mut self.0.problem);
         self
+    }
+
+    /// Names the field whose value is not allowed.
+    #[must_use]
+    pub(crate) fn in_field(self, field: impl Into<String>) -> Self {
+        self.with(|problem| problem.field = Some(field.into()))
     }
 
     /// Says when to try again.
@@ -257,7 +259,7 @@ impl ApiError {
 
     /// The error's code: a [`Code`], or that of a rule.
     pub(crate) fn code(&self) -> &str {
-        &self.0.code
+        self.0.problem.code.as_str()
     }
 
     pub(crate) fn status(&self) -> StatusCode {
@@ -266,29 +268,21 @@ impl ApiError {
 
     /// The field whose value is not allowed.
     pub(crate) fn field(&self) -> Option<&str> {
-        self.0.members.get("field")?.as_str()
+        self.0.problem.field.as_deref()
     }
 
     /// What went wrong, for people.
     pub(crate) fn detail(&self) -> &str {
-        &self.0.detail
+        &self.0.problem.detail
     }
 
     /// The answer on the wire.
     pub(crate) fn into_response(self, request_id: &str) -> Response {
-        let Problem { code, status, title, detail, members, retry_after, allow, must_close } = *self.0;
-        let mut problem = json!({
-            "type": format!("urn:palisade:problem:{}", code),
-            "title": title,
-            "status": status.as_u16(),
-            "code": code,
-            "detail": detail,
-            "request_id": request_id,
-        });
-        if let Some(object) = problem.as_object_mut() {
-            object.extend(members);
-        }
-        let mut response = Response::new(problem.to_string().into());
+        let Answer { mut problem, status, retry_after, allow, must_close } = *self.0;
+        problem.r#type = format!("urn:palisade:problem:{}", problem.code);
+        problem.request_id = request_id.to_owned();
+        // Texts and numbers can always be written.
+        let mut response = Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
         *response.status_mut() = status;
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));

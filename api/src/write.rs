@@ -154,17 +154,19 @@ impl IdempotentWrite {
             SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
             SubmitError::NoLeader { .. } if ports.reads.cluster().is_removed => {
                 let advice = "this host was removed from the cluster; use another host, and stop this one";
-                ApiError::new(Code::NoLeader, advice).with("removed", true)
+                ApiError::new(Code::NoLeader, advice).with(|problem| problem.removed = Some(true))
             }
             SubmitError::NoLeader { hint } => {
                 let advice = "no host can accept changes; try again when a majority of hosts is up";
                 let leader = hint.map(|host| host.to_string());
-                ApiError::new(Code::NoLeader, advice).with("leader", leader).retry_soon()
+                ApiError::new(Code::NoLeader, advice)
+                    .with(|problem| problem.leader = Some(leader))
+                    .retry_soon()
             }
             SubmitError::Unknown => {
                 let advice = "send the same request again with this idempotency_key";
                 ApiError::new(Code::OutcomeUnknown, advice)
-                    .with("idempotency_key", self.key.as_str())
+                    .with(|problem| problem.idempotency_key = Some(self.key.clone()))
                     .retry_soon()
             }
             SubmitError::Busy => {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use log_format::ids::LogIndex;
 use projections::audit::{Outcome, Record};
 
-use super::json::{changes, target_names};
+use super::json::{changes_text, target_names};
 
 /// The characters that the field `msg` takes.
 const MAX_MESSAGE: usize = 1_023;
@@ -45,7 +45,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
         ("cs3", Some("tokenName"), actor.token_name.as_deref()),
         ("cs4", Some("partitions"), Some(&record.partitions.join(" "))),
         ("cs5", Some("targets"), Some(&target_names(record))),
-        ("cs6", Some("changes"), Some(&changes(record).to_string())),
+        ("cs6", Some("changes"), Some(&changes_text(record))),
         ("msg", None, Some(&record.sentence.chars().take(MAX_MESSAGE).collect::<String>())),
     ] {
         let Some(value) = value.filter(|value| !value.is_empty()) else { continue };

@@ -3,7 +3,7 @@
 use log_format::ids::LogIndex;
 use projections::audit::Record;
 
-use super::json::{changes, target_names};
+use super::json::{changes_text, target_names};
 use crate::csv::push_text;
 
 pub(super) const HEADING: &str = "seq,at,sealed,result,http_status,error_code,host,action,actor_kind,user_id,name,\
@@ -30,7 +30,7 @@ pub(super) fn row(record: &Record, sealed: LogIndex) -> String {
         request.as_ref().map(|request| request.user_agent.as_str()),
         Some(&record.partitions.join(" ")),
         Some(&target_names(record)),
-        Some(&changes(record).to_string()),
+        Some(&changes_text(record)),
         Some(&record.sentence),
     ] {
         row.push(',');

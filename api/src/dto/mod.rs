@@ -1,6 +1,7 @@
 //! The JSON of the API, converted by hand from and to the domain's types: its names and shapes are
 //! a promise of their own (`golden/openapi.json`).
 
+pub(crate) mod access_step;
 pub(crate) mod alert;
 pub(crate) mod api_token;
 pub(crate) mod attack;
@@ -25,7 +26,6 @@ pub(crate) mod standing;
 pub(crate) mod summary;
 pub(crate) mod user;
 
-pub(crate) use api_types::access::Written;
 use log_format::event::Text;
 
 /// Characters shown of an untrusted text; an ellipsis stands for the rest.

@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::list;
 use crate::alerts;
-use crate::dto::api_token::TokenShown;
+use crate::dto::api_token;
 use crate::dto::compute::{ComputeView, Run};
-use crate::dto::user::UserShown;
+use crate::dto::user;
 
 #[derive(Serialize)]
 struct RunOfJob<'a> {
@@ -34,10 +34,10 @@ pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<ser
         "alerts" => {
             list(alerts::recorded(views).iter().filter_map(|alert| shown.alert(alert, None, &rights)))
         }
-        "users" => list(accounts.users().map(|user| UserShown::new(user, &rights, accounts, now))),
+        "users" => list(accounts.users().map(|one| user::user(one, &rights, accounts, now))),
         "tokens" => {
             list(accounts.users().flat_map(|user| {
-                accounts.tokens_of(user, now).map(move |token| TokenShown::new(token, user))
+                accounts.tokens_of(user, now).map(move |token| api_token::token(token, user))
             }))
         }
         _ => return None,

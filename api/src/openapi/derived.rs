@@ -22,7 +22,10 @@ pub(super) fn schemas() -> impl Iterator<Item = (String, Value)> {
     let answers = [access::ANSWERS, cluster::ANSWERS, compute::ANSWERS, protection::ANSWERS].concat();
     let answers = definitions(settings.clone().for_serialize(), &answers);
     let requests = [access::REQUESTS, cluster::REQUESTS, compute::REQUESTS, protection::REQUESTS].concat();
-    answers.into_iter().chain(definitions(settings.for_deserialize(), &requests))
+    let mut requests = definitions(settings.for_deserialize(), &requests);
+    // A type such as `Privilege` is the same in both.
+    requests.retain(|name, schema| answers.get(name) != Some(schema));
+    answers.into_iter().chain(requests)
 }
 
 fn definitions(settings: SchemaSettings, types: &[AddSchema]) -> Object {

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use api_types::access::{self, ApiTokenList, PostApiToken};
 use http::StatusCode;
 use log_format::event::Privilege::TokenAdmin;
 use log_format::event::{ApiTokenCreated, ApiTokensRevoked};
@@ -15,7 +16,7 @@ use super::respond;
 use super::route::Route;
 use crate::auth::api_token;
 use crate::authorize::Permission::SignedIn;
-use crate::dto::api_token::{PostApiToken, TokenCreated, TokenList, TokenShown};
+use crate::dto;
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
@@ -65,11 +66,14 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             rights.token == Some(token.id) || rights.covers(&user.profile.partitions)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
-        let items =
-            found.iter().skip(page.skip).take(page.take).map(|(token, user)| TokenShown::new(token, user));
+        let items = found
+            .iter()
+            .skip(page.skip)
+            .take(page.take)
+            .map(|(token, user)| dto::api_token::token(token, user));
         List { total: found.len(), ..List::whole(items.collect(), views.applied(), now) }
     });
-    context.json(&TokenList { list, limit: MAX_API_TOKENS })
+    context.json(&ApiTokenList { list, limit: MAX_API_TOKENS })
 }
 
 async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
@@ -78,7 +82,7 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     let posted: PostApiToken = call.json().await?;
     let (write, ports) = (call.write()?, &call.app.ports);
     let (id, token) = api_token::draw_token(write.id, &ports.random)?;
-    let (hash, narrowing) = (api_token::hash(&token), posted.narrowing(ports.reads.now())?);
+    let (hash, narrowing) = (api_token::hash(&token), dto::api_token::narrowing(&posted, ports.reads.now())?);
     let name = posted.name.trim().to_owned();
     let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, narrowing };
     let index = write.submit(ports, CommandBody::account(created)).await.map_err(with_limit)?;
@@ -87,11 +91,15 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
         let advice = format!(
             "an earlier request created the token {id}, and got its secret; revoke it and create another"
         );
-        ApiError::new(Code::SecretNotRecoverable, advice).with("token", id.to_string())
+        ApiError::new(Code::SecretNotRecoverable, advice).with(|problem| problem.token = Some(id.to_string()))
     })?;
     respond::json(
         StatusCode::CREATED,
-        &TokenCreated { token, shown: TokenShown::new(stored, &owner), log_index: index.get() },
+        &access::ApiTokenCreated {
+            token,
+            shown: dto::api_token::token(stored, &owner),
+            log_index: index.get(),
+        },
     )
 }
 
@@ -100,11 +108,12 @@ fn with_limit(error: ApiError) -> ApiError {
     if error.code() != code {
         return error;
     }
-    error
-        .with("error", code)
-        .with("limit", MAX_API_TOKENS)
-        .with("active", MAX_API_TOKENS)
-        .with("hint", "revoke a token first")
+    error.with(|problem| {
+        problem.error = Some(code.to_owned());
+        problem.limit = Some(MAX_API_TOKENS);
+        problem.active = Some(MAX_API_TOKENS);
+        problem.hint = Some("revoke a token first".to_owned());
+    })
 }
 
 async fn revoke(call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {

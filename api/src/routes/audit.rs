@@ -3,14 +3,14 @@
 mod export;
 mod search;
 
+use api_types::access::{AuditRecordList, AuditRetention, PutAuditRetention};
 use http::StatusCode;
 use log_format::event::{AuditRetentionSet, Privilege};
 use log_format::ids::LogIndex;
 use projections::audit::{Found, Query};
 use projections::decide::CommandBody;
 use projections::read::SortOrder;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -41,31 +41,22 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let query = Query { order: SortOrder::Descending, most: page::parse(None, per)?.take, ..query };
     let found = call.app.ports.audit.records(query).await;
     let Found { records, next, sealed_upto, as_of } = found.map_err(past::problem)?;
-    let items: Value = records.iter().map(|record| crate::audit::json(record, sealed_upto)).collect();
-    context.json(&json!({
-        "items": items,
-        "next": next.map(LogIndex::get),
-        "sealed_upto": sealed_upto.get(),
-        "as_of": as_of.get(),
-        "now": context.now().to_string(),
-    }))
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Retention {
-    /// It may be null, but not missing.
-    #[serde(deserialize_with = "Option::deserialize")]
-    days: Option<u32>,
+    context.json(&AuditRecordList {
+        items: records.iter().map(|record| crate::audit::shown(record, sealed_upto)).collect(),
+        next: next.map(LogIndex::get),
+        sealed_upto: sealed_upto.get(),
+        as_of: as_of.get(),
+        now: context.now().into(),
+    })
 }
 
 async fn retention(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
-    context.json(&Retention { days: context.view(|views| views.accounts.audit_days()) })
+    context.json(&AuditRetention { days: context.view(|views| views.accounts.audit_days()) })
 }
 
 async fn set_retention(mut call: Call) -> Result<Response, ApiError> {
-    let Retention { days } = call.json().await?;
+    let PutAuditRetention { days } = call.json().await?;
     let index = call.submit(CommandBody::account(AuditRetentionSet { days, before: None })).await?;
     respond::written(StatusCode::OK, index)
 }

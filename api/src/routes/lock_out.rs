@@ -34,7 +34,7 @@ pub(super) fn check(
 ) -> Result<(), ApiError> {
     let refusal = |address: String, harm: String| {
         let advice = format!("{harm}; repeat with confirm to {action}");
-        ApiError::new(Code::WouldLockOut, advice).with("address", address)
+        ApiError::new(Code::WouldLockOut, advice).with(|problem| problem.address = Some(address))
     };
     let cut_off = |OwnServer { name, address }: &OwnServer| {
         format!("cut off this cluster's virtual server {name} at {address} from its phones")
@@ -48,7 +48,7 @@ pub(super) fn check(
         }
         (None, Some(server)) => {
             Err(refusal(server.address.clone(), format!("that would {}", cut_off(&server)))
-                .with("server", server.name))
+                .with(|problem| problem.server = Some(server.name)))
         }
     }
 }

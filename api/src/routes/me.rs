@@ -1,10 +1,11 @@
 //! The caller's own account: rights, password and second factor.
 
+use api_types::access::{
+    PasswordChosen, PostPassword, PostTotpRemoval, PutPassword, PutTotp, RecoveryCodes, TotpOffer,
+};
 use http::StatusCode;
 use log_format::event::{Factor, PasswordSet, TotpEnrolled, TotpRemoved};
 use projections::decide::{CommandBody, Refused, User};
-use serde::Deserialize;
-use serde_json::json;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -13,7 +14,7 @@ use super::route::{Audit, Route};
 use super::users::present;
 use crate::auth::{self, totp};
 use crate::authorize::Permission::{Public, SignedIn};
-use crate::dto::user::Me;
+use crate::dto::user::me;
 use crate::error::ApiError;
 use crate::proofs;
 
@@ -29,20 +30,13 @@ pub(super) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (caller, now) = (call.caller()?, context.now());
-    context.json(&context.view(|views| Me::new(&caller.name, &caller.rights, &views.accounts, now)))
+    context.json(&context.view(|views| me(&caller.name, &caller.rights, &views.accounts, now)))
 }
 
 /// The caller, who must be a user in a session.
 fn person(call: &Call) -> Result<User, ApiError> {
     call.rights()?.need_a_person()?;
     call.own_user()
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutPassword {
-    current: String,
-    password: String,
 }
 
 async fn change_password(mut call: Call) -> Result<Response, ApiError> {
@@ -52,14 +46,6 @@ async fn change_password(mut call: Call) -> Result<Response, ApiError> {
     let password = proofs::seal_password(&call.app, user.id, password).await?;
     let set = PasswordSet { user: user.person(), password, link: None, factor: Factor::None };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(set)).await?)
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PostPassword {
-    link: String,
-    password: String,
-    code: Option<String>,
 }
 
 async fn use_link(mut call: Call) -> Result<Response, ApiError> {
@@ -75,21 +61,13 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
     let password = proofs::seal_password(app, user.id, password).await?;
     let set = PasswordSet { user: user.person(), password, link: Some(hash), factor };
     let index = proofs::report(app, CommandBody::account(set)).await?;
-    respond::json(StatusCode::OK, &json!({ "email": user.profile.email, "log_index": index.get() }))
+    respond::json(StatusCode::OK, &PasswordChosen { email: user.profile.email, log_index: index.get() })
 }
 
 async fn offer_seed(call: Call) -> Result<Response, ApiError> {
     let (user, seed) = (person(&call)?, auth::draw(&call.app.ports.random)?);
-    let offer = json!({ "secret": totp::seed_text(&seed), "uri": totp::uri(&seed, &user.profile.email) });
+    let offer = TotpOffer { secret: totp::seed_text(&seed), uri: totp::uri(&seed, &user.profile.email) };
     respond::json(StatusCode::OK, &offer)
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutTotp {
-    password: String,
-    secret: String,
-    code: String,
 }
 
 async fn enrol(mut call: Call) -> Result<Response, ApiError> {
@@ -112,18 +90,12 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     let seed = proofs::seal_seed(&call.app, user.id, seed).await?;
     let enrolled = TotpEnrolled { user: user.person(), seed, step, recovery_codes };
     let index = call.submit(CommandBody::account(enrolled)).await?;
-    respond::json(StatusCode::OK, &json!({ "recovery_codes": codes, "log_index": index.get() }))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PostRemoval {
-    password: String,
+    respond::json(StatusCode::OK, &RecoveryCodes { recovery_codes: codes, log_index: index.get() })
 }
 
 async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
     let (user, from) = (person(&call)?, call.request.address());
-    let PostRemoval { password } = call.secret_json().await?;
+    let PostTotpRemoval { password } = call.secret_json().await?;
     proofs::ask_again(&call.app, &user, from, "password", password).await?;
     respond::written(
         StatusCode::OK,

@@ -27,18 +27,18 @@ pub(super) fn problem(error: PastError) -> ApiError {
         PastError::Ahead { last, now } => {
             let reason =
                 format!("this host has applied entry {last}, and it is {now}; ask for that or earlier");
-            ApiError::invalid_parameter("at", reason).with("last", last.get())
+            ApiError::invalid_parameter("at", reason).with(|problem| problem.last = Some(last.get()))
         }
         PastError::Before { index, at } => {
             let reason =
                 format!("the log's first command is entry {index}, accepted at {at}; ask for that or later");
-            ApiError::invalid_parameter("at", reason).with("first", index.get())
+            ApiError::invalid_parameter("at", reason).with(|problem| problem.first = Some(index.get()))
         }
         PastError::Folding { folded, upto, left } => {
             let detail = format!("{folded} of {upto} entries are read; ask again after Retry-After");
             ApiError::new(Code::StillFolding, detail)
-                .with("folded", folded.get())
-                .with("upto", upto.get())
+                .with(|problem| problem.folded = Some(folded.get()))
+                .with(|problem| problem.upto = Some(upto.get()))
                 .retry_after(left)
         }
         PastError::Busy => {

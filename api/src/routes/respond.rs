@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use api_types::access::Written;
 use bytes::Bytes;
 use futures_util::stream;
 use http::StatusCode;
@@ -10,7 +11,6 @@ use log_format::ids::LogIndex;
 use serde::Serialize;
 use warp::reply::{Reply, Response};
 
-use crate::dto::Written;
 use crate::error::{ApiError, Code};
 
 /// An answer in JSON.

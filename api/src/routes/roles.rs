@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use api_types::access::{self, PostRole, PutRole};
 use http::StatusCode;
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 use projections::decide::{
     AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in, plain_name,
 };
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -17,6 +17,7 @@ use super::respond;
 use super::route::Route;
 use super::users::present;
 use crate::authorize::Permission::SignedIn;
+use crate::dto::access_step::explained;
 use crate::dto::page::List;
 use crate::error::ApiError;
 
@@ -29,30 +30,19 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/access/explain", |call| Box::pin(explain(call))).needs(SignedIn),
 ];
 
-#[derive(Serialize)]
-struct RoleShown {
-    name: String,
-    partition: String,
-    privileges: Vec<String>,
-    needs_second_factor: bool,
-    built_in: bool,
-    global: bool,
-    users: usize,
-}
-
 /// The roles that a caller sees.
-fn visible(accounts: &Accounts, rights: &Rights) -> Vec<RoleShown> {
+fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     let mut holders = BTreeMap::<&String, usize>::new();
     for user in accounts.users().filter(|user| rights.sees(user)) {
         *holders.entry(&user.profile.role).or_default() += 1;
     }
-    let shown = |Role { name, partition, privileges, needs_second_factor }| RoleShown {
+    let shown = |Role { name, partition, privileges, needs_second_factor }| access::Role {
         built_in: is_built_in(&name),
         global: GLOBAL_ROLES.contains(&name.as_str()),
         users: holders.get(&name).copied().unwrap_or_default(),
         name,
         partition,
-        privileges,
+        privileges: privileges.into_iter().map(access::Privilege).collect(),
         needs_second_factor,
     };
     accounts.roles().filter(|role| rights.sees_role(role)).cloned().map(shown).collect()
@@ -72,29 +62,18 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&found.ok_or(Refused::NotFound("role", name))?)
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PostRole {
-    name: String,
-    partition: Option<String>,
-    privileges: Vec<String>,
-    #[serde(default)]
-    needs_second_factor: bool,
+fn names(privileges: Vec<access::Privilege>) -> Vec<String> {
+    privileges.into_iter().map(|privilege| privilege.0).collect()
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostRole { name, partition, privileges, needs_second_factor } = call.json().await?;
     let (name, partition) = (plain_name(&name), plain_name(partition.as_deref().unwrap_or(SYSTEM)));
-    let defined =
-        RoleDefined { role: Role { name, partition, privileges, needs_second_factor }, before: None };
+    let defined = RoleDefined {
+        role: Role { name, partition, privileges: names(privileges), needs_second_factor },
+        before: None,
+    };
     respond::written(StatusCode::CREATED, call.submit(CommandBody::account(defined)).await?)
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct PutRole {
-    privileges: Vec<String>,
-    needs_second_factor: Option<bool>,
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -102,7 +81,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let before = call.path_role()?;
     let needs_second_factor = needs_second_factor.unwrap_or(before.needs_second_factor);
     let defined = RoleDefined {
-        role: Role { privileges, needs_second_factor, ..before.clone() },
+        role: Role { privileges: names(privileges), needs_second_factor, ..before.clone() },
         before: Some(before),
     };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(defined)).await?)
@@ -144,9 +123,6 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     }
     let token = token.map(|id| call.find_token(&id, Some(&user))).transpose()?.map(|(token, _)| token);
     let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, partition: &partition };
-    let steps = context.view(|views| views.accounts.explain(question, now));
-    let shown =
-        steps.iter().map(|one| json!({ "step": one.step, "passed": one.passed, "sentence": one.sentence }));
-    context
-        .json(&json!({ "allowed": steps.iter().all(|step| step.passed), "steps": Value::from_iter(shown) }))
+    let findings = context.view(|views| views.accounts.explain(question, now));
+    context.json(&explained(question, &findings))
 }

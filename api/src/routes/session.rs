@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api_types::access::{OneTimePassword, PostSession, Session};
 use http::StatusCode;
 use http::header::{HeaderValue, SET_COOKIE};
 use log_format::event::{
@@ -17,8 +18,7 @@ use super::sessions::end_here;
 use crate::app::App;
 use crate::auth::{Arrival, LoginSession, Opened};
 use crate::authorize::{Permission, Principal, VerifiedCredential};
-use crate::dto::session::{OneTimePassword, PostSession, Session};
-use crate::dto::user::Me;
+use crate::dto::user::me;
 use crate::error::{ApiError, Code};
 use crate::proofs;
 
@@ -124,14 +124,14 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
 /// A session, or a caller with a token, who has none.
 fn describe(app: &App, caller: &Principal) -> Session {
     let (now, session) = (app.ports.reads.now(), caller.pass.session.as_ref().map(|(_, session)| session));
-    let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).to_string();
+    let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).into();
     Session {
         name: caller.name.clone(),
         csrf_token: caller.pass.session.as_ref().map(|(key, _)| key.csrf_token.clone()),
         expires_at: session.map(expires),
         host: app.host_name.clone(),
         version: app.version.clone(),
-        me: Me::new(&caller.name, &caller.rights, &app.ports.reads.views().accounts, now),
+        me: me(&caller.name, &caller.rights, &app.ports.reads.views().accounts, now),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use api_types::access;
 use http::StatusCode;
 use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
 use log_format::ids::CredentialId;
@@ -15,7 +16,7 @@ use super::route::Route;
 use crate::auth::LONGEST;
 use crate::authorize::Permission;
 use crate::dto::page::List;
-use crate::dto::session::{Ended, OpenSession};
+use crate::dto::session::open_session;
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -33,7 +34,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
     open.retain(|began| !is_silent(began.host) || now < began.at.after(LONGEST));
     context.json(&context.view(|views| {
-        let items = open.iter().map(|began| OpenSession::new(began, own, &views.hosts)).collect();
+        let items = open.iter().map(|began| open_session(began, own, &views.hosts)).collect();
         List::whole(items, views.applied(), now)
     }))
 }
@@ -71,7 +72,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
         let ended = SessionsEnded { sessions: part.to_vec(), cause: SessionEnd::Revoked, by: by.clone() };
         write.part(place).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
     }
-    respond::json(StatusCode::OK, &Ended { ended: chosen.len() })
+    respond::json(StatusCode::OK, &access::SessionsEnded { ended: chosen.len() })
 }
 
 /// Ends sessions at this host, and notes that for the log.

@@ -166,8 +166,11 @@ fn locks_out(app: &App, (remote, confirm): (IpAddr, bool), geo: &GeoProtection) 
     let affected = [own, others, phones].into_iter().flatten().collect::<Vec<_>>().join(", ");
     let advice =
         format!("these countries would lock out {affected}; repeat with confirm to try them for two minutes");
-    let refusal = ApiError::new(Code::WouldLockOut, advice).with("address", remote.to_string());
-    Err(refusal.with("sessions", sessions).with("registered_sources", registered))
+    let refusal =
+        ApiError::new(Code::WouldLockOut, advice).with(|problem| problem.address = Some(remote.to_string()));
+    Err(refusal
+        .with(|problem| problem.sessions = Some(sessions))
+        .with(|problem| problem.registered_sources = Some(registered)))
 }
 
 async fn submit(

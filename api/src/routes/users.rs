@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api_types::access::{PasswordLink, PostUser, PutUser, UserWritten};
 use http::StatusCode;
 use log_format::event::{
     PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
@@ -17,8 +18,8 @@ use super::respond;
 use super::route::Route;
 use crate::auth::digest;
 use crate::authorize::cut_off;
+use crate::dto;
 use crate::dto::page::{self, List};
-use crate::dto::user::{Link, UserForm, UserShown, UserWritten};
 use crate::error::{ApiError, Code};
 use crate::proofs;
 
@@ -71,7 +72,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(fits).collect();
         let rows = found.iter().skip(page.skip).take(page.take);
-        let items = rows.map(|user| UserShown::new(user, rights, &views.accounts, now)).collect();
+        let items = rows.map(|user| dto::user::user(user, rights, &views.accounts, now)).collect();
         List { total: found.len(), ..List::whole(items, views.applied(), now) }
     }))
 }
@@ -80,12 +81,12 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let (rights, now) = (call.rights()?, context.now());
     let user = context.view(|views| call.user_in(&views.accounts, call.path_value("user")))?;
-    context.json(&context.view(|views| UserShown::new(&user, rights, &views.accounts, now)))
+    context.json(&context.view(|views| dto::user::user(&user, rights, &views.accounts, now)))
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let form: UserForm = call.secret_json().await?;
-    let profile = form.over(Profile::default())?;
+    let form: PostUser = call.secret_json().await?;
+    let profile = dto::user::profile(&form, Profile::default())?;
     call.set_body_hash(digest(&[format!("{profile:?}").as_bytes()]));
     let write = call.write()?;
     let user = UserId::new(write.id.get());
@@ -106,7 +107,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let form: UserForm = call.json().await?;
+    let form: PutUser = call.json().await?;
     if form.password.is_some() {
         return Err(ApiError::invalid_field(
             "password",
@@ -114,8 +115,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         ));
     }
     let User { id: user, profile, .. } = call.path_user()?;
-    let changed =
-        UserChanged { user, after: Box::new(form.over(profile.clone())?), before: Box::new(profile) };
+    let changed = UserChanged {
+        user,
+        after: Box::new(dto::user::profile(&form.into(), profile.clone())?),
+        before: Box::new(profile),
+    };
     let index = call.submit(CommandBody::account(changed)).await?;
     respond::json(StatusCode::OK, &written(&call, user, None, index)?)
 }
@@ -156,7 +160,7 @@ fn written(
     let user = views.accounts.user(id).ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
     let link = secret.map(|secret| match &user.link {
         Some(link) if link.hash == proofs::link_hash(&secret) => {
-            Ok(Link { path: format!("/set-password#{secret}"), expires_at: link.until.to_string() })
+            Ok(PasswordLink { path: format!("/set-password#{secret}"), expires_at: link.until.into() })
         }
         Some(_) | None => Err(ApiError::new(
             Code::SecretNotRecoverable,
@@ -164,7 +168,7 @@ fn written(
         )),
     });
     Ok(UserWritten {
-        user: UserShown::new(user, call.rights()?, &views.accounts, now),
+        user: dto::user::user(user, call.rights()?, &views.accounts, now),
         link: link.transpose()?,
         log_index: index.get(),
     })

@@ -155,3 +155,31 @@ async fn a_partition_is_found_by_the_name_with_which_it_was_added() {
     let image = json!({ "name": "pbx", "source": "/srv/pbx.tar", "offered_to": ["CITY BANK"] });
     local.post("/api/v1/images", &image).await.ok();
 }
+
+#[tokio::test]
+async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence() {
+    let host = Host::with_partitions().await;
+    let ana = host.user("ana@a.net", "viewer", &["bank"]).await;
+    let form = json!({ "name": "script", "read_only": true, "networks": ["192.0.2.0/24"] });
+    let created = ana.post("/api/v1/me/tokens", &form).await.ok();
+    let id = created["id"].as_str().unwrap();
+    let path = format!("/api/v1/access/explain?user=ana@a.net&action=host.edit&target=bank&token={id}");
+    let answer = host.local().get(&path).await.ok();
+    super::contract::check_answer("AccessExplained", &answer);
+    let steps = answer["steps"].as_array().unwrap().iter();
+    let told = steps.map(|one| json!([one["step"], one["code"], one["passed"], one["sentence"]]));
+    let expected = [
+        json!(["status", "user_active", true, "ana@a.net is active."]),
+        json!(["partition", "only_in_system", false, "host.edit applies only in the partition system."]),
+        json!(["partition", "in_partition", true, "ana@a.net is in the partition bank."]),
+        json!(["role", "role_lacks", false, "The role viewer lacks host.edit."]),
+        json!(["token", "token_read_only", false, format!("The token {id} is read-only.")]),
+        json!(["token", "token_network", true, "It works from 192.0.2.0/24."]),
+    ];
+    assert_eq!(told.collect::<Vec<_>>(), expected);
+    let values = json!({
+        "user": "ana@a.net", "role": "viewer", "action": "host.edit", "partition": "bank",
+        "token": id, "network": "192.0.2.0/24",
+    });
+    assert_eq!(answer["steps"][5]["values"], values);
+}

@@ -56,8 +56,8 @@ pub struct Problem {
     pub sessions: Option<usize>,
     /// would_lock_out: phones and carriers that would be blocked.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schemas", schemars(with = "usize"))]
-    pub registered_sources: Option<usize>,
+    #[cfg_attr(feature = "schemas", schemars(with = "u32"))]
+    pub registered_sources: Option<u32>,
     /// invalid_parameter: the first entry that at can name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "u64"))]

@@ -40,7 +40,7 @@ use log_format::time::Timestamp;
 
 pub use access::accounts::{Accounts, ApiToken, Totp, User};
 pub use access::api_tokens::MAX_API_TOKENS;
-pub use access::explain::{AccessQuestion, AccessStep};
+pub use access::explain::{AccessFinding, AccessQuestion};
 pub use access::reach::{Rights, customer_partitions};
 pub use access::refused::{Refused, quoted};
 pub use access::rights::Caller;

@@ -162,7 +162,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
 
 /// Reads the manifest from the start of the body, and returns the bytes that it has taken.
 async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), ApiError> {
-    let no_export = |why: String| ApiError::new(Code::InvalidField, why).with("field", "body");
+    let no_export = |why: String| ApiError::new(Code::InvalidField, why).in_field("body");
     let mut head = Head::new().map_err(no_export)?;
     while !head.is_complete()
         && let Some(part) = next_part(parts).await?

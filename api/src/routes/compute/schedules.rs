@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api_types::access::ProblemCode;
 use api_types::cluster::HostName;
 use api_types::compute::{
     LinkMeasured, PatchSchedule, PostLinkMeasure, PostSchedule, RunStarted, RunWithTasks,
@@ -153,9 +154,8 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
     if let Some(typed) = form.at {
         if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
             let reason = "a start time needs a cycle of two hours or more";
-            return Err(
-                ApiError::invalid_field("at", reason).with("rejection", "initial_replication_not_allowed")
-            );
+            return Err(ApiError::invalid_field("at", reason)
+                .with(|problem| problem.rejection = Some(ProblemCode::InitialReplicationNotAllowed)));
         }
         let advice = || {
             ApiError::invalid_field("at", format!("{} is not a time of day such as 23:15", quoted(&typed)))

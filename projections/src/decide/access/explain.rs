@@ -1,10 +1,12 @@
 //! Why a user may do something, step by step.
 
+use ipnet::IpNet;
 use log_format::event::Privilege;
 use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
-use super::roles::{SYSTEM, is_of_system, only_reads, privileges_of};
+use super::reach::customer_partitions;
+use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_of};
 
 /// What is asked.
 #[derive(Debug, Clone, Copy)]
@@ -19,60 +21,93 @@ pub struct AccessQuestion<'a> {
     pub partition: &'a str,
 }
 
-/// One condition. All must be met.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AccessStep {
-    /// `status`, `partition`, `role` or `token`.
-    pub step: &'static str,
-    /// Whether it is met.
-    pub passed: bool,
-    /// The reason, for people.
-    pub sentence: String,
+/// How it stands with one condition. All must be met.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(missing_docs, reason = "`sentence` words each case")]
+pub enum AccessFinding {
+    UserActive,
+    UserSuspended,
+    PartitionSuspended,
+    SecondFactorMissing,
+    OnlyInSystem,
+    InPartition,
+    NotInPartition,
+    RoleHas,
+    RoleLacks,
+    TokenExpired,
+    TokenReadOnly,
+    TokenForOtherPartitions,
+    TokenAllows,
+    TokenNetwork(IpNet),
+}
+
+impl AccessFinding {
+    /// Whether the condition is met.
+    pub const fn passes(self) -> bool {
+        matches!(
+            self,
+            Self::UserActive | Self::InPartition | Self::RoleHas | Self::TokenAllows | Self::TokenNetwork(_)
+        )
+    }
+
+    /// The finding, for people.
+    pub fn sentence(self, question: AccessQuestion<'_>) -> String {
+        let AccessQuestion { user, token, privilege, partition } = question;
+        let (email, role, action) = (&user.profile.email, &user.profile.role, privilege.name());
+        let token = token.map(|token| token.id.to_string()).unwrap_or_default();
+        match self {
+            Self::UserActive => format!("{email} is active."),
+            Self::UserSuspended => format!("{email} is suspended."),
+            Self::PartitionSuspended => format!("The partition {partition} is suspended."),
+            Self::SecondFactorMissing => {
+                format!("The role {role} needs a second factor, which is not set up.")
+            }
+            Self::OnlyInSystem => format!("{action} applies only in the partition {SYSTEM}."),
+            Self::InPartition => format!("{email} is in the partition {partition}."),
+            Self::NotInPartition => format!("{email} is not in the partition {partition}."),
+            Self::RoleHas => format!("The role {role} has {action}."),
+            Self::RoleLacks => format!("The role {role} lacks {action}."),
+            Self::TokenExpired => format!("The token {token} has expired."),
+            Self::TokenReadOnly => format!("The token {token} is read-only."),
+            Self::TokenForOtherPartitions => format!("The token {token} is for other partitions."),
+            Self::TokenAllows => format!("The token {token} allows it."),
+            Self::TokenNetwork(network) => format!("It works from {network}."),
+        }
+    }
 }
 
 impl Accounts {
     /// The conditions in the order in which a request meets them.
-    pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessStep> {
+    pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
+        use AccessFinding as Found;
         let AccessQuestion { user, token, privilege, partition } = question;
-        let (email, role, action) = (&user.profile.email, &user.profile.role, privilege.name());
         let (own, narrowed) = (self.rights_of(user, None), self.rights_of(user, token));
-        let mut steps = Vec::new();
-        let mut add = |step, passed, sentence| steps.push(AccessStep { step, passed, sentence });
-        add("status", user.is_active(), format!("{email} is {}.", user.profile.status.name()));
-        if self.suspension(partition).is_some()
-            && !super::reach::customer_partitions(&user.profile.partitions).is_empty()
-        {
-            add("status", false, format!("The partition {partition} is suspended."));
+        let mut found = vec![if user.is_active() { Found::UserActive } else { Found::UserSuspended }];
+        if self.suspension(partition).is_some() && !customer_partitions(&user.profile.partitions).is_empty() {
+            found.push(Found::PartitionSuspended);
         }
         if narrowed.lacks_second_factor {
-            add("status", false, format!("The role {role} needs a second factor, which is not set up."));
+            found.push(Found::SecondFactorMissing);
         }
-        if is_of_system(privilege)
-            && partition != SYSTEM
-            && !super::roles::OF_OWN_SYSTEMS.contains(&privilege)
-        {
-            add("partition", false, format!("{action} applies only in the partition {SYSTEM}."));
+        if is_of_system(privilege) && partition != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
+            found.push(Found::OnlyInSystem);
         }
-        let is = if own.reaches(partition) { "is" } else { "is not" };
-        add("partition", own.reaches(partition), format!("{email} {is} in the partition {partition}."));
-        let has = self.role(role).into_iter().flat_map(privileges_of).any(|held| held == privilege);
-        add("role", has, format!("The role {role} {} {action}.", if has { "has" } else { "lacks" }));
+        found.push(if own.reaches(partition) { Found::InPartition } else { Found::NotInPartition });
+        let has =
+            self.role(&user.profile.role).into_iter().flat_map(privileges_of).any(|held| held == privilege);
+        found.push(if has { Found::RoleHas } else { Found::RoleLacks });
         if let Some(token) = token {
-            let limits = [
-                (!token.is_active(now), "has expired"),
-                (token.narrowing.is_read_only && !only_reads(privilege), "is read-only"),
-                (own.reaches(partition) && !narrowed.reaches(partition), "is for other partitions"),
-            ];
-            let limit = limits.into_iter().find_map(|(applies, limit)| applies.then_some(limit));
-            add(
-                "token",
-                limit.is_none(),
-                format!("The token {} {}.", token.id, limit.unwrap_or("allows it")),
-            );
-            for network in &token.narrowing.networks {
-                add("token", true, format!("It works from {network}."));
-            }
+            found.push(if !token.is_active(now) {
+                Found::TokenExpired
+            } else if token.narrowing.is_read_only && !only_reads(privilege) {
+                Found::TokenReadOnly
+            } else if own.reaches(partition) && !narrowed.reaches(partition) {
+                Found::TokenForOtherPartitions
+            } else {
+                Found::TokenAllows
+            });
+            found.extend(token.narrowing.networks.iter().copied().map(Found::TokenNetwork));
         }
-        steps
+        found
     }
 }
