@@ -34,10 +34,15 @@ test('German calls a country blocked only where packets are dropped', () => {
 });
 
 test('German has the known steps of a decision about a right', () => {
-  expect(users.step('ana@example.net is not in the partition acme.')).toBe(
-    'ana@example.net gehört nicht zur Partition acme.',
-  );
-  expect(users.step('The partition acme is suspended.')).toBe('Die Partition acme ist ausgesetzt.');
-  expect(users.step('The role viewer lacks sip.block.')).toBe('Der Rolle viewer fehlt das Recht sip.block.');
-  expect(users.step('The moon is full.')).toBeNull();
+  const values = {
+    user: 'ana@example.net',
+    role: 'viewer',
+    action: 'sip.block',
+    partition: 'acme',
+    token: null,
+    network: null,
+  };
+  expect(users.steps.not_in_partition?.(values)).toBe('ana@example.net gehört nicht zur Partition acme.');
+  expect(users.steps.partition_suspended?.(values)).toBe('Die Partition acme ist ausgesetzt.');
+  expect(users.steps.role_lacks?.(values)).toBe('Der Rolle viewer fehlt das Recht sip.block.');
 });

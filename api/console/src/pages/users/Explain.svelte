@@ -47,11 +47,11 @@
     {@const { allowed, steps } = decision.value}
     <p role="status"><strong class:passed={allowed}>{allowed ? say.allowed : say.denied}</strong></p>
     <ol>
-      {#each steps as { passed, sentence }, place (place)}
-        {@const own = say.step(sentence)}
+      {#each steps as { passed, sentence, code, values }, place (place)}
+        {@const own = say.steps[code]?.(values)}
         <li>
           <strong class:passed>{passed ? say.yes : say.no}</strong>
-          <span lang={own === null ? 'en' : undefined}>{visible(own ?? sentence)}</span>
+          <span lang={own === undefined ? 'en' : undefined}>{visible(own ?? sentence)}</span>
         </li>
       {/each}
     </ol>

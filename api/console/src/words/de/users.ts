@@ -1,27 +1,6 @@
 /** Users, in German. */
 import type { Words } from '../en';
 
-/** The host's sentences about a user's right. One step can have several, so its code does not tell them apart. */
-const STEPS: readonly (readonly [RegExp, string])[] = [
-  [/^(\S+) is active\.$/, '$1 ist aktiv.'],
-  [/^(\S+) is suspended\.$/, '$1 ist gesperrt.'],
-  [/^The partition (\S+) is suspended\.$/, 'Die Partition $1 ist ausgesetzt.'],
-  [
-    /^The role (\S+) needs a second factor, which is not set up\.$/,
-    'Die Rolle $1 verlangt einen zweiten Faktor, der nicht eingerichtet ist.',
-  ],
-  [/^(\S+) applies only in the partition (\S+)\.$/, '$1 gilt nur in der Partition $2.'],
-  [/^(\S+) is in the partition (\S+)\.$/, '$1 gehört zur Partition $2.'],
-  [/^(\S+) is not in the partition (\S+)\.$/, '$1 gehört nicht zur Partition $2.'],
-  [/^The role (\S+) has (\S+)\.$/, 'Die Rolle $1 hat das Recht $2.'],
-  [/^The role (\S+) lacks (\S+)\.$/, 'Der Rolle $1 fehlt das Recht $2.'],
-];
-
-function step(sentence: string): string | null {
-  const known = STEPS.find(([english]) => english.test(sentence));
-  return known === undefined ? null : sentence.replace(...known);
-}
-
 export const users: Words['users'] = {
   add: 'Benutzer anlegen',
   searchHint: 'Name oder E-Mail',
@@ -78,5 +57,16 @@ export const users: Words['users'] = {
   denied: 'Nicht erlaubt',
   yes: 'ja',
   no: 'nein',
-  step,
+  steps: {
+    user_active: ({ user }) => `${user} ist aktiv.`,
+    user_suspended: ({ user }) => `${user} ist gesperrt.`,
+    partition_suspended: ({ partition }) => `Die Partition ${partition} ist ausgesetzt.`,
+    second_factor_missing: ({ role }) =>
+      `Die Rolle ${role} verlangt einen zweiten Faktor, der nicht eingerichtet ist.`,
+    only_in_system: ({ action }) => `${action} gilt nur in der Partition system.`,
+    in_partition: ({ user, partition }) => `${user} gehört zur Partition ${partition}.`,
+    not_in_partition: ({ user, partition }) => `${user} gehört nicht zur Partition ${partition}.`,
+    role_has: ({ role, action }) => `Die Rolle ${role} hat das Recht ${action}.`,
+    role_lacks: ({ role, action }) => `Der Rolle ${role} fehlt das Recht ${action}.`,
+  },
 };

@@ -1,5 +1,9 @@
 /** Users, in English. */
 
+import type { components } from '$openapi';
+
+type Step = components['schemas']['AccessStep'];
+
 export const users = {
   add: 'Add a user',
   searchHint: 'Name or e-mail',
@@ -56,6 +60,6 @@ export const users = {
   denied: 'Not allowed',
   yes: 'yes',
   no: 'no',
-  /** A step of the decision; null: the API's own sentence, which is English. */
-  step: (_sentence: string): string | null => null,
+  /** The steps of the decision, by code. Any other shows the host's own sentence, which is English. */
+  steps: {} as Partial<Record<Step['code'], (values: Step['values']) => string>>,
 };
