@@ -16,7 +16,7 @@ use projections::read::{AllowedRow, AttackFilter, AttackOrder, HostRow, ReadMode
 use serde::Serialize;
 use serde_json::{Value, json};
 
-pub use self::changes::changes;
+pub use self::changes::{Change, ChangedItem, Changes, ListChanges, changes};
 use crate::dto::attack::attack;
 use crate::dto::backtest;
 use crate::dto::block::{Facts, Surroundings, actor_name, address_text, block};

@@ -31,6 +31,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use cli::host::Remote;
 use cli::{Failure, Host, output};
 use projections::decide::MAX_BATCH;
+use serde::Serialize;
 
 use self::generator::{FILE_HEADER, Generator, Settings};
 
@@ -189,13 +190,19 @@ fn log(arguments: &Log) -> Result<(), Failure> {
     }
 }
 
+#[derive(Serialize)]
+struct RowsWritten<'a> {
+    rows: u64,
+    file: &'a str,
+}
+
 fn query(arguments: &Query) -> anyhow::Result<()> {
     let Query { rows, seed_only: _, data, write_rows } = arguments;
     match (data, write_rows) {
         (Some(data), _) => seed::run(*rows, data),
         (None, Some(path)) => {
             query::write_rows(*rows, path)?;
-            output::merge(&serde_json::json!({ "rows": rows, "file": path.to_string_lossy() }));
+            output::merge(&RowsWritten { rows: *rows, file: &path.to_string_lossy() });
             Ok(())
         }
         (None, None) => query::run(*rows),

@@ -1,17 +1,13 @@
 //! `palisade access explain`: why a user may do something, or may not.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::access::AccessExplained;
 use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use log_format::event::Privilege;
 
+use super::ask::Received;
 use super::client::escaped;
-use super::print::{plain, text};
-use super::untyped::items;
+use super::print::plain;
 use super::{Failure, Format, Host, ask, output, token};
 
 #[derive(Subcommand)]
@@ -45,16 +41,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     if let Some(id) = token_id {
         path.push_str(&format!("&token={}", token::id_of(id)?));
     }
-    let explained = ask(host, "GET", &path, None)?;
+    let explained: Received<AccessExplained> = ask::get(host, &path)?;
     if *format == Format::Json {
         output::document(&explained);
         return Ok(());
     }
-    let verdict = if explained["allowed"] == true { "allowed" } else { "denied" };
+    let verdict = if explained.allowed { "allowed" } else { "denied" };
     println!("{verdict}: {action} in {target} for {user}");
-    for step in items(&explained["steps"]) {
-        let passed = if step["passed"] == true { "yes" } else { "no" };
-        println!("  {:<9}  {passed:<3}  {}", text(&step["step"]), plain(text(&step["sentence"])));
+    for step in &explained.steps {
+        let passed = if step.passed { "yes" } else { "no" };
+        println!("  {:<9}  {passed:<3}  {}", step.step, plain(&step.sentence));
     }
     Ok(())
 }

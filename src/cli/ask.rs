@@ -3,6 +3,7 @@
 use std::ops::Deref;
 
 use anyhow::Context;
+use api_types::access::{Problem, ProblemCode};
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -117,24 +118,26 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
     if let Some(behind) = &answer.behind {
         eprintln!("{}", lagging(behind));
     }
-    let text =
-        |key: &str| answer.body.get(key).and_then(serde_json::Value::as_str).unwrap_or_default().to_owned();
-    match (answer.status, text("code").as_str()) {
-        (200..=299, _) => Ok(answer.body),
-        (_, "no_leader") if answer.body.get("removed") == Some(&true.into()) => Err(Failure::Removed),
-        (_, "no_leader") => Err(Failure::NoLeader),
-        (_, "outcome_unknown") => Err(Failure::Failed(anyhow::anyhow!(
+    if (200..=299).contains(&answer.status) {
+        return Ok(answer.body);
+    }
+    // Another server's error has no code.
+    let Problem { code, detail, removed, .. } = Problem::deserialize(&answer.body).unwrap_or_default();
+    match (answer.status, code) {
+        (_, ProblemCode::NoLeader) if removed == Some(true) => Err(Failure::Removed),
+        (_, ProblemCode::NoLeader) => Err(Failure::NoLeader),
+        (_, ProblemCode::OutcomeUnknown) => Err(Failure::Failed(anyhow::anyhow!(
             "no confirmation came in time, so the change may or may not be in effect; check with `palisade blocks`, \
              `palisade cluster status` or `palisade audit list`, and repeat it if needed"
         ))),
-        (status, "") => Err(Failure::Failed(anyhow::anyhow!(
+        (status, code) if code == ProblemCode::default() => Err(Failure::Failed(anyhow::anyhow!(
             "the server answered {status}, but not as Palisade does; is this the address of a console?"
         ))),
-        (400 | 422, _) => Err(Failure::Usage(text("detail"))),
-        (403 | 404 | 409 | 412, _) => Err(Failure::Refused(text("detail"))),
-        (_, "site_unreachable") => Err(Failure::Failed(anyhow::anyhow!(print::plain(&text("detail"))))),
+        (400 | 422, _) => Err(Failure::Usage(detail)),
+        (403 | 404 | 409 | 412, _) => Err(Failure::Refused(detail)),
+        (_, ProblemCode::SiteUnreachable) => Err(Failure::Failed(anyhow::anyhow!(print::plain(&detail)))),
         (status, code) => {
-            Err(Failure::Failed(anyhow::anyhow!("the host answered {status} {code}: {}", text("detail"))))
+            Err(Failure::Failed(anyhow::anyhow!("the host answered {status} {code}: {detail}")))
         }
     }
 }

@@ -1,20 +1,16 @@
 //! `palisade role`: named sets of privileges.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::List;
+use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 
 use super::access::privileges;
+use super::ask::Received;
 use super::client::{escaped, named};
-use super::print::{number, text};
-use super::untyped::{Table, items, joined};
+use super::table::{Table, joined};
 use super::{Failure, Format, Host, ask, output};
 
-const TABLE: Table<6> = Table {
+const TABLE: Table<Role, 6> = Table {
     headings: ["ROLE", "KIND", "PARTITION", "USERS", "SECOND FACTOR", "PRIVILEGES"],
     row,
     empty: "no roles",
@@ -67,9 +63,9 @@ pub struct Named {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::List { format, host } => TABLE.print(items(&ask(host, "GET", "/roles", None)?), *format),
+        Command::List { format, host } => TABLE.print(&ask::get::<List<_>>(host, "/roles")?.items, *format),
         Command::Show { role: Named { name, host }, format } => {
-            let role = ask(host, "GET", &format!("/roles/{}", escaped(name)), None)?;
+            let role: Received<Role> = ask::get(host, &format!("/roles/{}", escaped(name)))?;
             match format {
                 Format::Json => output::document(&role),
                 Format::Text => {
@@ -80,29 +76,31 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Add { role: Named { name, host }, privileges, partition, require_second_factor } => {
-            let body = json!({
-                "name": name, "partition": partition, "privileges": privileges,
-                "needs_second_factor": require_second_factor,
-            });
-            let answer = ask(host, "POST", "/roles", Some(&body))?;
-            println!("added role {name} (log index {})", answer["log_index"]);
+            let body = PostRole {
+                name: name.clone(),
+                partition: Some(partition.clone()),
+                privileges: privileges.iter().cloned().map(Privilege).collect(),
+                needs_second_factor: *require_second_factor,
+            };
+            let Written { log_index } = ask::send(host, "POST", "/roles", &body)?;
+            println!("added role {name} (log index {log_index})");
         }
         Command::Remove(Named { name, host }) => {
-            let answer = ask(host, "DELETE", &format!("/roles/{}", escaped(name)), None)?;
-            println!("removed role {name} (log index {})", answer["log_index"]);
+            let Written { log_index } =
+                ask::send_empty(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
+            println!("removed role {name} (log index {log_index})");
         }
     }
     Ok(())
 }
 
-fn row(role: &Value) -> [String; 6] {
+fn row(role: &Role) -> [String; 6] {
     [
-        text(&role["name"]),
-        if role["built_in"] == true { "built-in" } else { "custom" },
-        text(&role["partition"]),
-        &number(&role["users"]),
-        if role["needs_second_factor"] == true { "required" } else { "optional" },
-        &joined(&role["privileges"], "none"),
+        role.name.clone(),
+        if role.built_in { "built-in" } else { "custom" }.to_owned(),
+        role.partition.clone(),
+        role.users.to_string(),
+        if role.needs_second_factor { "required" } else { "optional" }.to_owned(),
+        joined(&Vec::from_iter(role.privileges.iter().map(|Privilege(name)| name)), "none"),
     ]
-    .map(str::to_owned)
 }

@@ -1,26 +1,21 @@
 //! `palisade token`: API tokens, with which programs act for a user.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 mod scan;
 
+use api_types::access::{ApiToken, ApiTokenCreated, Me, PostApiToken, User, UserStatus, Written};
 use clap::{Args, Subcommand};
-use log_format::event::ApiTokenId;
-use serde_json::{Value, json};
+use log_format::event::{ApiTokenId, Privilege};
 
 use super::address::seconds;
 use super::client::{escaped, named};
-use super::print::{self, plain, text, time};
-use super::untyped::{Table, all_pages, items, joined};
+use super::print::{self, or_never, plain};
+use super::table::{Table, all_pages, joined};
 use super::{Failure, Format, Host, ask};
 
 const OWN: &str = "/me/tokens";
 const EVERY: &str = "/tokens";
 
-const TABLE: Table<7> = Table {
+const TABLE: Table<ApiToken, 7> = Table {
     headings: ["ID", "NAME", "USER", "RIGHTS", "CREATED", "EXPIRES", "LAST USED"],
     row,
     empty: "no active tokens; create one with `palisade token create NAME`",
@@ -104,15 +99,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Revoke { id: Some(id), host, .. } => {
             let id = id_of(id)?;
-            let is_admin =
-                items(&ask(host, "GET", "/me", None)?["privileges"]).contains(&json!("token.admin"));
-            let answer = ask(host, "DELETE", &format!("{}/{id}", if is_admin { EVERY } else { OWN }), None)?;
-            println!("revoked token {id} (log index {})", answer["log_index"]);
+            let tokens = if ask::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) { EVERY } else { OWN };
+            let Written { log_index } = ask::send_empty(host, "DELETE", &format!("{tokens}/{id}"))?;
+            println!("revoked token {id} (log index {log_index})");
         }
         Command::Revoke { id: None, all: _, user, host } => {
             let Owner { email, tokens } = Owner::find(host, user.as_deref())?;
-            let answer = ask(host, "DELETE", &tokens, None)?;
-            println!("revoked all tokens of {} (log index {})", plain(&email), answer["log_index"]);
+            let Written { log_index } = ask::send_empty(host, "DELETE", &tokens)?;
+            println!("revoked all tokens of {} (log index {log_index})", plain(&email));
         }
         Command::Scan(arguments) => scan::run(arguments)?,
     }
@@ -121,15 +115,18 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 fn create(arguments: &Create) -> Result<(), Failure> {
     let Create { name, user, read_only, partitions, networks, seconds, host } = arguments;
-    let mut body =
-        json!({ "name": name, "read_only": read_only, "partitions": partitions, "networks": networks });
-    if let Some(seconds) = seconds {
-        body["seconds"] = json!(seconds);
-    }
-    let token = ask(host, "POST", &Owner::find(host, user.as_deref())?.tokens, Some(&body))?;
-    let [id, _, user, rights, _, expires, _] = row(&token).map(|cell| plain(&cell));
+    let body = PostApiToken {
+        name: name.clone(),
+        read_only: *read_only,
+        partitions: partitions.clone(),
+        networks: networks.clone(),
+        seconds: *seconds,
+    };
+    let ApiTokenCreated { token, shown, .. } =
+        ask::send(host, "POST", &Owner::find(host, user.as_deref())?.tokens, &body)?;
+    let [id, _, user, rights, _, expires, _] = row(&shown).map(|cell| plain(&cell));
     eprintln!("created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now");
-    print::secret(format_args!("{}", text(&token["token"])));
+    print::secret(format_args!("{token}"));
     Ok(())
 }
 
@@ -166,14 +163,14 @@ impl Owner {
 
 /// The caller's e-mail address; `None` for a host's local administrator, who is no user.
 fn caller(host: &Host) -> Result<Option<String>, Failure> {
-    Ok(ask(host, "GET", "/me", None)?["user"]["email"].as_str().map(str::to_owned))
+    Ok(ask::get::<Me>(host, "/me")?.user.map(|user| user.email))
 }
 
 fn only_administrator(host: &Host) -> Result<String, Failure> {
-    let mut users = all_pages(host, "/users", "&role=administrator")?;
-    users.retain(|user| user["status"] == "active");
+    let mut users: Vec<User> = all_pages(host, "/users", "&role=administrator")?;
+    users.retain(|user| user.status == UserStatus::Active);
     let advice = match users.as_slice() {
-        [only] => return Ok(text(&only["email"]).to_owned()),
+        [only] => return Ok(only.email.clone()),
         [] => {
             "there is no administrator yet; give --user EMAIL, or first run `palisade user add EMAIL --role \
                administrator`"
@@ -182,23 +179,21 @@ fn only_administrator(host: &Host) -> Result<String, Failure> {
         [first, ..] => format!(
             "there are {} administrators; name the owner, as in --user {}",
             users.len(),
-            plain(text(&first["email"]))
+            plain(&first.email)
         ),
     };
     Err(Failure::Usage(format!("tokens belong to a user, and {advice}")))
 }
 
-fn row(token: &Value) -> [String; 7] {
-    let mut rights = if token["read_only"] == true { "read-only" } else { "the user's" }.to_owned();
-    for (word, limits) in [("in", &token["partitions"]), ("from", &token["networks"])] {
-        if !items(limits).is_empty() {
+fn row(token: &ApiToken) -> [String; 7] {
+    let mut rights = if token.read_only { "read-only" } else { "the user's" }.to_owned();
+    for (word, limits) in [("in", &token.partitions), ("from", &token.networks)] {
+        if !limits.is_empty() {
             rights.push_str(&format!(" {word} {}", joined(limits, "")));
         }
     }
-    let mut used = time(&token["last_used"]["at"]);
-    if let Some(address) = token["last_used"]["address"].as_str() {
-        used.push_str(&format!(" from {address}"));
-    }
-    let [id, name, user] = ["id", "name", "user"].map(|key| text(&token[key]).to_owned());
-    [id, name, user, rights, time(&token["created_at"]), time(&token["expires_at"]), used]
+    let mut used = or_never(token.last_used.as_ref().map(|used| &used.at));
+    used.extend(token.last_used.as_ref().map(|used| format!(" from {}", used.address)));
+    let (created, expires) = (or_never(Some(&token.created_at)), or_never(token.expires_at.as_ref()));
+    [token.id.clone(), token.name.clone(), token.user.clone(), rights, created, expires, used]
 }

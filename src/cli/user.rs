@@ -1,20 +1,18 @@
 //! `palisade user`: users, their sessions, and one-time passwords.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 mod accounts;
 
+use api_types::List;
+use api_types::access::{Me, OneTimePassword, OpenSession, SessionsEnded};
+use api_types::cluster::{Cluster, Presence};
 use clap::Subcommand;
+use log_format::event::Privilege;
 use log_format::ids::CredentialId;
 use log_format::time::Timestamp;
 use projections::read::moment;
-use serde_json::Value;
 
-use super::print::{self, number, text};
-use super::untyped::items;
+use super::ask::Received;
+use super::print;
 use super::{Failure, Format, Host, ask, output};
 
 #[derive(Subcommand)]
@@ -48,61 +46,47 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {
-            print::secret(format_args!(
-                "{}",
-                text(&ask(host, "POST", "/one-time-passwords", None)?["password"])
-            ));
+            let OneTimePassword { password } = ask::send_empty(host, "POST", "/one-time-passwords")?;
+            print::secret(format_args!("{password}"));
         }
         Command::Sessions { format, host } => {
-            print(&ask(host, "GET", "/sessions", None)?, *format);
-            warn_of_gaps(&cluster(host));
+            print(&ask::get(host, "/sessions")?, *format);
+            cluster(host).iter().for_each(warn_of_gaps);
         }
         Command::SignOut { session, all: _, host } => {
             let path = session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
-            println!("sessions ended: {}", number(&ask(host, "DELETE", &path, None)?["ended"]));
-            warn_of_gaps(&cluster(host));
+            let SessionsEnded { ended } = ask::send_empty(host, "DELETE", &path)?;
+            println!("sessions ended: {ended}");
+            cluster(host).iter().for_each(warn_of_gaps);
         }
     }
     Ok(())
 }
 
-/// The cluster's status; null for a caller who may not read it.
-fn cluster(host: &Host) -> Value {
-    let may = |me: Value| items(&me["privileges"]).contains(&"host.read".into());
-    // A refused read would be in the audit log. An older host has no `/me`, and refuses nothing.
-    if ask(host, "GET", "/me", None).map_or(true, may) {
-        ask(host, "GET", "/cluster", None).unwrap_or_default()
-    } else {
-        Value::Null
-    }
+/// The cluster's status, if the caller may read it.
+fn cluster(host: &Host) -> Option<Cluster> {
+    // A refused read would be in the audit log.
+    let may = ask::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
+    may.then(|| ask::get(host, "/cluster").ok())?
 }
 
 /// Says when the log may lack sessions of other hosts.
-fn warn_of_gaps(cluster: &Value) {
-    // Not every older version holds up sessions.
-    let is_about_sessions =
-        |alert: &Value| alert["kind"] == "version" && text(&alert["detail"]).contains("sessions");
-    for other in items(&cluster["hosts"]) {
-        let name = text(&other["name"]);
-        if items(&other["alerts"]).iter().any(is_about_sessions) {
-            eprintln!("warning: until {name} is upgraded, each host lists and ends only its own sessions");
-        } else if other["status"] != "active" {
-            eprintln!("warning: {name} does not answer, so sessions may still be open there");
-        }
+fn warn_of_gaps(cluster: &Cluster) {
+    for other in cluster.hosts.iter().filter(|other| other.status != Presence::Active) {
+        eprintln!("warning: {} does not answer, so sessions may still be open there", other.name);
     }
 }
 
-fn print(list: &Value, format: Format) {
-    if format == Format::Text && list["total"] == 0 {
+fn print(list: &List<Received<OpenSession>>, format: Format) {
+    if format == Format::Text && list.total == 0 {
         println!("no session is open");
     }
-    for item in list["items"].as_array().into_iter().flatten() {
-        let [id, name, host, address] =
-            [&item["id"], &item["name"], &item["host"]["name"], &item["address"]].map(text);
-        let since = Timestamp::parse(text(&item["since"])).map(moment).unwrap_or_default();
+    for item in &list.items {
+        let OpenSession { id, name, host, address, since, .. } = &item.typed;
+        let since = Timestamp::parse(&since.0).map(moment).unwrap_or_default();
         match format {
             Format::Json => output::item(item),
-            Format::Text => println!("{id}  {name} at {host}, from {address}, since {since}"),
+            Format::Text => println!("{id}  {name} at {}, from {address}, since {since}", host.name),
         }
     }
 }

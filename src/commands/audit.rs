@@ -5,9 +5,10 @@ mod list;
 mod search;
 mod verify;
 
+use api_types::access::{AuditRetention, PutAuditRetention, Written};
 use clap::{Args, Subcommand};
+use cli::ask::Received;
 use cli::{Failure, Host, ask, output};
-use serde_json::{Value, json};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -51,13 +52,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
     if let Some(Days(days)) = days {
-        ask(host, "PUT", "/audit/retention", Some(&json!({ "days": days })))?;
+        ask::send::<Written>(host, "PUT", "/audit/retention", &PutAuditRetention { days: *days })?;
     }
-    match ask(host, "GET", "/audit/retention", None)
-        .inspect(output::merge)?
-        .get("days")
-        .and_then(Value::as_u64)
-    {
+    let retention: Received<AuditRetention> = ask::get(host, "/audit/retention")?;
+    output::merge(&retention);
+    match retention.days {
         Some(days) => {
             println!("audit records are listed and exported for {days} days; their events stay on disk")
         }

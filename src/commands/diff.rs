@@ -1,15 +1,16 @@
 //! `palisade diff`: what changed between two times of a log.
 
 use anyhow::Context;
+use api::offline::{Change, ChangedItem, Changes, ListChanges};
 use clap::Args;
 use cli::host::Files;
 use cli::{Failure, Format, output};
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::log::{Until, since, until};
-use super::replay::{Replayed, check_reached, members, plain, replay};
+use super::replay::{Position, check_reached, members, plain, replay};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -26,6 +27,14 @@ pub(super) struct Arguments {
     format: Format,
 }
 
+/// The result as JSON.
+#[derive(Serialize)]
+struct Compared {
+    from: Position,
+    until: Position,
+    changes: Changes,
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
@@ -39,8 +48,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let changes = api::offline::changes(then, now).context("compare the two times")?;
     match arguments.format {
         Format::Json => {
-            let time = |at: &Replayed| json!({ "index": at.index.get(), "now": at.now.to_string() });
-            output::document(&json!({ "from": time(&before), "until": time(&after), "changes": changes }));
+            output::document(&Compared { from: before.position(), until: after.position(), changes });
         }
         Format::Text => {
             println!("from entry {} ({}) to entry {} ({})", before.index, before.now, after.index, after.now);
@@ -51,44 +59,45 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 /// A line for each item: `+` was added, `-` removed, `~` changed.
-fn lines(changes: &Value) -> Vec<String> {
+fn lines(Changes { lists, settings }: &Changes) -> Vec<String> {
     let mut lines = Vec::new();
-    for (name, change) in changes.as_object().into_iter().flatten() {
-        for (sign, how) in [("+", "added"), ("-", "removed")] {
-            let items = change.get(how).and_then(Value::as_array).into_iter().flatten();
-            lines.extend(items.map(|item| format!("{sign} {name}  {}", members(item).join("  "))));
+    for (name, ListChanges { added, removed, changed }) in lists {
+        for (sign, items) in [("+", added), ("-", removed)] {
+            lines.extend(items.iter().map(|item| format!("{sign} {name}  {}", members(item).join("  "))));
         }
-        let changed = change.get("changed").and_then(Value::as_array).into_iter().flatten();
-        lines.extend(changed.map(|item| {
-            let (mut item, mut changes) = (item.clone(), Value::Null);
-            if let Some(members) = item.as_object_mut() {
-                changes = members.remove("changes").unwrap_or_default();
-            }
-            format!("~ {name}  {}  {}", members(&item).join("  "), values(&changes).join("  "))
+        lines.extend(changed.iter().map(|ChangedItem { names, changes }| {
+            format!("~ {name}  {}  {}", members(names).join("  "), values(changes).join("  "))
         }));
-        if name == "settings" {
-            lines.extend(values(change).iter().map(|change| format!("~ settings  {change}")));
-        }
     }
+    lines.extend(values(settings).iter().map(|change| format!("~ settings  {change}")));
     lines
 }
 
 /// Each changed field with its value before and after.
-fn values(changes: &Value) -> Vec<String> {
-    let changes = changes.as_object().into_iter().flatten();
-    let value = |change: &Value, when| plain(change.get(when).unwrap_or(&Value::Null));
+fn values(changes: &[(String, Change)]) -> Vec<String> {
     changes
-        .map(|(name, change)| format!("{name} {} -> {}", value(change, "before"), value(change, "after")))
+        .iter()
+        .map(|(name, Change { before, after })| format!("{name} {} -> {}", plain(before), plain(after)))
         .collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn each_change_is_a_line() {
-        let changes = json!({
+    fn each_change_is_a_line_or_a_member() {
+        let until = ("until".to_owned(), Change { before: json!("A"), after: json!("B") });
+        let blocks = ListChanges {
+            added: vec![json!({ "address": "192.0.2.1", "port": null })],
+            removed: vec![json!({ "address": "192.0.2.2" })],
+            changed: vec![ChangedItem { names: json!({ "address": "192.0.2.3" }), changes: vec![until] }],
+        };
+        let threshold = ("block_threshold".to_owned(), Change { before: json!(3), after: json!(5) });
+        let changes = Changes { lists: vec![("blocks", blocks)], settings: vec![threshold] };
+        let as_json = json!({
             "blocks": {
                 "added": [{ "address": "192.0.2.1", "port": null }],
                 "removed": [{ "address": "192.0.2.2" }],
@@ -96,6 +105,7 @@ mod tests {
             },
             "settings": { "block_threshold": { "before": 3, "after": 5 } },
         });
+        assert_eq!(json!(changes), as_json);
         assert_eq!(
             lines(&changes),
             [

@@ -1,11 +1,6 @@
 //! `palisade log`: reads a host's log and chapters without a lock and without writing, on a live
 //! directory or on a copy.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::fmt;
 use std::path::Path;
 
@@ -24,7 +19,7 @@ use log_format::verify::{self, LogView, Report};
 use log_format::wal::LogEntry;
 use node::witness;
 use palisade::audit::{self, Wanted};
-use serde_json::json;
+use serde::Serialize;
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -166,10 +161,7 @@ fn verify(arguments: &Which) -> Result<(), Failure> {
     let problems: Vec<String> = report.problems.iter().map(ToString::to_string).collect();
     match arguments.format {
         Format::Json => {
-            let mut object = numbers(&report);
-            object["sound"] = report.is_sound().into();
-            object["problems"] = problems.into();
-            output::document(&object);
+            output::document(&Verdict { numbers: numbers(&report), sound: report.is_sound(), problems })
         }
         Format::Text => {
             for problem in &problems {
@@ -218,27 +210,59 @@ fn stats(arguments: &Which) -> Result<(), Failure> {
     Ok(())
 }
 
-fn numbers(report: &Report) -> serde_json::Value {
-    json!({
-        "cluster": report.identity.cluster.to_string(),
-        "host": report.identity.host.get(),
-        "incarnation": report.identity.incarnation.get(),
-        "files": report.files,
-        "batches": report.batches,
-        "bytes": report.bytes,
-        "entries": report.entries,
-        "events": report.events,
-        "chapters": report.chapters,
-        "sealed_index": report.sealed.get(),
-        "seal": report.seal.map(|seal| hex(&seal)),
-        "witnessed": report.witnessed,
-        "erased": report.erased,
-        "first_index": report.first.get(),
-        "last_index": report.last.index.get(),
-        "last_term": report.last.term.get(),
-        "term": report.hard_state.term.get(),
-        "commit": report.hard_state.commit.get(),
-    })
+/// The result of `stats` as JSON.
+#[derive(Serialize)]
+struct Numbers {
+    cluster: String,
+    host: u64,
+    incarnation: u32,
+    files: u64,
+    batches: u64,
+    bytes: u64,
+    entries: u64,
+    events: u64,
+    chapters: u64,
+    sealed_index: u64,
+    seal: Option<String>,
+    witnessed: u64,
+    erased: u64,
+    first_index: u64,
+    last_index: u64,
+    last_term: u64,
+    term: u64,
+    commit: u64,
+}
+
+/// The result of `verify` as JSON.
+#[derive(Serialize)]
+struct Verdict {
+    #[serde(flatten)]
+    numbers: Numbers,
+    sound: bool,
+    problems: Vec<String>,
+}
+
+fn numbers(report: &Report) -> Numbers {
+    Numbers {
+        cluster: report.identity.cluster.to_string(),
+        host: report.identity.host.get(),
+        incarnation: report.identity.incarnation.get(),
+        files: report.files,
+        batches: report.batches,
+        bytes: report.bytes,
+        entries: report.entries,
+        events: report.events,
+        chapters: report.chapters,
+        sealed_index: report.sealed.get(),
+        seal: report.seal.map(|seal| hex(&seal)),
+        witnessed: report.witnessed,
+        erased: report.erased,
+        first_index: report.first.get(),
+        last_index: report.last.index.get(),
+        last_term: report.last.term.get(),
+        term: report.hard_state.term.get(),
+        commit: report.hard_state.commit.get(),
+    }
 }
 
 fn dump(arguments: &Dump) -> Result<(), Failure> {
@@ -253,7 +277,7 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
         }
         match arguments.which.format {
             Format::Text => render::entry_lines(&entry).iter().for_each(|line| println!("{line}")),
-            Format::Json => output::item(&entry_json(&entry, envelope.as_ref())),
+            Format::Json => output::item(&dumped(&entry, envelope.as_ref())),
         }
     }
     Ok(())
@@ -292,24 +316,49 @@ impl ClassName {
     }
 }
 
-fn entry_json(entry: &LogEntry, envelope: Option<&Envelope>) -> serde_json::Value {
-    let mut object = json!({ "index": entry.index.get(), "term": entry.term.get() });
-    if let Some(envelope) = envelope {
-        object["command_id"] = envelope.command.to_string().into();
-        object["origin_host"] = envelope.origin.host.get().into();
-        object["origin_sequence"] = envelope.origin.sequence.get().into();
-        object["accepted_at"] = envelope.accepted_at.to_string().into();
-        let events = envelope.events.iter().map(|recorded| {
-            json!({
-                "kind": recorded.event.kind().name(),
-                "observed_at": recorded.observed_at.to_string(),
-                "skewed": recorded.is_skewed(envelope.accepted_at),
-                "text": render::event_text(&recorded.event),
-            })
+/// An entry of `dump` as JSON.
+#[derive(Serialize)]
+struct DumpedEntry {
+    index: u64,
+    term: u64,
+    #[serde(flatten)]
+    command: Option<DumpedCommand>,
+}
+
+#[derive(Serialize)]
+struct DumpedCommand {
+    command_id: String,
+    origin_host: u64,
+    origin_sequence: u64,
+    accepted_at: String,
+    events: Vec<DumpedEvent>,
+}
+
+#[derive(Serialize)]
+struct DumpedEvent {
+    kind: &'static str,
+    observed_at: String,
+    skewed: bool,
+    text: String,
+}
+
+fn dumped(entry: &LogEntry, envelope: Option<&Envelope>) -> DumpedEntry {
+    let command = envelope.map(|envelope| {
+        let events = envelope.events.iter().map(|recorded| DumpedEvent {
+            kind: recorded.event.kind().name(),
+            observed_at: recorded.observed_at.to_string(),
+            skewed: recorded.is_skewed(envelope.accepted_at),
+            text: render::event_text(&recorded.event),
         });
-        object["events"] = events.collect();
-    }
-    object
+        DumpedCommand {
+            command_id: envelope.command.to_string(),
+            origin_host: envelope.origin.host.get(),
+            origin_sequence: envelope.origin.sequence.get(),
+            accepted_at: envelope.accepted_at.to_string(),
+            events: events.collect(),
+        }
+    });
+    DumpedEntry { index: entry.index.get(), term: entry.term.get(), command }
 }
 
 #[cfg(test)]

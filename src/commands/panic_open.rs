@@ -14,6 +14,7 @@ use log_format::event::{EnforcementMode, Text};
 use node::panic_open::{self, Switch};
 use palisade::runtime::firewall_layout;
 use palisade::runtime::storage::data_dir::DataDirectory;
+use serde::Serialize;
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -26,6 +27,13 @@ pub(super) struct Arguments {
     /// Configuration file of a host that runs on this machine
     #[arg(long, value_name = "FILE", default_value = USUAL_CONFIG)]
     config: PathBuf,
+}
+
+/// The result as JSON.
+#[derive(Serialize)]
+struct Ordered {
+    open: bool,
+    firewall_enabled: bool,
 }
 
 pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Failure> {
@@ -42,7 +50,7 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
     data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
     // A table in the kernel is then another host's.
-    output::merge(&serde_json::json!({ "open": !end, "firewall_enabled": config.firewall.enabled }));
+    output::merge(&Ordered { open: !end, firewall_enabled: config.firewall.enabled });
     if !config.firewall.enabled {
         println!("this host drops nothing in any case: firewall.enabled is false");
         return Ok(());

@@ -1,6 +1,7 @@
 //! `palisade recover`: offline recovery of one host when the cluster cannot help. It lists the
 //! loss.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{Read, stdin};
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use clap::Args;
 use cli::{Failure, output};
 use palisade::recover::state_file::MAX_STATE_BYTES;
 use palisade::recover::{self, Accepted, Forced, Others, RecoverError, Refusal, Restored};
-use serde_json::json;
+use serde::Serialize;
 
 /// The flags are the order: the command asks no question.
 #[derive(Args)]
@@ -92,13 +93,31 @@ fn read_state(path: &Path) -> anyhow::Result<Vec<u8>> {
     read().with_context(|| format!("read {}", path.display()))
 }
 
+#[derive(Serialize)]
+struct RestoredResult<'a> {
+    previous_cluster: String,
+    saved_at: String,
+    users: usize,
+    jobs_switched_off: &'a [String],
+    jobs_left_out: Vec<UnpairedJob<'a>>,
+}
+
+#[derive(Serialize)]
+struct UnpairedJob<'a> {
+    job: &'a str,
+    site: &'a str,
+}
+
 fn print_restored(restored: &Restored) {
     let Restored { previous, saved_at, users, jobs, left_out } = restored;
-    let unpaired = Vec::from_iter(left_out.iter().map(|(job, site)| json!({ "job": job, "site": site })));
-    output::merge(&json!({
-        "previous_cluster": previous.to_string(), "saved_at": saved_at.to_string(), "users": users,
-        "jobs_switched_off": jobs, "jobs_left_out": unpaired,
-    }));
+    let jobs_left_out = left_out.iter().map(|(job, site)| UnpairedJob { job, site }).collect();
+    output::merge(&RestoredResult {
+        previous_cluster: previous.to_string(),
+        saved_at: saved_at.to_string(),
+        users: *users,
+        jobs_switched_off: jobs,
+        jobs_left_out,
+    });
     println!("restored: the state of cluster {previous} as of {saved_at}");
     println!("users: {users}");
     for job in jobs {
@@ -110,13 +129,30 @@ fn print_restored(restored: &Restored) {
     println!("Start the host. `palisade backup list` then has the backups of its repositories.");
 }
 
+#[derive(Serialize)]
+struct CutResult<'a> {
+    kept: u64,
+    log_index: u64,
+    lost: Option<LostEntries<'a>>,
+}
+
+#[derive(Serialize)]
+struct LostEntries<'a> {
+    damage: String,
+    upto: u64,
+    bytes: u64,
+    copies: Vec<Cow<'a, str>>,
+}
+
 fn print_cut(accepted: &Accepted) {
     let Accepted { identity, loss, kept, written } = accepted;
-    let lost = loss.as_ref().map(|loss| {
-let copies = Vec::from_iter(loss.copies.iter().map(|copy| copy.to_string_lossy()));
-json!({ "damage": loss.damage.to_string(), "upto": loss.lost_upto.get(), "bytes": loss.bytes, "copies": copies })
-});
-    output::merge(&json!({ "kept": kept.get(), "log_index": written.get(), "lost": lost }));
+    let lost = loss.as_ref().map(|loss| LostEntries {
+        damage: loss.damage.to_string(),
+        upto: loss.lost_upto.get(),
+        bytes: loss.bytes,
+        copies: loss.copies.iter().map(|copy| copy.to_string_lossy()).collect(),
+    });
+    output::merge(&CutResult { kept: kept.get(), log_index: written.get(), lost });
     println!("{identity}");
     match loss {
         Some(loss) => {
@@ -138,15 +174,36 @@ json!({ "damage": loss.damage.to_string(), "upto": loss.lost_upto.get(), "bytes"
     println!("kept: entries up to {kept}; entry {written} records the recovery");
 }
 
+#[derive(Serialize)]
+struct ForcedResult<'a> {
+    previous_cluster: String,
+    cluster: String,
+    host: String,
+    kept: u64,
+    committed: u64,
+    log_index: u64,
+    removed_hosts: Vec<String>,
+    configuration: Cow<'a, str>,
+    data: Cow<'a, str>,
+    old_data: Cow<'a, str>,
+    ca_key: Cow<'a, str>,
+}
+
 fn print_forced(forced: &Forced, configuration: &Path) {
     let Forced { previous, cluster, host, kept, committed, written, removed, .. } = forced;
-    output::merge(&json!({
-        "previous_cluster": previous.to_string(), "cluster": cluster.to_string(), "host": host.to_string(),
-        "kept": kept.get(), "committed": committed.get(), "log_index": written.get(),
-        "removed_hosts": Vec::from_iter(removed.iter().map(ToString::to_string)),
-        "configuration": configuration.to_string_lossy(), "data": forced.data.to_string_lossy(),
-        "old_data": forced.old_data.to_string_lossy(), "ca_key": forced.ca_key.to_string_lossy(),
-    }));
+    output::merge(&ForcedResult {
+        previous_cluster: previous.to_string(),
+        cluster: cluster.to_string(),
+        host: host.to_string(),
+        kept: kept.get(),
+        committed: committed.get(),
+        log_index: written.get(),
+        removed_hosts: Vec::from_iter(removed.iter().map(ToString::to_string)),
+        configuration: configuration.to_string_lossy(),
+        data: forced.data.to_string_lossy(),
+        old_data: forced.old_data.to_string_lossy(),
+        ca_key: forced.ca_key.to_string_lossy(),
+    });
     println!("cluster {previous} continues as cluster {cluster}, with host {host} alone");
     println!(
         "kept: entries up to {kept}, of which {committed} were known to be acknowledged; entry {written} records the \

@@ -12,7 +12,8 @@ use log_format::seal::hex;
 use log_format::time::Timestamp;
 use log_format::verify::{self, LogView};
 use projections::projection::Folded;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::log::{Until, until};
 
@@ -41,6 +42,19 @@ pub(super) struct Replayed {
     pub(super) now: Timestamp,
 }
 
+/// Where a replay ended, as JSON.
+#[derive(Serialize)]
+pub(super) struct Position {
+    index: u64,
+    now: String,
+}
+
+impl Replayed {
+    pub(super) fn position(&self) -> Position {
+        Position { index: self.index.get(), now: self.now.to_string() }
+    }
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
@@ -56,7 +70,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     match (arguments.view.is_some(), arguments.format) {
         (true, Format::Json) => output::document(&printed),
         (true, Format::Text) => lines(&printed).iter().for_each(|line| println!("{line}")),
-        (false, Format::Json) => output::document(&projections(&replayed)),
+        (false, Format::Json) => output::document(&hashes(&replayed)),
         (false, Format::Text) => print_progress(&replayed),
     }
     Ok(())
@@ -106,16 +120,31 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> anyhow::Re
     Ok(Replayed { folded, index, now })
 }
 
-fn projections(replayed: &Replayed) -> Value {
-    let items = replayed.folded.progress().map(|progress| {
-        json!({
-            "name": progress.name,
-            "version": progress.version,
-            "applied": progress.applied.get(),
-            "state_hash": hex(&progress.state_hash),
-        })
+/// The result without `--view`, as JSON.
+#[derive(Serialize)]
+struct Hashes {
+    #[serde(flatten)]
+    position: Position,
+    state_hash: String,
+    projections: Vec<ProjectionHash>,
+}
+
+#[derive(Serialize)]
+struct ProjectionHash {
+    name: &'static str,
+    version: u32,
+    applied: u64,
+    state_hash: String,
+}
+
+fn hashes(replayed: &Replayed) -> Hashes {
+    let projections = replayed.folded.progress().map(|progress| ProjectionHash {
+        name: progress.name,
+        version: progress.version,
+        applied: progress.applied.get(),
+        state_hash: hex(&progress.state_hash),
     });
-    json!({ "index": replayed.index.get(), "now": replayed.now.to_string(), "state_hash": state(replayed), "projections": items })
+    Hashes { position: replayed.position(), state_hash: state(replayed), projections: projections.into() }
 }
 
 fn print_progress(replayed: &Replayed) {
@@ -132,12 +161,18 @@ fn print_progress(replayed: &Replayed) {
 }
 
 fn state(replayed: &Replayed) -> String {
-    hex(&::projections::state_hash(&replayed.folded.model, &replayed.folded.views))
+    hex(&projections::state_hash(&replayed.folded.model, &replayed.folded.views))
+}
+
+/// A view that is a list. Its items are printed with whatever members they have.
+#[derive(Deserialize)]
+struct Rows {
+    items: Vec<Value>,
 }
 
 /// One line for each item of a list, or for each member of an object.
 fn lines(printed: &Value) -> Vec<String> {
-    if let Some(items) = printed.get("items").and_then(Value::as_array) {
+    if let Ok(Rows { items }) = Rows::deserialize(printed) {
         return items.iter().map(|item| members(item).join("  ")).collect();
     }
     members(printed)
@@ -155,6 +190,8 @@ pub(super) fn plain(value: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -81,6 +81,16 @@ pub(super) enum Reported {
     Close,
 }
 
+/// An [`Opening`] as JSON.
+#[derive(Serialize)]
+struct Opened<'a> {
+    open: bool,
+    port: u16,
+    until: String,
+    key: &'a str,
+    user: &'a str,
+}
+
 /// What is open; the file `opening` in [`FOLDER`].
 #[derive(Serialize, Deserialize)]
 struct Opening {
@@ -248,9 +258,13 @@ impl Opening {
 
     fn print(&self) {
         let Self { fingerprint, account, until, data: _ } = self;
-        output::merge(&serde_json::json!({
-            "open": true, "port": PORT, "until": until.to_string(), "key": fingerprint, "user": account,
-        }));
+        output::merge(&Opened {
+            open: true,
+            port: PORT,
+            until: until.to_string(),
+            key: fingerprint,
+            user: account,
+        });
         println!("{}", self.sentence());
     }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use log_format::time::Timestamp;
 use projections::read::ReadModels;
-use serde_json::{Map, Value, json};
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
 
 use super::view;
 
@@ -28,22 +29,66 @@ const NAMES: [&str; 3] = ["name", "email", "kind"];
 const PASSING: [&str; 6] =
     ["age_seconds", "duration_ms", "usual_duration_ms", "next_run_at", "next_24_hours", "last_run"];
 
-/// What was added, removed and changed between two times, list by list, and the settings that
-/// differ.
+/// What differs between two times. An item has the members of its view.
+#[derive(Debug, Serialize)]
+pub struct Changes {
+    /// The lists, by the names of their views.
+    #[serde(flatten, serialize_with = "as_object")]
+    pub lists: Vec<(&'static str, ListChanges)>,
+    /// The settings that differ, by name.
+    #[serde(serialize_with = "as_object")]
+    pub settings: Vec<(String, Change)>,
+}
+
+/// What differs in one list.
+#[derive(Debug, Serialize)]
+pub struct ListChanges {
+    /// Items that only the second time has.
+    pub added: Vec<Value>,
+    /// Items that only the first time has.
+    pub removed: Vec<Value>,
+    /// Items that both have.
+    pub changed: Vec<ChangedItem>,
+}
+
+/// An item with other members than before.
+#[derive(Debug, Serialize)]
+pub struct ChangedItem {
+    /// An object of the members that identify it.
+    #[serde(flatten)]
+    pub names: Value,
+    /// The members that differ, by name.
+    #[serde(serialize_with = "as_object")]
+    pub changes: Vec<(String, Change)>,
+}
+
+/// The two values of a member.
+#[derive(Debug, Serialize)]
+pub struct Change {
+    /// At the first time.
+    pub before: Value,
+    /// At the second time.
+    pub after: Value,
+}
+
+fn as_object<S: Serializer>(pairs: &[(impl Serialize, impl Serialize)], out: S) -> Result<S::Ok, S::Error> {
+    out.collect_map(pairs.iter().map(|(name, value)| (name, value)))
+}
+
+/// Compares two times.
 pub fn changes(
     before: (&ReadModels, Timestamp),
     after: (&ReadModels, Timestamp),
-) -> serde_json::Result<Value> {
+) -> serde_json::Result<Changes> {
     let at = |name, (views, now)| view(name, views, now).unwrap_or(Ok(Value::Null));
-    let mut found = Map::new();
+    let mut lists = Vec::new();
     for (name, key) in LISTS {
-        found.insert(name.to_owned(), compare(at(name, before)?, at(name, after)?, key));
+        lists.push((name, compare(at(name, before)?, at(name, after)?, key)));
     }
-    found.insert("settings".to_owned(), members(&at("settings", before)?, &at("settings", after)?).into());
-    Ok(found.into())
+    Ok(Changes { lists, settings: members(&at("settings", before)?, &at("settings", after)?) })
 }
 
-fn compare(before: Value, after: Value, key: &[&str]) -> Value {
+fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
     let (mut before, mut added, mut changed) = (by_key(before, key), Vec::new(), Vec::new());
     for (name, item) in by_key(after, key) {
         match before.remove(&name) {
@@ -54,12 +99,12 @@ fn compare(before: Value, after: Value, key: &[&str]) -> Value {
                 let named =
                     key.iter().chain(names).map(|member| ((*member).to_owned(), member_of(&item, member)));
                 if !changes.is_empty() {
-                    changed.push(Map::from_iter(named.chain([("changes".to_owned(), changes.into())])));
+                    changed.push(ChangedItem { names: Map::from_iter(named).into(), changes });
                 }
             }
         }
     }
-    json!({ "added": added, "removed": before.into_values().collect::<Vec<_>>(), "changed": changed })
+    ListChanges { added, removed: before.into_values().collect(), changed }
 }
 
 /// An item without its [`PASSING`] members, at any depth.
@@ -85,21 +130,23 @@ fn member_of(item: &Value, name: &str) -> Value {
 }
 
 /// The members that differ, each with what it was and what it is.
-fn members(before: &Value, after: &Value) -> Map<String, Value> {
+fn members(before: &Value, after: &Value) -> Vec<(String, Change)> {
     let after = after.as_object().into_iter().flatten();
     let pairs = after.map(|(name, now)| (name, member_of(before, name), now));
     let differing = pairs.filter(|(_, was, now)| was != *now);
-    differing.map(|(name, was, now)| (name.clone(), json!({ "before": was, "after": now }))).collect()
+    differing.map(|(name, was, now)| (name.clone(), Change { before: was, after: now.clone() })).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn the_passing_of_time_is_no_change() {
         let list = |age: u64| json!({ "items": [{ "id": "1", "copies": [{ "age_seconds": age }] }] });
-        assert_eq!(compare(list(1), list(2), &["id"])["changed"], json!([]));
+        assert!(compare(list(1), list(2), &["id"]).changed.is_empty());
     }
 
     #[test]
@@ -108,7 +155,7 @@ mod tests {
         let before = list(json!([{ "id": "1", "name": "a" }, { "id": "2", "name": "b" }, { "id": "3" }]));
         let after = list(json!([{ "id": "2", "name": "c" }, { "id": "3" }, { "id": "4" }]));
         assert_eq!(
-            compare(before, after, &["id"]),
+            json!(compare(before, after, &["id"])),
             json!({
                 "added": [{ "id": "4" }],
                 "removed": [{ "id": "1", "name": "a" }],

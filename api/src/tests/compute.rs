@@ -283,6 +283,7 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
     let now = crate::ports::Reads::views(&*host.world).clone();
     let changes =
         crate::offline::changes((&views, views.last_accepted_at()), (&now, now.last_accepted_at())).unwrap();
+    let changes = json!(changes);
     let renamed =
         changes["servers"]["changed"].as_array().unwrap().iter().find(|vps| vps["name"] == "renamed");
     assert_eq!(renamed.unwrap()["changes"]["name"], json!({ "before": "pbx1", "after": "renamed" }));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cli::output;
-use serde_json::{Map, Value};
+use serde::Serialize;
 
 /// Durations of single operations, in the order of their ends.
 #[derive(Debug, Default)]
@@ -49,28 +49,32 @@ pub(super) fn median(figures: &[f64]) -> f64 {
 }
 
 /// Microseconds, rounded to tenths.
-pub(super) fn micros(time: Duration) -> Value {
+pub(super) fn micros(time: Duration) -> f64 {
     rounded(time.as_secs_f64() * 1e6, 1)
 }
 
 /// A number with so many digits after the point: more would claim what no benchmark knows.
-pub(super) fn rounded(number: f64, digits: i32) -> Value {
+pub(super) fn rounded(number: f64, digits: i32) -> f64 {
     let scale = 10_f64.powi(digits);
-    ((number * scale).round() / scale).into()
+    (number * scale).round() / scale
+}
+
+#[derive(Serialize)]
+struct Figure<'a, T> {
+    bench: &'a str,
+    figure: &'a str,
+    #[serde(flatten)]
+    measured: T,
 }
 
 /// Prints one figure of the log.
-pub(super) fn print(name: &str, members: impl IntoIterator<Item = (&'static str, Value)>) {
-    print_of("log", name, members);
+pub(super) fn print(figure: &str, measured: impl Serialize) {
+    print_of("log", figure, measured);
 }
 
 /// Prints one figure of a benchmark.
-pub(super) fn print_of(bench: &str, name: &str, members: impl IntoIterator<Item = (&'static str, Value)>) {
-    let mut object = Map::new();
-    object.insert("bench".to_owned(), bench.into());
-    object.insert("figure".to_owned(), name.into());
-    object.extend(members.into_iter().map(|(name, value)| (name.to_owned(), value)));
-    output::item(&Value::Object(object));
+pub(super) fn print_of(bench: &str, figure: &str, measured: impl Serialize) {
+    output::item(&Figure { bench, figure, measured });
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use anyhow::Context;
 use log_format::event::Sanction;
 use log_format::time::Timestamp;
 use sensors::{Engine, Finding, Frame, LinkType, Policy};
+use serde::Serialize;
 
 use super::figure::{self, processor_time, rounded};
 use super::sensors::{SECRET, as_number};
@@ -44,6 +45,18 @@ struct Outcome {
     findings: Vec<Finding>,
 }
 
+#[derive(Serialize)]
+struct FloodFigure {
+    forged_sources: u32,
+    messages: u64,
+    peak_memory_mib: f64,
+    attackers: u32,
+    attackers_found: usize,
+    forged_blocked: usize,
+    forged_soft_blocked: usize,
+    per_cpu_second_with_making: f64,
+}
+
 /// Sends the forged requests and prints the result.
 pub(super) fn run(sources: u32) -> anyhow::Result<()> {
     let before = memory("VmRSS:")?;
@@ -66,16 +79,16 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
     figure::print_of(
         "sensors",
         "flood",
-        [
-            ("forged_sources", sources.into()),
-            ("messages", outcome.messages.into()),
-            ("peak_memory_mib", rounded(as_number(peak.saturating_sub(before)) / 1_024.0, 1)),
-            ("attackers", ATTACKERS.into()),
-            ("attackers_found", outcome.found.len().into()),
-            ("forged_blocked", outcome.forged_blocked.len().into()),
-            ("forged_soft_blocked", outcome.forged_soft.len().into()),
-            ("per_cpu_second_with_making", rounded(as_number(outcome.messages) / spent, 0)),
-        ],
+        FloodFigure {
+            forged_sources: sources,
+            messages: outcome.messages,
+            peak_memory_mib: rounded(as_number(peak.saturating_sub(before)) / 1_024.0, 1),
+            attackers: ATTACKERS,
+            attackers_found: outcome.found.len(),
+            forged_blocked: outcome.forged_blocked.len(),
+            forged_soft_blocked: outcome.forged_soft.len(),
+            per_cpu_second_with_making: rounded(as_number(outcome.messages) / spent, 0),
+        },
     );
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 use anyhow::bail;
 use log_format::time::Timestamp;
 use sensors::{Engine, Frame, LinkType, Policy};
-use serde_json::Value;
+use serde::Serialize;
 use sip::hostile::{self, INPUTS};
 
 use super::figure::{self, median, processor_time, rounded};
@@ -39,6 +39,14 @@ pub(super) fn run() -> anyhow::Result<()> {
     Ok(())
 }
 
+#[derive(Serialize)]
+struct LinearityFigure {
+    input: &'static str,
+    bytes: &'static [usize],
+    ns: Vec<f64>,
+    worst_ratio: f64,
+}
+
 fn measure(
     name: &'static str,
     message: impl Fn(usize) -> Vec<u8>,
@@ -64,12 +72,12 @@ fn measure(
     figure::print_of(
         "sensors",
         "linearity",
-        [
-            ("input", name.into()),
-            ("bytes", LENGTHS.iter().copied().collect::<Value>()),
-            ("ns", middles.iter().map(|nanos| rounded(*nanos, 0)).collect()),
-            ("worst_ratio", rounded(worst, 2)),
-        ],
+        LinearityFigure {
+            input: name,
+            bytes: &LENGTHS,
+            ns: middles.iter().map(|nanos| rounded(*nanos, 0)).collect(),
+            worst_ratio: rounded(worst, 2),
+        },
     );
     Ok(())
 }

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
+use api_types::cluster::Cluster;
+use api_types::protection::{PostBatch, PostBlock};
 use cli::client::Stream;
 use cli::{Client, Failure};
 use log_format::codec;
 use log_format::event::{Actor, AddressBlocked, BlockReason, DenylistEvent, Event, Sanction, Scope, Text};
 use log_format::ids::BlockId;
 use log_format::time::Timestamp;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::figure::{self, Times, micros, rounded};
@@ -77,14 +79,27 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
 }
 
 async fn role(client: &Client) -> Result<String, Failure> {
-    let cluster = client.ask("GET", "/cluster", None).await?.body;
-    let text = |object: &Value, name: &str| object.get(name).and_then(Value::as_str).map(str::to_owned);
-    if text(&cluster, "leader").is_none() {
+    let answer = client.ask("GET", "/cluster", None).await?;
+    let cluster = Cluster::deserialize(&answer.body).unwrap_or_default();
+    if cluster.leader.is_none() {
         return Err(Failure::NoLeader);
     }
-    let hosts = cluster.get("hosts").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    let this = hosts.iter().find(|host| host.get("this") == Some(&Value::Bool(true)));
-    Ok(this.and_then(|host| text(host, "role")).unwrap_or_default())
+    Ok(cluster.hosts.iter().find(|host| host.this).map(|host| host.role.to_string()).unwrap_or_default())
+}
+
+#[derive(Serialize)]
+struct LoadFigure<'a> {
+    to: &'a str,
+    clients: u16,
+    events_per_request: u16,
+    event_bytes: usize,
+    requests: usize,
+    refused: u64,
+    per_second: f64,
+    events_per_second: f64,
+    p50_us: f64,
+    p99_us: f64,
+    max_us: f64,
 }
 
 fn print(role: &str, load: Load, seen: Seen) {
@@ -93,19 +108,19 @@ fn print(role: &str, load: Load, seen: Seen) {
     let per_second = u32::try_from(requests).map_or(0.0, f64::from) / load.span.as_secs_f64();
     figure::print(
         "cluster-writes",
-        [
-            ("to", role.into()),
-            ("clients", load.clients.into()),
-            ("events_per_request", load.events.into()),
-            ("event_bytes", EVENT.into()),
-            ("requests", requests.into()),
-            ("refused", refused.into()),
-            ("per_second", rounded(per_second, 0)),
-            ("events_per_second", rounded(per_second * f64::from(load.events), 0)),
-            ("p50_us", micros(times.permille(500))),
-            ("p99_us", micros(times.permille(990))),
-            ("max_us", micros(times.permille(1_000))),
-        ],
+        LoadFigure {
+            to: role,
+            clients: load.clients,
+            events_per_request: load.events,
+            event_bytes: EVENT,
+            requests,
+            refused,
+            per_second: rounded(per_second, 0),
+            events_per_second: rounded(per_second * f64::from(load.events), 0),
+            p50_us: micros(times.permille(500)),
+            p99_us: micros(times.permille(990)),
+            max_us: micros(times.permille(1_000)),
+        },
     );
 }
 
@@ -113,11 +128,9 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
     let ended = started + load.span;
     let note = note();
     let mut connection = Connection { stream: client.open(source(client, number)).await?, read: Vec::new() };
-    let text = |turn| {
-        let (path, body) = request(number, turn, load.events, &note);
-        client.text("POST", path, &body)
-    };
-    let requests: Vec<String> = (0..ADDRESSES / load.events).map(text).collect();
+    let text =
+        |turn| request(number, turn, load.events, &note).map(|(path, body)| client.text("POST", path, &body));
+    let requests: Vec<String> = (0..ADDRESSES / load.events).map(text).collect::<Result<_, _>>()?;
     let mut seen = Seen::default();
     for request in requests.iter().cycle() {
         let before = Instant::now();
@@ -138,18 +151,19 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
 
 /// Path and body of a connection's next request. Made before the measurement, whose
 /// processors it shares.
-fn request(number: u16, turn: u16, events: u16, note: &str) -> (&'static str, String) {
+fn request(number: u16, turn: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
     let block = |place: u16| {
         let [high, low] = number.to_be_bytes();
         let [_, last] = (turn * events + place).to_be_bytes();
-        json!({ "address": Ipv4Addr::new(20, high, low, last), "seconds": BLOCK_SECONDS, "note": note })
+        let address = Ipv4Addr::new(20, high, low, last).to_string();
+        PostBlock { address, seconds: Some(BLOCK_SECONDS), note: note.to_owned(), confirm: false }
     };
-    match events {
-        1 => ("/blocks", block(0).to_string()),
+    Ok(match events {
+        1 => ("/blocks", serde_json::to_string(&block(0))?),
         events => {
-            ("/blocks/batch", json!({ "items": (0..events).map(block).collect::<Vec<_>>() }).to_string())
+            ("/blocks/batch", serde_json::to_string(&PostBatch { items: (0..events).map(block).collect() })?)
         }
-    }
+    })
 }
 
 /// Source address of a connection: loopback has more than one.

@@ -15,6 +15,7 @@ use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
 use projections::decide::MAX_ENDPOINTS;
 use projections::read::{AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames, Page, ReadModels};
+use serde::Serialize;
 
 use super::figure::{self, Times, micros, processor_time, rounded};
 use super::rows::Rows;
@@ -28,6 +29,13 @@ const ASKED: usize = 200;
 const ASKED_FOR: Duration = Duration::from_secs(10);
 /// Attacks per page.
 const PER_PAGE: usize = 15;
+
+#[derive(Serialize)]
+struct FoldFigure {
+    attacks: usize,
+    seconds: f64,
+    bytes_an_attack: f64,
+}
 
 /// Replays the attacks and measures the queries.
 pub(super) fn run(rows: u64) -> anyhow::Result<()> {
@@ -51,11 +59,11 @@ pub(super) fn run(rows: u64) -> anyhow::Result<()> {
     figure::print_of(
         "query",
         "folded",
-        [
-            ("attacks", log.len().into()),
-            ("seconds", rounded(spent.as_secs_f64(), 2)),
-            ("bytes_an_attack", rounded(ratio(log.bytes(), log.len()), 1)),
-        ],
+        FoldFigure {
+            attacks: log.len(),
+            seconds: rounded(spent.as_secs_f64(), 2),
+            bytes_an_attack: rounded(ratio(log.bytes(), log.len()), 1),
+        },
     );
     questions(&views);
     Ok(())
@@ -136,6 +144,14 @@ fn names() -> KnownNames {
     KnownNames { hosts: Vec::new(), endpoints: views.endpoints }
 }
 
+#[derive(Serialize)]
+struct QueryFigure {
+    p50_us: f64,
+    p99_us: f64,
+    answer: usize,
+    times: usize,
+}
+
 /// Each answer starts with a copy of the log, as the API's does.
 fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     let (mut times, mut answer) = (Times::default(), 0);
@@ -145,9 +161,8 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
         answer = black_box(question(&log.clone()));
         times.push(started.elapsed());
     }
-    let (p50, p99) = (micros(times.permille(500)), micros(times.permille(990)));
-    let (answer, times) = (answer.into(), times.count().into());
-    figure::print_of("query", name, [("p50_us", p50), ("p99_us", p99), ("answer", answer), ("times", times)]);
+    let (p50_us, p99_us) = (micros(times.permille(500)), micros(times.permille(990)));
+    figure::print_of("query", name, QueryFigure { p50_us, p99_us, answer, times: times.count() });
 }
 
 /// Writes the same attacks for other databases, a line each: columns with a tab between them.

@@ -13,11 +13,20 @@ use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSe
 use log_format::time::Timestamp;
 use projections::decide::{self, Caller, Command, CommandBody, Decision, Model};
 use projections::read::ReadModels;
+use serde::Serialize;
 
 use super::figure::{self, median, processor_time, rounded};
 
 /// Strikes per report, as a sensor sends them in a busy half second.
 const STRIKES: u32 = 4;
+
+#[derive(Serialize)]
+struct ReplayFigure {
+    events: usize,
+    entries: usize,
+    per_second: f64,
+    rounds: Vec<f64>,
+}
 
 /// Creates a log in memory, replays it in each round, and prints the median.
 pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
@@ -31,12 +40,12 @@ pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
     figure::print_of(
         "replay",
         "events-folded",
-        [
-            ("events", events.into()),
-            ("entries", log.len().into()),
-            ("per_second", rounded(median(&rates), 0)),
-            ("rounds", rates.iter().map(|rate| rounded(*rate, 0)).collect()),
-        ],
+        ReplayFigure {
+            events,
+            entries: log.len(),
+            per_second: rounded(median(&rates), 0),
+            rounds: rates.iter().map(|rate| rounded(*rate, 0)).collect(),
+        },
     );
     Ok(())
 }

@@ -18,6 +18,7 @@ use log_format::wal::{
 };
 use palisade::runtime::storage::data_dir::DataDirectory;
 use projections::decide::chapters::ChapterLimits;
+use serde::Serialize;
 
 use super::rows::Rows;
 
@@ -28,6 +29,12 @@ const CONSOLE: u16 = 7_091;
 const BATCH: usize = 16_384;
 const TERM: Term = Term::new(1);
 const SEED: u64 = 1;
+
+#[derive(Serialize)]
+struct Seeded<'a> {
+    rows: u64,
+    configuration: &'a str,
+}
 
 /// Creates a cluster of one host in a new folder, and writes its log.
 pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
@@ -67,7 +74,7 @@ pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
             entries.clear();
         }
     }
-    output::merge(&serde_json::json!({ "rows": rows, "configuration": configuration.to_string_lossy() }));
+    output::merge(&Seeded { rows, configuration: &configuration.to_string_lossy() });
     println!("{rows} attacks: palisade serve --config {}", configuration.display());
     Ok(())
 }

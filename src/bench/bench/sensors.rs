@@ -11,7 +11,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use log_format::time::Timestamp;
 use sensors::{Engine, Finding, Frame, LinkType, Policy};
-use serde_json::Value;
+use serde::Serialize;
 use sip::HeaderName;
 
 use super::figure::{self, median, processor_time, rounded};
@@ -97,6 +97,16 @@ const STAGES: [(&str, Work); 6] = [
 /// The practical floor, to which the others are compared.
 const HDR: &str = "hdr";
 
+#[derive(Serialize)]
+struct StageFigure {
+    messages: f64,
+    per_cpu_second: f64,
+    mb_per_cpu_second: f64,
+    ns_per_message: f64,
+    ratio_to_hdr: f64,
+    rounds: Vec<f64>,
+}
+
 /// Measures the stages in turns and prints the medians.
 pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
     let mut seconds: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
@@ -114,18 +124,18 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
         let spent = seconds.remove(name).unwrap_or_default();
         let ratios: Vec<f64> = floor.iter().zip(&spent).map(|(floor, spent)| floor / spent).collect();
         let middle = median(&spent).max(1e-9);
-        let rates: Value = spent.iter().map(|spent| rounded(messages / spent, 0)).collect();
+        let rates = spent.iter().map(|spent| rounded(messages / spent, 0)).collect();
         figure::print_of(
             "sensors",
             name,
-            [
-                ("messages", rounded(messages, 0)),
-                ("per_cpu_second", rounded(messages / middle, 0)),
-                ("mb_per_cpu_second", rounded(as_number(capture.bytes.len() as u64) / middle / 1e6, 1)),
-                ("ns_per_message", rounded(middle / messages * 1e9, 1)),
-                ("ratio_to_hdr", rounded(median(&ratios), 3)),
-                ("rounds", rates),
-            ],
+            StageFigure {
+                messages: rounded(messages, 0),
+                per_cpu_second: rounded(messages / middle, 0),
+                mb_per_cpu_second: rounded(as_number(capture.bytes.len() as u64) / middle / 1e6, 1),
+                ns_per_message: rounded(middle / messages * 1e9, 1),
+                ratio_to_hdr: rounded(median(&ratios), 3),
+                rounds: rates,
+            },
         );
     }
     Ok(())

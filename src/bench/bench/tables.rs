@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 use sensors::{Engine, Fill, Finding, Frame, LinkType, Policy};
-use serde_json::{Map, Value};
+use serde::{Serialize, Serializer};
 
 use super::figure::{self, rounded};
 use super::flood::{PBX, memory, udp};
@@ -44,26 +44,32 @@ const PART: usize = 512;
 /// Bytes of a fragment: the bound on all of them, shared among as many as may be under way.
 const FRAGMENT: usize = 4_096;
 
+#[derive(Serialize)]
+struct TablesFigure {
+    frames: u64,
+    peak_memory_mib: f64,
+    #[serde(serialize_with = "by_name")]
+    held_and_capacity: Vec<(&'static str, Fill)>,
+}
+
+fn by_name<S: Serializer>(tables: &[(&str, Fill)], out: S) -> Result<S::Ok, S::Error> {
+    out.collect_map(tables.iter().map(|(name, Fill { held, capacity })| (name, [held, capacity])))
+}
+
 /// Fills the tables and prints the memory.
 pub(super) fn run() -> anyhow::Result<()> {
     let before = memory("VmRSS:")?;
     let mut crowd = Crowd::new();
     crowd.come(1);
     let memory = memory("VmHWM:")?.saturating_sub(before);
-    let tables: Map<String, Value> = crowd
-        .engine
-        .tables()
-        .into_iter()
-        .map(|(name, Fill { held, capacity })| (name.to_owned(), vec![held, capacity].into()))
-        .collect();
     figure::print_of(
         "sensors",
         "full-tables",
-        [
-            ("frames", crowd.frames.into()),
-            ("peak_memory_mib", rounded(as_number(memory) / 1_024.0, 1)),
-            ("held_and_capacity", tables.into()),
-        ],
+        TablesFigure {
+            frames: crowd.frames,
+            peak_memory_mib: rounded(as_number(memory) / 1_024.0, 1),
+            held_and_capacity: crowd.engine.tables(),
+        },
     );
     Ok(())
 }

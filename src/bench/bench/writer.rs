@@ -19,6 +19,7 @@ use log_format::wal::{
     ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, SpareProgress, Wal, WalIdentity,
     WalOptions, WalSetup,
 };
+use serde::Serialize;
 
 use super::figure::{self, Times, median, micros, rounded};
 
@@ -71,25 +72,40 @@ pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Resul
         }
         measured.push(round);
     }
-    print_lane("raw-syncs", &mut measured, 0, Vec::new());
+    print_lane("raw-syncs", &mut measured, 0, None);
     for (lane, producers) in (1..).zip(PRODUCERS) {
         let ratios = measured
             .iter()
             .filter_map(|round| Some(round.get(lane)?.per_second() / round.first()?.per_second()));
         let ratio = rounded(median(&ratios.collect::<Vec<_>>()), 3);
-        let members = vec![("producers", producers.into()), ("ratio_to_raw_syncs", ratio)];
-        print_lane("writer-events", &mut measured, lane, members);
+        print_lane(
+            "writer-events",
+            &mut measured,
+            lane,
+            Some(WriterFigure { producers, ratio_to_raw_syncs: ratio }),
+        );
     }
     Ok(())
 }
 
+#[derive(Serialize)]
+struct LaneFigure {
+    #[serde(flatten)]
+    writer: Option<WriterFigure>,
+    per_second: f64,
+    rounds: Vec<f64>,
+    p50_us: f64,
+    p99_us: f64,
+}
+
+#[derive(Serialize)]
+struct WriterFigure {
+    producers: usize,
+    ratio_to_raw_syncs: f64,
+}
+
 /// Prints the medians of a lane's rounds.
-fn print_lane(
-    name: &str,
-    rounds: &mut [Vec<Measured>],
-    lane: usize,
-    members: Vec<(&'static str, serde_json::Value)>,
-) {
+fn print_lane(name: &str, rounds: &mut [Vec<Measured>], lane: usize, writer: Option<WriterFigure>) {
     let (mut rates, mut middles, mut slowest) = (Vec::new(), Vec::new(), Vec::new());
     for round in rounds.iter_mut().filter_map(|round| round.get_mut(lane)) {
         rates.push(round.per_second());
@@ -97,13 +113,14 @@ fn print_lane(
         slowest.push(round.times.permille(990).as_secs_f64());
     }
     let time = |times: &[f64]| micros(Duration::from_secs_f64(median(times)));
-    let measured = [
-        ("per_second", rounded(median(&rates), 0)),
-        ("rounds", rates.iter().map(|rate| rounded(*rate, 0)).collect()),
-        ("p50_us", time(&middles)),
-        ("p99_us", time(&slowest)),
-    ];
-    figure::print(name, members.into_iter().chain(measured));
+    let figure = LaneFigure {
+        writer,
+        per_second: rounded(median(&rates), 0),
+        rounds: rates.iter().map(|rate| rounded(*rate, 0)).collect(),
+        p50_us: time(&middles),
+        p99_us: time(&slowest),
+    };
+    figure::print(name, figure);
 }
 
 /// A folder that is removed when dropped.

@@ -1,18 +1,14 @@
 //! The demo's three host processes.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use cli::print::text;
-use serde_json::Value;
+use api_types::cluster::{Cluster, Presence};
+use api_types::protection::Block;
+use cli::print::or_dash;
 use traffic::stop::Stop;
 
 use super::stage::Stage;
@@ -88,9 +84,8 @@ impl<'a> Hosts<'a> {
 
     fn is_whole(&self) -> bool {
         let Some(cluster) = self.cluster(0) else { return false };
-        let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
-        !cluster["leader"].is_null()
-            && hosts.iter().filter(|host| host["status"] == "active").count() == self.hosts.len()
+        cluster.leader.is_some()
+            && cluster.hosts.iter().filter(|host| host.status == Presence::Active).count() == self.hosts.len()
     }
 
     /// A new password for the first host's console.
@@ -121,20 +116,20 @@ impl<'a> Hosts<'a> {
     pub(super) fn progress(&self) -> String {
         let asked = self.answering();
         let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
-        let hosts = cluster["hosts"].as_array().cloned().unwrap_or_default();
-        let messages: u64 = hosts.iter().filter_map(|host| host["sensor"]["sip_messages"].as_u64()).sum();
+        let messages: u64 =
+            cluster.hosts.iter().filter_map(|host| Some(host.sensor.as_ref()?.sip_messages)).sum();
         let Some(blocks) = self.blocked(asked) else { return format!("{messages} SIP messages seen") };
         let list: Vec<String> = blocks
             .iter()
             .take(MAX_SHOWN)
             .map(|block| {
-                let enforced = block["enforced_on"].as_array().map_or(0, Vec::len);
+                let enforced = block.enforced_on.as_ref().map_or(0, Vec::len);
                 format!(
                     "{} ({}, {}, dropped on {enforced} of {})",
-                    text(&block["address"]),
-                    text(&block["type"]),
-                    text(&block["sanction"]),
-                    hosts.len(),
+                    block.address,
+                    or_dash(block.attack.as_ref()),
+                    block.sanction,
+                    cluster.hosts.len(),
                 )
             })
             .collect();
@@ -149,12 +144,12 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    fn cluster(&self, host: usize) -> Option<Value> {
+    fn cluster(&self, host: usize) -> Option<Cluster> {
         let output = self.palisade(host, &["cluster", "status", "--format", "jsonl"]).output().ok()?;
         serde_json::from_slice(&output.stdout).ok()
     }
 
-    fn blocked(&self, host: usize) -> Option<Vec<Value>> {
+    fn blocked(&self, host: usize) -> Option<Vec<Block>> {
         let limit = (MAX_SHOWN + 1).to_string();
         let output =
             self.palisade(host, &["blocks", "--limit", &limit, "--format", "jsonl"]).output().ok()?;
@@ -225,7 +220,7 @@ impl<'a> Hosts<'a> {
                 Ok(output) => {
                     let rules = String::from_utf8_lossy(&output.stdout);
                     kernel_lines(&rules).iter().for_each(|line| println!("  {line}"));
-                    println!("  {}", text(&cluster["hosts"][number]["firewall"]["reason"]));
+                    println!("  {}", or_dash(cluster.hosts.get(number).map(|host| &host.firewall.reason)));
                 }
                 Err(error) => println!("  {error}"),
             }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use clap::Args;
 use log_format::event::ApiTokenId;
-use serde_json::json;
+use serde::Serialize;
 
 use crate::print::{plain, try_line};
 use crate::{Failure, Format, output};
@@ -28,6 +28,13 @@ pub struct Arguments {
     format: Format,
 }
 
+#[derive(Serialize)]
+struct Found<'a> {
+    path: &'a str,
+    line: u64,
+    id: String,
+}
+
 pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure> {
     let mut left: Vec<PathBuf> = paths.iter().rev().cloned().collect();
     let (mut found, mut unread) = (0_u64, 0_u64);
@@ -38,9 +45,7 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
             found += 1;
             match format {
                 Format::Text => try_line(format_args!("{}:{line}: token {id}", plain(&name))),
-                Format::Json => {
-                    output::try_item(&json!({ "path": name, "line": line, "id": id.to_string() }))
-                }
+                Format::Json => output::try_item(&Found { path: &name, line, id: id.to_string() }),
             }
         };
         let read = if name == "-" {

@@ -1,14 +1,19 @@
 //! The commands of `palisade user` that add, list, change and remove users.
 
+use anyhow::Context;
+use api_types::access::{
+    self, PasswordLink, PostUser, PutUser, SecondFactor, UserStatus, UserWritten, Written,
+};
+use api_types::cluster::PostLoginMail;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde::de::IgnoredAny;
 
 use crate::client::{escaped, named};
-use crate::print::{self, number, plain, text, time};
-use crate::untyped::{Table, all_pages, joined};
+use crate::print::{self, or_never, plain};
+use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Format, Host, ask, output, secret};
 
-const TABLE: Table<8> = Table {
+const TABLE: Table<access::User, 8> = Table {
     headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "PARTITIONS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
     row,
     empty: "no users; add one with `palisade user add EMAIL --role ROLE`",
@@ -104,7 +109,7 @@ pub struct Edit {
     user: User,
 }
 
-#[derive(Args)]
+#[derive(Clone, Args)]
 struct Contact {
     /// First name
     #[arg(long, value_name = "NAME")]
@@ -121,76 +126,93 @@ struct Contact {
 }
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
-    let status = |user: &User, status: &str| user.ask("PUT", "", Some(&json!({ "status": status })));
     match command {
         Command::Add(arguments) => add(arguments)?,
         Command::List { format, host } => TABLE.print(&all_pages(host, "/users", "")?, *format),
         Command::Edit(arguments) => edit(arguments)?,
         Command::Suspend(user) => {
-            user.report("is suspended, and has no sessions and no tokens", &status(user, "suspended")?)
+            user.set_status(UserStatus::Suspended, "is suspended, and has no sessions and no tokens")?
         }
-        Command::Activate(user) => user.report("is active", &status(user, "active")?),
-        Command::Remove(user) => {
-            user.report("is removed, with all sessions and tokens", &user.ask("DELETE", "", None)?)
-        }
+        Command::Activate(user) => user.set_status(UserStatus::Active, "is active")?,
+        Command::Remove(user) => user.delete("", "is removed, with all sessions and tokens")?,
         Command::Link { mail, user } => {
-            let link = &user.ask("POST", "/password-link", None)?["link"];
-            user.print_link(link, mail.then(|| user.mail_login(link)))?;
+            let UserWritten { link, .. } = ask::send_empty(&user.host, "POST", &user.path("/password-link"))?;
+            let link = link.context("the host's answer has no link")?;
+            user.print_link(&link, mail.then(|| user.mail_login(Some(&link))))?;
         }
-        Command::ResetSecondFactor(user) => {
-            user.report("has no second factor any more", &user.ask("DELETE", "/totp", None)?)
-        }
+        Command::ResetSecondFactor(user) => user.delete("/totp", "has no second factor any more")?,
     }
     Ok(())
 }
 
 fn add(arguments: &Add) -> Result<(), Failure> {
     let Add { role, partitions, contact, suspended, password_stdin, send_link: _, no_mail, user } = arguments;
-    let body = contact.with(json!({
-        "email": user.email, "role": role, "partitions": partitions, "status": suspended.then_some("suspended"),
-        "password": password_stdin.then(secret::password).transpose()?,
-    }));
-    let answer = ask(&user.host, "POST", "/users", Some(&body))?;
-    let mailed = (!no_mail).then(|| user.mail_login(&answer["link"]));
-    if answer["link"].is_null() {
+    let body = PostUser {
+        email: Some(user.email.clone()),
+        role: Some(role.clone()),
+        partitions: Some(partitions.clone()),
+        status: suspended.then_some(UserStatus::Suspended),
+        password: password_stdin.then(secret::password).transpose()?,
+        ..contact.form().into()
+    };
+    let answer: UserWritten = ask::send(&user.host, "POST", "/users", &body)?;
+    let mailed = (!no_mail).then(|| user.mail_login(answer.link.as_ref()));
+    let Some(link) = &answer.link else {
         println!("added {}", summary(&answer));
         if let Some(Ok(())) = mailed {
             eprintln!("The log-in details are being mailed to {}, without the password.", user.email);
         }
         return Ok(());
-    }
+    };
     eprintln!("added {}", summary(&answer));
-    user.print_link(&answer["link"], mailed)
+    user.print_link(link, mailed)
 }
 
 fn edit(Edit { role, partitions, all_partitions, new_email, contact, user }: &Edit) -> Result<(), Failure> {
-    let partitions = (*all_partitions || !partitions.is_empty()).then_some(partitions);
-    let body = contact.with(json!({ "email": new_email, "role": role, "partitions": partitions }));
-    if body == json!({}) {
+    let partitions = (*all_partitions || !partitions.is_empty()).then(|| partitions.clone());
+    let body = PutUser { email: new_email.clone(), role: role.clone(), partitions, ..contact.form() };
+    if body == PutUser::default() {
         return Err(Failure::Usage(
             "say what to change, as in --role viewer; --help lists the options".to_owned(),
         ));
     }
-    println!("changed {}", summary(&user.ask("PUT", "", Some(&body))?));
+    println!("changed {}", summary(&user.change(&body)?));
     Ok(())
 }
 
 impl User {
-    fn ask(&self, method: &str, below: &str, body: Option<&Value>) -> Result<Value, Failure> {
-        ask(&self.host, method, &format!("/users/{}{below}", escaped(&self.email)), body)
+    fn path(&self, below: &str) -> String {
+        format!("/users/{}{below}", escaped(&self.email))
     }
 
-    fn report(&self, state: &str, answer: &Value) {
-        println!("{} {state} (log index {})", self.email, answer["log_index"]);
+    fn change(&self, body: &PutUser) -> Result<UserWritten, Failure> {
+        ask::send(&self.host, "PUT", &self.path(""), body)
     }
 
-    fn mail_login(&self, link: &Value) -> Result<(), Failure> {
-        self.ask("POST", "/login-mail", Some(&json!({ "link": link["path"] }))).map(drop)
+    fn set_status(&self, status: UserStatus, state: &str) -> Result<(), Failure> {
+        let written = self.change(&PutUser { status: Some(status), ..PutUser::default() })?;
+        self.report(state, written.log_index);
+        Ok(())
+    }
+
+    fn delete(&self, below: &str, state: &str) -> Result<(), Failure> {
+        let Written { log_index } = ask::send_empty(&self.host, "DELETE", &self.path(below))?;
+        self.report(state, log_index);
+        Ok(())
+    }
+
+    fn report(&self, state: &str, log_index: u64) {
+        println!("{} {state} (log index {log_index})", self.email);
+    }
+
+    fn mail_login(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
+        let body = PostLoginMail { link: link.map(|link| link.path.clone()) };
+        ask::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
     }
 
     /// Standard output has only the link, for scripts. The user exists even if no mail goes out.
-    fn print_link(&self, link: &Value, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
-        let (email, until) = (&self.email, time(&link["expires_at"]));
+    fn print_link(&self, link: &PasswordLink, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
+        let (email, until) = (&self.email, or_never(Some(&link.expires_at)));
         output::set("mailed", &matches!(mailed, Some(Ok(()))));
         let news = match mailed {
             Some(Ok(())) => format!("This link is being mailed to {email}"),
@@ -201,7 +223,7 @@ impl User {
             None => format!("Send this link to {email}; no mail was sent"),
         };
         eprintln!("{news}. It sets the password, once, until {until}:");
-        let url = format!("{}{}", self.host.client()?.console_url(), text(&link["path"]));
+        let url = format!("{}{}", self.host.client()?.console_url(), link.path);
         output::set("url", &url);
         print::secret(format_args!("{url}"));
         Ok(())
@@ -209,33 +231,32 @@ impl User {
 }
 
 impl Contact {
-    /// Adds these fields to a request's body, and leaves out all that were not given.
-    fn with(&self, mut body: Value) -> Value {
-        let Self { first_name, last_name, phone, fax } = self;
-        let own = [("first_name", first_name), ("last_name", last_name), ("phone", phone), ("fax", fax)];
-        if let Some(fields) = body.as_object_mut() {
-            fields.extend(own.map(|(key, value)| (key.to_owned(), json!(value))));
-            fields.retain(|_, value| !value.is_null());
-        }
-        body
+    fn form(&self) -> PutUser {
+        let Self { first_name, last_name, phone, fax } = self.clone();
+        PutUser { first_name, last_name, phone, fax, ..PutUser::default() }
     }
 }
 
-fn summary(answer: &Value) -> String {
-    let [email, role] = ["email", "role"].map(|key| plain(text(&answer["user"][key])));
-    let partitions = joined(&answer["user"]["partitions"], "all partitions");
-    format!("{email}: {role} in {partitions} (log index {})", answer["log_index"])
+fn summary(UserWritten { user, log_index, .. }: &UserWritten) -> String {
+    let partitions = joined(&user.partitions, "all partitions");
+    format!("{}: {} in {partitions} (log index {log_index})", plain(&user.email), plain(&user.role))
 }
 
-fn row(user: &Value) -> [String; 8] {
-    let [email, name, status, role] =
-        ["email", "name", "status", "role"].map(|key| text(&user[key]).to_owned());
-    let sign_in = match text(&user["second_factor"]) {
-        _ if user["has_password"] == false => "invited",
-        "on" => "two factors",
-        "locked" => "second factor locked",
-        _ => "password",
+fn row(user: &access::User) -> [String; 8] {
+    let sign_in = match user.second_factor {
+        _ if !user.has_password => "invited",
+        SecondFactor::On => "two factors",
+        SecondFactor::Locked => "second factor locked",
+        SecondFactor::Off | SecondFactor::Other(_) => "password",
     };
-    let (partitions, tokens) = (joined(&user["partitions"], "(all)"), number(&user["tokens"]));
-    [email, name, status, role, partitions, sign_in.to_owned(), tokens, time(&user["signed_in_at"])]
+    [
+        user.email.clone(),
+        user.name.clone(),
+        user.status.to_string(),
+        user.role.clone(),
+        joined(&user.partitions, "(all)"),
+        sign_in.to_owned(),
+        user.tokens.to_string(),
+        or_never(user.signed_in_at.as_ref()),
+    ]
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use actuators::system::{now, random};
 use anyhow::Context;
 use api::audit::{Format, Pseudonyms};
+use api_types::access::Me;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cli::output::{self, Lines};
@@ -15,7 +16,6 @@ use log_format::ids::LogIndex;
 use log_format::verify::LogView;
 use palisade::audit::{self, StoredLog, Survey};
 use projections::audit::{Index, Log, kept_since};
-use serde_json::Value;
 
 use super::search::Search;
 
@@ -83,8 +83,7 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn may_prove(host: &Host) -> Result<bool, Failure> {
-    let me = ask(host, "GET", "/me", None)?;
-    let has_all = me.get("all_partitions") != Some(&Value::Bool(false));
+    let has_all = ask::get::<Me>(host, "/me")?.all_partitions;
     if !has_all {
         eprintln!("these are the records of your partitions; their proof needs a user with all partitions");
     }

@@ -1,15 +1,11 @@
 //! `palisade audit list`.
 
-#![expect(
-    clippy::indexing_slicing,
-    reason = "indexing a JSON value gives null where nothing is, and never panics"
-)]
-
+use api_types::access::{AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditTarget};
 use clap::Args;
-use cli::print::{number, plain, text, time};
+use cli::ask::Received;
+use cli::print::{or_never, plain};
 use cli::{Failure, Format, Host, ask, output};
 use log_format::ids::LogIndex;
-use serde_json::Value;
 
 use super::search::Search;
 use crate::commands::log::Until;
@@ -20,6 +16,10 @@ const PAGE: u64 = 200;
 const USUAL_LIMIT: u64 = 100;
 /// Targets, and changes, that a row shows.
 const MAX_SHOWN: usize = 6;
+/// The type of target that a request without an event has.
+const PATH: &str = "path";
+/// Types of target whose names say what they are.
+const OBVIOUS: [&str; 3] = ["address", PATH, "user"];
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -41,8 +41,8 @@ pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Resu
     let (mut search, mut shown) = (search.clone(), 0);
     loop {
         let path = format!("/audit?{}&per={}", search.parameters(), PAGE.min(limit - shown));
-        let page = ask(host, "GET", &path, None)?;
-        for record in page["items"].as_array().into_iter().flatten() {
+        let page: AuditRecordList<Received<AuditRecord>> = ask::get(host, &path)?;
+        for record in &page.items {
             match format {
                 Format::Json => output::item(record),
                 Format::Text if shown == 0 => {
@@ -56,7 +56,7 @@ pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Resu
             }
             shown += 1;
         }
-        match page["next"].as_u64() {
+        match page.next {
             Some(next) if shown < limit => {
                 search.until = Some(Until::Index(LogIndex::new(next)));
                 continue;
@@ -69,51 +69,44 @@ pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Resu
     }
 }
 
-fn row(record: &Value) -> String {
-    let (actor, mut what) = (&record["actor"], listed(&record["targets"], target));
-    let is_claimed = actor["kind"] == "unauthenticated" && actor["email"].is_string();
-    let mut who = format!("{}{}", if is_claimed { "somebody as " } else { "" }, text(&actor["name"]));
-    who.extend(
-        actor["email"].as_str().filter(|email| actor["name"] != *email).map(|email| format!(" <{email}>")),
-    );
-    who.extend(actor["token_name"].as_str().map(|name| format!(" with token {name:?}")));
-    who.extend(record["source"].as_str().map(|source| format!(" from {source}")));
-    if record["targets"][0]["type"] == "path" {
-        what = format!("{} {what}", text(&record["method"]));
+fn row(record: &AuditRecord) -> String {
+    let (actor, mut what) = (&record.actor, listed(record.targets.iter().map(target)));
+    let is_claimed = actor.kind == AuditActorKind::Unauthenticated && actor.email.is_some();
+    let mut who = format!("{}{}", if is_claimed { "somebody as " } else { "" }, actor.name);
+    who.extend(actor.email.as_ref().filter(|email| actor.name != **email).map(|email| format!(" <{email}>")));
+    who.extend(actor.token_name.as_ref().map(|name| format!(" with token {name:?}")));
+    who.extend(record.source.as_ref().map(|source| format!(" from {source}")));
+    if record.targets.first().is_some_and(|target| target.r#type == PATH) {
+        what = format!("{} {what}", record.method.as_deref().unwrap_or("-"));
     }
-    what.extend(record["error_code"].as_str().map(|code| format!(": {code}")));
-    let changes = listed(&record["changes"], change);
+    what.extend(record.error_code.as_ref().map(|code| format!(": {code}")));
+    let changes = listed(record.changes.iter().filter_map(change));
     if !changes.is_empty() {
         what = format!("{what} ({changes})");
     }
-    let (seq, at) = (number(&record["seq"]), time(&record["at"]));
-    plain(&columns([&seq, &at, text(&record["result"]), text(&record["action"]), &who, what.trim_start()]))
+    let (seq, at) = (record.seq.to_string(), or_never(Some(&record.at)));
+    plain(&columns([&seq, &at, record.result.as_str(), &record.action, &who, what.trim_start()]))
 }
 
 fn columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
     format!("{seq:>7}  {at:23}  {result:7}  {action:20}  {who:24}  {what}")
 }
 
-fn target(target: &Value) -> Option<String> {
-    Some(match (text(&target["type"]), text(&target["name"])) {
-        ("address" | "path" | "user", name) => name.to_owned(),
-        (kind, name) => format!("{kind} {name}"),
-    })
+fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
+    if OBVIOUS.contains(&kind.as_str()) { name.clone() } else { format!("{kind} {name}") }
 }
 
 /// Empty values, ids and hashes are left to the format `jsonl`.
-fn change(change: &Value) -> Option<String> {
-    let field = text(&change["field"]);
-    let value = |key: &str| change[key].as_str().filter(|value| !value.is_empty());
-    match (value("before"), value("after")) {
-        _ if matches!(field, "block" | "user" | "session" | "key" | "file") => None,
-        (None, after) => Some(format!("{field}: {}", after?)),
-        (Some(before), after) => Some(format!("{field}: {before} -> {}", after.unwrap_or("none"))),
+fn change(AuditChange { field, before, after }: &AuditChange) -> Option<String> {
+    match [before, after].map(|value| value.as_deref().filter(|value| !value.is_empty())) {
+        _ if matches!(field.as_str(), "block" | "user" | "session" | "key" | "file") => None,
+        [None, after] => Some(format!("{field}: {}", after?)),
+        [Some(before), after] => Some(format!("{field}: {before} -> {}", after.unwrap_or("none"))),
     }
 }
 
-fn listed(items: &Value, show: fn(&Value) -> Option<String>) -> String {
-    let mut all: Vec<String> = items.as_array().into_iter().flatten().filter_map(show).collect();
+fn listed(items: impl Iterator<Item = String>) -> String {
+    let mut all = Vec::from_iter(items);
     if MAX_SHOWN < all.len() {
         let more = all.drain(MAX_SHOWN..).len();
         all.push(format!("{more} more"));

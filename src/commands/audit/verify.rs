@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads the export")]
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
@@ -12,7 +13,7 @@ use cli::print::plain;
 use cli::{Failure, output};
 use node::witness;
 use palisade::audit::{self, Recent, Signer, Verified};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -39,7 +40,7 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
         return Err(anyhow!("{name} is not signed with the key {key}: another host wrote it, or none").into());
     }
     if output::is_json() {
-        output::indented(&as_json(&verified));
+        output::indented(&verdict(&verified));
         return Ok(());
     }
     let Verified { cluster, class, chapters, events, erased, witnessed, sealed, sealed_at, .. } = &verified;
@@ -87,18 +88,68 @@ fn print_records(verified: &Verified, Recent { records, committed, upto, .. }: R
     }
 }
 
-fn as_json(verified: &Verified) -> Value {
-    let Verified { cluster, earlier, class, chapters, events, erased, witnessed, keys, .. } = verified;
-    let Verified { seals, sealed, sealed_at, range: (from, until), records, recent, signer, .. } = verified;
-    let unsealed = recent.map(|Recent { events, records, committed, upto }| {
-        json!({ "events": events, "records": records, "committed": committed, "upto": upto })
-    });
-    json!({
-        "sound": true, "cluster": cluster, "earlier_clusters": earlier, "class": class,
-        "from": from, "until": until, "chapters": chapters, "erased": erased,
-        "events": events + recent.map_or(0, |recent| recent.events), "records": records,
-        "sealed_index": sealed, "sealed_at": seals.last().map(|_| sealed_at.to_string()),
-        "seal": seals.last(), "witnessed": witnessed, "keys": keys, "unsealed": unsealed,
-        "signer": signer.as_ref().map(|Signer { key, host }| json!({ "key": key, "host": host })),
-    })
+/// The result as JSON.
+#[derive(Serialize)]
+struct Verdict<'a> {
+    sound: bool,
+    cluster: &'a str,
+    earlier_clusters: &'a [String],
+    class: &'a str,
+    from: u64,
+    until: u64,
+    chapters: u64,
+    erased: u64,
+    events: u64,
+    records: u64,
+    sealed_index: u64,
+    sealed_at: Option<String>,
+    seal: Option<&'a String>,
+    witnessed: u64,
+    keys: &'a BTreeMap<u64, Vec<String>>,
+    unsealed: Option<Unsealed>,
+    signer: Option<SignedBy<'a>>,
+}
+
+#[derive(Serialize)]
+struct Unsealed {
+    events: u64,
+    records: u64,
+    committed: u64,
+    upto: u64,
+}
+
+#[derive(Serialize)]
+struct SignedBy<'a> {
+    key: &'a str,
+    host: Option<u64>,
+}
+
+fn verdict(verified: &Verified) -> Verdict<'_> {
+    let Verified { chapters, events, erased, witnessed, range: (from, until), records, recent, .. } =
+        *verified;
+    let seal = verified.seals.last();
+    Verdict {
+        sound: true,
+        cluster: &verified.cluster,
+        earlier_clusters: &verified.earlier,
+        class: &verified.class,
+        from,
+        until,
+        chapters,
+        erased,
+        events: events + recent.map_or(0, |recent| recent.events),
+        records,
+        sealed_index: verified.sealed,
+        sealed_at: seal.map(|_| verified.sealed_at.to_string()),
+        seal,
+        witnessed,
+        keys: &verified.keys,
+        unsealed: recent.map(|Recent { events, records, committed, upto }| Unsealed {
+            events,
+            records,
+            committed,
+            upto,
+        }),
+        signer: verified.signer.as_ref().map(|Signer { key, host }| SignedBy { key, host: *host }),
+    }
 }
