@@ -1,6 +1,5 @@
 //! All integration tests, in one binary.
 
-mod architecture;
 mod attacks;
 mod audit;
 mod browser;
@@ -15,6 +14,8 @@ mod detection;
 mod end_to_end;
 mod feed_providers;
 mod feeds;
+#[path = "../files.rs"]
+mod files;
 mod firewall;
 mod geo;
 mod history;
@@ -23,7 +24,6 @@ mod kill;
 mod latency;
 mod license;
 mod lists;
-mod manual;
 mod metrics;
 #[path = "../not_run.rs"]
 mod not_run;
@@ -39,12 +39,10 @@ mod servers;
 mod shell;
 mod support;
 mod syscalls;
-mod tidy;
 mod tools;
 mod traffic;
 mod upgrade;
 mod webhook;
 mod wire;
 mod wire_cluster;
-mod words;
 mod workers;

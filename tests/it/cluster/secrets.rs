@@ -11,8 +11,8 @@ use serde_json::json;
 
 use super::people::{ADA, Caller, PASSWORD};
 use super::{Cluster, block_body};
+use crate::files::files;
 use crate::support::wait_until;
-use crate::tidy::files;
 use crate::upgrade::unpack;
 
 #[test]

@@ -8,8 +8,8 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::files::files;
 use crate::support::{KilledOnDrop, Scratch, wait_until};
-use crate::tidy::files;
 use crate::wire_cluster::binary;
 
 /// The virtual environment into which `make test` installs aiosmtpd.

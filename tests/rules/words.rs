@@ -6,7 +6,8 @@
 use std::fs;
 use std::path::Path;
 
-use super::tidy::{CODE, files, workspace_root};
+use super::files::files;
+use super::tidy::{CODE, workspace_root};
 
 /// Words with a plainer one: name the host, the rule or the command, and use the standard term.
 const STILTED: &[&str] = &["whoever", "whom", "anew", "let go", "lets go", "see the module"];

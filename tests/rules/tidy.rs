@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::files::files;
+
 /// Maximum lines of a function, with signature and braces.
 const LONGEST_FUNCTION: usize = 70;
 /// Maximum lines of a file, without its test module.
 const LARGEST_FILE: usize = 1_000;
-/// Folders without hand-written files.
-const SKIPPED: &[&str] = &["target", "node_modules", "dist", ".git", ".svelte-check", "test-results"];
 /// Extensions of hand-written text other than code.
 const TEXT: &[&str] = &["md", "toml", "txt", "html"];
 /// Extensions of hand-written code.
@@ -26,23 +26,7 @@ struct Finding {
 }
 
 pub(super) fn workspace_root() -> PathBuf {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).canonicalize().expect("the workspace exists")
-}
-
-pub(super) fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("list a folder of the project") {
-        let path = entry.expect("read a folder's entry").path();
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default().to_owned();
-        if path.is_dir() && !SKIPPED.contains(&name.as_str()) {
-            files(&path, endings, found);
-        } else if path
-            .extension()
-            .and_then(|ending| ending.to_str())
-            .is_some_and(|ending| endings.contains(&ending))
-        {
-            found.push(path);
-        }
-    }
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).canonicalize().expect("the workspace exists")
 }
 
 /// The file without its `#[cfg(test)] mod tests { … }`, which comes last by convention.

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::tidy::{files, workspace_root};
+use super::files::files;
+use super::tidy::workspace_root;
 
 /// The lines of a page outside of code blocks, where headings and links count.
 fn prose(text: &str) -> impl Iterator<Item = &str> {

@@ -73,7 +73,7 @@ const WRAPPED: &[(&str, &str)] = &[
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 fn workspace_root() -> &'static Path {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
 /// Direct dependencies of each workspace crate, of every kind.

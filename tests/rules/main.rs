@@ -1,0 +1,8 @@
+//! The rules that no compiler checks. Any file can break them, so `make quick` always runs them.
+
+mod architecture;
+#[path = "../files.rs"]
+mod files;
+mod manual;
+mod tidy;
+mod words;
