@@ -13,49 +13,40 @@ use serde_json::Value;
 
 use self::imports::Modules;
 
-/// Our crates and what each may depend on, of ours.
-const ALLOWED: &[(&str, &[&str])] = &[
-    ("log-format", &[]),
-    ("sip", &[]),
-    ("consensus", &["log-format"]),
-    ("sensors", &["sip", "log-format"]),
-    ("engine-protocol", &["log-format"]),
-    ("projections", &["engine-protocol", "log-format"]),
-    ("api", &["projections", "engine-protocol", "log-format"]),
-    ("traffic", &["sip", "log-format"]),
-    ("actuators", &["log-format", "sensors", "projections"]),
-    ("engines", &["log-format", "engine-protocol"]),
-    ("node", &["log-format", "consensus", "projections"]),
+/// Our crates and what each may depend on, of ours, separated by spaces.
+const ALLOWED: &[(&str, &str)] = &[
+    ("log-format", ""),
+    ("sip", ""),
+    ("console", ""),
+    ("rules", ""),
+    ("consensus", "log-format"),
+    ("sensors", "sip log-format"),
+    ("engine-protocol", "log-format"),
+    ("api-types", "log-format"),
+    ("projections", "engine-protocol log-format"),
+    ("api", "api-types projections engine-protocol log-format"),
+    ("traffic", "sip log-format"),
+    ("actuators", "log-format sensors projections"),
+    ("engines", "log-format engine-protocol"),
+    ("node", "log-format consensus projections"),
+    ("config", "actuators api-types consensus engines log-format node projections"),
+    ("cli", "actuators api-types config consensus engine-protocol engines log-format node projections"),
+    (
+        "host",
+        "actuators api api-types config consensus engine-protocol engines log-format node projections sensors sip",
+    ),
+    (
+        "bench",
+        "actuators api-types cli config consensus engines host log-format projections sensors sip traffic",
+    ),
     (
         "palisade",
-        &[
-            "log-format",
-            "sip",
-            "consensus",
-            "sensors",
-            "projections",
-            "api",
-            "traffic",
-            "actuators",
-            "engine-protocol",
-            "engines",
-            "node",
-        ],
+        "actuators api api-types bench cli config console engines host log-format node projections sensors traffic",
     ),
-    ("simulation", &["node", "log-format", "consensus", "projections", "engine-protocol"]),
+    ("simulation", "node log-format consensus projections engine-protocol"),
     (
         "cluster-tests",
-        &[
-            "palisade",
-            "api",
-            "sip",
-            "log-format",
-            "sensors",
-            "projections",
-            "traffic",
-            "actuators",
-            "engines",
-        ],
+        "actuators api api-types bench cli config console engines host log-format projections sensors sip traffic",
     ),
 ];
 
@@ -66,7 +57,7 @@ const WRAPPED: &[(&str, &str)] = &[
     ("pcap", "sensors"),
     ("raft", "consensus"),
     ("bincode", "log-format"),
-    ("sled", "palisade"),
+    ("sled", "host"),
     ("aya", "actuators engines"),
 ];
 
@@ -76,15 +67,18 @@ fn workspace_root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
+fn cargo(words: &str) -> String {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(words.split(' ')).args(["--locked", "--offline"]).current_dir(workspace_root());
+    let output = cargo.output().expect("run cargo");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("cargo prints UTF-8")
+}
+
 /// Direct dependencies of each workspace crate, of every kind.
 fn graph() -> Graph {
-    let output = Command::new(env!("CARGO"))
-        .args(["metadata", "--format-version=1", "--no-deps", "--locked", "--offline"])
-        .current_dir(workspace_root())
-        .output()
-        .expect("run cargo metadata");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let metadata: Value = serde_json::from_slice(&output.stdout).expect("cargo metadata prints JSON");
+    let printed = cargo("metadata --format-version=1 --no-deps");
+    let metadata: Value = serde_json::from_str(&printed).expect("cargo metadata prints JSON");
     let packages = metadata["packages"].as_array().expect("packages");
     let name = |value: &Value| value["name"].as_str().expect("name").to_owned();
     packages
@@ -105,7 +99,7 @@ fn violations(graph: &Graph) -> Vec<String> {
             continue;
         };
         for to in dependencies {
-            if ours.contains(to.as_str()) && !allowed.contains(&to.as_str()) {
+            if ours.contains(to.as_str()) && !allowed.split(' ').any(|one| one == to) {
                 found.push(format!("{from} may not depend on {to}"));
             }
             if WRAPPED
@@ -154,9 +148,45 @@ fn deny_toml_names_the_same_single_users() {
 
 #[test]
 fn modules_of_the_runtime_import_downwards_only_and_take_no_tuples() {
-    let modules = Modules::read(&workspace_root().join("src"), "runtime");
+    let modules = Modules::read(&workspace_root().join("src/host"), "runtime");
     assert_eq!(modules.circles(), [""; 0]);
     assert_eq!(modules.tuple_parameters(), [""; 0], "a struct or single parameters say what each part is");
+}
+
+#[test]
+fn the_folders_of_engines_and_projections_import_downwards_only() {
+    for source in ["src/engines", "projections/src"] {
+        let modules = Modules::read_package(&workspace_root().join(source));
+        assert_eq!(modules.circle_below(&[]), None, "in {source}");
+    }
+}
+
+#[test]
+fn a_circle_of_folders_is_found_also_through_the_root() {
+    let circle = |back: &str| {
+        let mut modules = Modules::default();
+        modules.add(&[""; 0], "mod one;\nmod two;\npub use self::one::One;");
+        modules.add(&["one"], "mod deep;");
+        modules.add(&["one", "deep"], "use crate::two::Two;");
+        modules.add(&["two"], back);
+        modules.circle_below(&[])
+    };
+    assert_eq!(circle("use std::fmt;"), None);
+    for back in ["use crate::one::One;", "use crate::One;"] {
+        assert_eq!(circle(back).as_deref(), Some("one -> two -> one"), "{back}");
+    }
+}
+
+#[test]
+fn the_integration_tests_give_each_dependency_all_its_features() {
+    let with_features = |selection: &str| {
+        let tree = cargo(&format!("tree {selection} --prefix none --format {{p}}:{{f}}"));
+        let foreign = tree.lines().filter(|line| !line.is_empty() && !line.contains(" (/"));
+        BTreeSet::from_iter(foreign.map(|line| line.trim_end_matches(" (*)").to_owned()))
+    };
+    let (all, of_tests) = (with_features("--workspace"), with_features("--package cluster-tests"));
+    let lacking = Vec::from_iter(all.difference(&of_tests));
+    assert!(lacking.is_empty(), "add to tests/Cargo.toml, or `make quick` compiles twice: {lacking:?}");
 }
 
 #[test]

@@ -22,15 +22,21 @@ impl Modules {
         modules
     }
 
+    /// Reads `source/lib.rs` and all its modules.
+    pub(super) fn read_package(source: &Path) -> Self {
+        let mut modules = Self::default();
+        modules.read_file(&source.join("lib.rs"), Vec::new());
+        modules
+    }
+
     fn read_file(&mut self, path: &Path, place: Place) {
         self.add(&place, &std::fs::read_to_string(path).expect("read a module"));
-        let Ok(folder) = std::fs::read_dir(path.with_extension("")) else { return };
-        for entry in folder {
-            let path = entry.expect("read a folder's entry").path();
-            let name = path.file_stem().and_then(|name| name.to_str()).expect("a module's name").to_owned();
-            if path.extension().is_some_and(|ending| ending == "rs") {
-                self.read_file(&path, [place.clone(), vec![name]].concat());
-            }
+        let is_in_its_folder = path.ends_with("lib.rs") || path.ends_with("mod.rs");
+        let folder = if is_in_its_folder { path.with_file_name("") } else { path.with_extension("") };
+        for name in Vec::from_iter(children(&self.0[&place]).into_iter().map(str::to_owned)) {
+            let files = [folder.join(&name).with_extension("rs"), folder.join(&name).join("mod.rs")];
+            let file = files.iter().find(|file| file.exists()).expect("a module has a file");
+            self.read_file(file, [place.clone(), vec![name]].concat());
         }
     }
 
@@ -54,6 +60,26 @@ impl Modules {
         let mut found: Vec<String> = [files, folders].iter().filter_map(circle).collect();
         found.dedup();
         found
+    }
+
+    /// A circle between the modules directly below one, each with all that is in its folder. What
+    /// that module itself imports and passes on counts as the module that it comes from.
+    pub(super) fn circle_below(&self, top: &[&str]) -> Option<String> {
+        let top = Place::from_iter(top.iter().map(ToString::to_string));
+        let child = |path: &[String]| path.strip_prefix(top.as_slice())?.first().cloned();
+        let passed_on = paths(&self.0[&top], &top).into_iter();
+        let origins =
+            BTreeMap::from_iter(passed_on.filter_map(|path| Some((path.last()?.clone(), child(&path)?))));
+        let mut folders: Graph = BTreeMap::new();
+        for (place, tokens) in &self.0 {
+            let Some(from) = child(place) else { continue };
+            for to in paths(tokens, place).iter().filter_map(|path| child(path)) {
+                let is_module = self.0.contains_key(&[top.clone(), vec![to.clone()]].concat());
+                let to = if is_module { Some(to) } else { origins.get(&to).cloned() };
+                folders.entry(from.clone()).or_default().extend(to);
+            }
+        }
+        circle(&folders)
     }
 
     /// The module that a path leads to or into.
@@ -172,13 +198,15 @@ fn is_name(token: &str) -> bool {
     token.starts_with(|c: char| c.is_alphabetic() || c == '_')
 }
 
+/// The modules that a module declares and that have files of their own.
+fn children(tokens: &[String]) -> BTreeSet<&str> {
+    let declared = tokens.windows(3).filter(|found| found[0] == "mod" && found[2] == ";");
+    declared.map(|found| found[1].as_str()).collect()
+}
+
 /// Every path to something of this crate, from its root on, whether imported or written out.
 fn paths(tokens: &[String], place: &Place) -> Vec<Place> {
-    let children: BTreeSet<&str> = tokens
-        .windows(3)
-        .filter(|found| found[0] == "mod" && found[2] == ";")
-        .map(|found| found[1].as_str())
-        .collect();
+    let children = children(tokens);
     let (mut found, mut here, mut depth, mut inline) = (Vec::new(), place.clone(), 0, Vec::new());
     let mut at = 0;
     while let Some(token) = tokens.get(at) {
