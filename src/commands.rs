@@ -20,6 +20,8 @@ mod policy;
 mod recover;
 #[cfg(test)]
 mod reference;
+#[cfg(test)]
+mod released;
 mod replay;
 mod serve;
 mod support;

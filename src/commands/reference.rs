@@ -1,7 +1,7 @@
 //! Keeps `docs/reference` complete: `cli.md` has the help texts of the program, and the other pages
 //! have a row for each key, setting and event.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p palisade --lib reference` writes `cli.md` again.
+//! `UPDATE_GOLDEN=1 cargo test -p palisade reference` writes `cli.md` again.
 
 #![expect(clippy::disallowed_methods, reason = "reads and writes the pages, and reads golden files")]
 
@@ -19,7 +19,7 @@ use super::{help, policy, program};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// The generated part of `cli.md` follows the comment that ends with this.
-const MARK: &str = "cargo test -p palisade --lib reference -->\n";
+const MARK: &str = "cargo test -p palisade reference -->\n";
 
 fn page(name: &str) -> String {
     fs::read_to_string(format!("{ROOT}/docs/reference/{name}")).unwrap()
@@ -124,7 +124,7 @@ fn the_page_of_the_command_line_has_the_help_texts() {
     }
     assert!(
         written == generated,
-        "docs/reference/cli.md is old: UPDATE_GOLDEN=1 cargo test -p palisade --lib reference"
+        "docs/reference/cli.md is old: UPDATE_GOLDEN=1 cargo test -p palisade reference"
     );
 }
 

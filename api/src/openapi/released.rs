@@ -19,7 +19,9 @@ fn no_path_member_or_code_of_the_released_document_is_lost() {
     if let Some(path) = std::env::var_os("RELEASED_OPENAPI") {
         let released = inventory(&serde_json::from_slice(&fs::read(path).unwrap()).unwrap());
         let line = |(name, words)| format!("{name}\t{}\n", Vec::from_iter(words).join(" "));
-        fs::write(fixture(), released.into_iter().map(line).collect::<String>()).unwrap();
+        let before = fs::read_to_string(fixture()).unwrap();
+        let commands = before.lines().filter(|line| is_command(line)).map(|line| format!("{line}\n"));
+        fs::write(fixture(), released.into_iter().map(line).chain(commands).collect::<String>()).unwrap();
     }
     assert_eq!(lost(&fs::read_to_string(fixture()).unwrap(), &document()), [""; 0]);
 }
@@ -45,9 +47,16 @@ fn fixture() -> String {
     format!("{ROOT}/golden/released.txt")
 }
 
+/// These lines have a test of their own, in `src/commands/released.rs`.
+fn is_command(line: &str) -> bool {
+    line.starts_with("palisade")
+}
+
 fn lost(released: &str, document: &Value) -> Vec<String> {
     let (kept, mut lost) = (inventory(document), Vec::new());
-    for (name, words) in released.lines().map(|line| line.split_once('\t').unwrap()) {
+    for (name, words) in
+        released.lines().filter(|line| !is_command(line)).map(|line| line.split_once('\t').unwrap())
+    {
         match kept.get(name) {
             None => lost.push(name.to_owned()),
             Some(own) => {
