@@ -18,6 +18,8 @@ MOVING = (
     ".storage.exclusive_bytes",
     ".load",
 )
+# The paths at which this version says something else than the last release, each with its reason.
+INTENDED: dict[str, str] = {}
 
 
 def identity(row: Row) -> str:
@@ -36,17 +38,7 @@ class Difference:
 
     def reason(self) -> str | None:
         """Why the newer version says something else on purpose."""
-        if self.path.endswith(".recovery.goal_seconds") and (self.before, self.after) == (3720, 420):
-            return "a point with a cycle of minutes is late after two cycles and five minutes"
-        if self.path.endswith((".rate.warning", ".rate.cause")) and self.after is None and self.row["rate"]["duration_ms"] < 2000:
-            return "a copy that is over within two seconds has no rate warning"
-        if self.path.endswith(".answers_sip") and self.after is None and self.row["kind"] in ("replicate", "backup"):
-            return "a new source asks for SIP at each snapshot, which an old host shows as if it were a drill"
-        if self.path == "template list.about" and self.row["name"] == "debian":
-            return "the catalogue says which release of Debian a template has"
-        if self.path.endswith((".own", ".size_bytes")) and self.before is None:
-            return "an added member is null until the last host is upgraded"
-        return None
+        return INTENDED.get(self.path)
 
     def __str__(self) -> str:
         return f"{self.path} of {identity(self.row) if self.row else 'the list'}: {self.before!r}, then {self.after!r}"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Upgrades three hosts, one after the other, while the reference guest runs and is copied every minute.
+"""Upgrades three hosts of the last release, one after the other, while the reference guest holds a call and is copied every minute.
 
-No copy may fail for the versions, and every list must say afterwards what it said before.
+The call may lose no packet, no copy may fail for the versions, and every list must say afterwards what it said before.
 """
 
 import argparse
@@ -23,14 +23,10 @@ from lists import Comparison, Row
 from machines import HERE, Machine, Namespace, Switch, run, wait
 from run import SOURCE, WORK, has, manual, root_of
 
-# A version with virtual servers, each with one address and no limit for the processor.
-OLDER = "ab02513d"
 PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
 # The jobs that copy the reference guest every minute, and their commands.
 JOBS = {"offsite": "replication", "minutely": "backup job"}
 LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list"]
-# With btrfs-progs 6.2, the older engine service refuses incremental copies of the guest, also from its own version.
-OLD_FAULT = "clone: did not find source subvol"
 RESTART = "systemctl restart palisade-engines"
 # Debian asks this script before the package restarts a service. It holds the first restart, that of
 # the engine service, until the test lets it go on; the answer 101 forbids it.
@@ -48,12 +44,6 @@ def document(host: Machine, words: str) -> Row:
     return answer
 
 
-def refusal(host: Machine, words: str) -> str:
-    said: str = host.sh(f"! palisade {words}")
-    print(f"    {host.name}: palisade {words}: {said.strip()}")
-    return said
-
-
 class Cluster:
     """Three machines with a pool each, and a phone on each of two more switches."""
 
@@ -68,12 +58,12 @@ class Cluster:
         shutil.rmtree(self.records, ignore_errors=True)
         self.records.mkdir()
         self.first_lists: dict[str, Row] = {}
-        self.old_engines = {host.name for host in self.hosts}
         self.copies: Counter[str] = Counter()
         self.judged: set[str] = set()
         # The run goes on after these, and fails at its end.
         self.faults: list[str] = []
         self.guest = ""
+        self.cleanup = cleanup
         for host in self.hosts:
             lan.bridge(host.network, "br0")
             other.bridge(host.network, "br1")
@@ -103,6 +93,21 @@ class Cluster:
     def guest_runs_on(self) -> None:
         self.registers(self.phone, PBX)
         assert self.asterisk() == self.guest, "Asterisk has been started again"
+        self.hears_the_call()
+
+    def begin_the_call(self) -> None:
+        self.call = subprocess.Popen([*self.phone.enter, HERE / "call.py", PBX], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.cleanup.callback(self.call.kill)
+        self.hears_the_call()
+
+    def hears_the_call(self) -> int:
+        """Returns how many of its packets have come back."""
+        print(file=self.call.stdin, flush=True)
+        counts = self.call.stdout.readline().split()
+        assert counts, "the call has ended"
+        heard, lost = map(int, counts)
+        assert not lost, f"the call has lost {lost} of {heard + lost} packets"
+        return heard
 
     def runs(self, job: str) -> list[Row]:
         found: list[Row] = document(self.hosts[0], f"{JOBS[job]} show {job}")["runs"]
@@ -124,15 +129,14 @@ class Cluster:
         for task in reversed([task for task in ended if task["kind"] in ("replicate", "backup")]):
             trouble = task["fallback_reason"] or (task["problem"] or {}).get("detail")
             was_cut = task["attempt"] > 1 or task["resumed_from"]
-            is_old_fault = OLD_FAULT in (trouble or "") and task["to"]["name"] in self.old_engines
-            notes = [task["state"], task["sync"], was_cut and "cut and continued", f"the fault of {OLDER}: {OLD_FAULT}" if is_old_fault else trouble]
+            notes = [task["state"], task["sync"], was_cut and "cut and continued", trouble]
             line = f"{task['kind']} {task['vps']['name']} from {task['host']['name']} to {task['to']['name']}: {', '.join(filter(None, notes))}"
             lines[line] += 1
-            self.copies[task["state"] + (f" with the fault of {OLDER}" if is_old_fault else "")] += 1
+            self.copies[task["state"]] += 1
             # A restart can also cut off the answer to a copy that has arrived.
             was_repeated = re.fullmatch(r"the target has recovery point \w+ already", trouble or "")
             has_failed = task["state"] != "completed" or (trouble and not was_repeated)
-            if not is_old_fault and (has_failed or ((was_cut or was_repeated) and not has_restarted)):
+            if has_failed or ((was_cut or was_repeated) and not has_restarted):
                 self.faults.append(f"{state}: {line}")
         for line, count in lines.items():
             print(f"    {state}: {count} x {line}")
@@ -198,6 +202,7 @@ def start_guest(cluster: Cluster) -> None:
     cluster.registers(cluster.phone, PBX)
     cluster.guest = cluster.asterisk()
     assert cluster.guest.split()[-1] == "TS", f"Asterisk has a special scheduling class: {cluster.guest}"
+    cluster.begin_the_call()
 
 
 def add_jobs(cluster: Cluster) -> None:
@@ -265,26 +270,15 @@ def upgrade(cluster: Cluster, host: Machine, slow_copy: tuple[Machine, Machine],
     cluster.compare_lists(f"upgrade of {host.name}", before)
     cluster.judge_copies(f"upgrade of {host.name}", has_restarted=True)
     assert runs_installed_program(host, "palisade-engines") != keeps_engines
-    if not keeps_engines:
-        cluster.old_engines.remove(host.name)
 
 
 def runs_installed_program(host: Machine, unit: str) -> bool:
     return not host.says(f"cmp /usr/bin/palisade /proc/$(systemctl show --value -p MainPID {unit})/exe")
 
 
-def code_of_refused_limit(host: Machine) -> str:
-    """The command prints only the sentence."""
-    ask = 'curl -sS --cacert /var/lib/palisade/keys/ca.pem --oauth2-bearer "$(cat /var/lib/palisade/data/local-token)" -X PATCH --json @-'
-    code: str = json.loads(host.sh(f"{ask} https://{host.address}:8443/api/v1/vps/pbx", '{"cpus": 1.5}'))["code"]
-    return code
-
-
 def work_with_both_versions(cluster: Cluster, state: str, new: Machine, old: Machine) -> None:
     for age, leader, other in (("old", old, new), ("new", new, old)):
         cluster.lead(leader)
-        has(refusal(new, "vps set pbx --cpus 1.5"), "version", "upgrade")
-        assert code_of_refused_limit(new) == "older_host"
         take_over_plain_server(cluster, f"{other.name}-{leader.name}", "LATER", other, leader)
         cluster.copies_by_schedule(f"{state}, {age} leader")
 
@@ -325,18 +319,16 @@ def first_process(host: Machine, name: str) -> int:
 def restart_the_engines(cluster: Cluster) -> None:
     three, name = cluster.hosts[2], "proc2-proc3"
     before = first_process(three, name)
-    has(refusal(three, f"vps set {name} --cpus 1.5"), RESTART)
     three.sh(RESTART)
     wait("the limit is accepted", lambda: three.says(f"palisade vps set {name} --cpus 1.5") == f"changed {name}\n")
     assert cpu_limit(three, name) == 150_000
     assert first_process(three, name) == before, "the server has been started again"
     cluster.judge_copies("restart of the engine service", has_restarted=True)
-    cluster.old_engines.remove(three.name)
     cluster.copies_by_schedule("all new")
     cluster.compare_lists("the whole upgrade", cluster.first_lists)
 
 
-def use_what_is_new(cluster: Cluster) -> None:
+def change_the_guest(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     assert one.sh("palisade vps set pbx --cpus 1.5") == "changed pbx\n"
     assert cpu_limit(one, "pbx") == 150_000
@@ -344,6 +336,12 @@ def use_what_is_new(cluster: Cluster) -> None:
     has(said, f"pbx has {SECOND_ADDRESS} on ")
     cluster.registers(cluster.other_phone, SECOND_ADDRESS)
     cluster.copies_by_schedule("with a limit and a second card")
+
+
+def hang_up(cluster: Cluster) -> None:
+    """Asterisk accepts the BYE only if it still knows the call."""
+    print(f"    the call: {cluster.hears_the_call()} packets came back, and none was lost")
+    assert cluster.call.communicate()[0] == "200\n"
 
 
 STEPS: list[Callable[[Cluster], None]] = [
@@ -355,7 +353,8 @@ STEPS: list[Callable[[Cluster], None]] = [
     upgrade_the_source,
     upgrade_the_last_but_for_its_engines,
     restart_the_engines,
-    use_what_is_new,
+    change_the_guest,
+    hang_up,
 ]
 
 
@@ -381,7 +380,7 @@ def play(cluster: Cluster) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
-    parser.add_argument("--older", type=Path, help=f"palisade_{OLDER}.deb, from packed.sh; without it one is built, once")
+    parser.add_argument("--older", type=Path, help="the package of the last release, from packed.sh; without it one is built, once")
     parser.add_argument("--guest", type=Path, default=SOURCE / "target/tools/reference-guest", help="the OCI layout of the reference guest")
     parser.add_argument("--suite", default="trixie", help="Debian's release (default: trixie)")
     parser.add_argument("--work", type=Path, default=WORK, help="the folder for the machines, and for SUITE.records: their journals and lists")
@@ -392,9 +391,10 @@ def main() -> None:
     options.work = options.work.resolve()
     options.work.mkdir(parents=True, exist_ok=True)
     if not options.older:
-        options.older = options.work / f"palisade_{OLDER}.deb"
+        commit = run([SOURCE / "scripts/releases.py", "last"]).strip()
+        options.older = options.work / f"palisade_{commit}.deb"
         if not options.older.exists():
-            subprocess.run([HERE / "packed.sh", OLDER, options.older], check=True)
+            subprocess.run([HERE / "packed.sh", commit, options.older], check=True)
     base = root_of(options.suite, options.work)
     assert base, f"the mirror does not have {options.suite}"
     with ExitStack() as cleanup:
