@@ -2,7 +2,9 @@
 
 use api_types::Time;
 use api_types::cluster::OpenedHere;
-use api_types::protection::{Allowance, Decision, Explanation, ListingFeed, Note, PassedStep, SparedNetwork};
+use api_types::protection::{
+    Allowance, Decision, Explanation, ListingFeed, Note, PassedCode, PassedStep, SparedNetwork,
+};
 use log_format::event::NoteObserved;
 use log_format::ids::HostId;
 use projections::decide::Verdict;
@@ -25,6 +27,22 @@ pub(crate) enum Naming {
     Forgotten,
 }
 
+fn passed_step(step: Step, why: &Passed) -> PassedStep {
+    let (reason_code, ports) = match why {
+        Passed::NotProtected => (PassedCode::NotProtected, None),
+        Passed::OnNoList => (PassedCode::OnNoList, None),
+        Passed::NoPortBlock => (PassedCode::NoPortBlock, None),
+        Passed::OtherPorts(count) => (PassedCode::OtherPorts, Some(*count)),
+        Passed::NoBlock => (PassedCode::NoBlock, None),
+        Passed::WeakerThanPermanent => (PassedCode::WeakerThanPermanent, None),
+        Passed::NotPermanent => (PassedCode::NotPermanent, None),
+        Passed::OnNoFeed => (PassedCode::OnNoFeed, None),
+        Passed::OpenCountry => (PassedCode::OpenCountry, None),
+        Passed::LocalFacts => (PassedCode::KnownSource, None),
+    };
+    PassedStep { step: step.name().into(), reason: why.to_string(), reason_code, ports }
+}
+
 /// The explanation of these read models as JSON. `spared` and `named` are what this host knows
 /// about the address.
 pub(crate) fn explanation(
@@ -33,8 +51,7 @@ pub(crate) fn explanation(
     around: Surroundings<'_>,
 ) -> Explanation {
     let name = |host: &HostId| host_name(*host, around.view);
-    let passed =
-        |(step, why): &(Step, Passed)| PassedStep { step: step.name().into(), reason: why.to_string() };
+    let passed = |(step, why): &(Step, Passed)| passed_step(*step, why);
     let attacks = explanation
         .attacks
         .iter()

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::Time;
 use crate::cluster::HostName;
+pub use crate::protection::RuleMode;
 
 /// A virtual server (a container or a virtual machine), with its settings and its state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -279,9 +280,4 @@ words! {
 words! {
     /// When backup jobs leave a server out.
     BackupExclusion { Never = "never", Next = "next", Always = "always" }
-}
-
-words! {
-    /// The mode of a protection rule.
-    RuleMode { Off = "off", Observe = "observe", Enforce = "enforce" }
 }

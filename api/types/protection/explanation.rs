@@ -37,6 +37,22 @@ words! {
     }
 }
 
+words! {
+    /// Why a step does not apply to an address.
+    PassedCode {
+        NotProtected = "not_protected",
+        OnNoList = "on_no_list",
+        NoPortBlock = "no_port_block",
+        OtherPorts = "other_ports",
+        NoBlock = "no_block",
+        WeakerThanPermanent = "weaker_than_permanent",
+        NotPermanent = "not_permanent",
+        OnNoFeed = "on_no_feed",
+        OpenCountry = "open_country",
+        KnownSource = "known_source",
+    }
+}
+
 /// Why an address is blocked, or why not.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -116,6 +132,9 @@ pub struct PassedStep {
     pub step: DecisionStep,
     /// Why the step does not apply.
     pub reason: String,
+    pub reason_code: PassedCode,
+    /// How many of its ports are blocked, with the code `other_ports`.
+    pub ports: Option<usize>,
 }
 
 /// An entry of the allowlist.

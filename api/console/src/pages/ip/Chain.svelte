@@ -14,7 +14,10 @@
   const block = $derived(decisive(told));
   const allowed = $derived(told.decision === 'allowed' ? told.allowed : null);
   const steps = $derived([
-    ...told.passed.map(({ step, reason }) => ({ step, says: ip.passed[reason] ?? visible(reason) })),
+    ...told.passed.map(({ step, reason, reason_code, ports }) => ({
+      step,
+      says: ip.passed[reason_code]?.(ports ?? 0) ?? visible(reason),
+    })),
     { step: told.step, says: why() },
   ]);
   const later = $derived(STEPS.slice(STEPS.indexOf(told.step) + 1));

@@ -74,16 +74,19 @@ export const ip: Words['ip'] = {
   ending: (verdict) => `${verdict}, endet gleich`,
   reason,
   passed: {
-    'it is neither the address of a host nor a special one':
-      'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
-    'it is on neither list': 'sie steht auf keiner der beiden Listen',
-    'none of its ports is blocked': 'keiner ihrer Ports ist gesperrt',
-    'one of its ports is blocked, the others are not': 'einer ihrer Ports ist gesperrt, die anderen nicht',
-    'it has no temporary block': 'sie ist nicht auf Zeit gesperrt',
-    'its permanent block is stronger': 'ihre dauerhafte Sperre geht vor',
-    'it has no permanent block': 'sie ist nicht dauerhaft gesperrt',
-    'no feed blocks it': 'kein Feed sperrt sie',
-    'its country is not blocked, or not known': 'ihr Land ist nicht gesperrt oder nicht bekannt',
+    not_protected: () => 'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
+    on_no_list: () => 'sie steht auf keiner der beiden Listen',
+    no_port_block: () => 'keiner ihrer Ports ist gesperrt',
+    other_ports: (ports) =>
+      ports === 1
+        ? 'einer ihrer Ports ist gesperrt, die anderen nicht'
+        : `${ports} ihrer Ports sind gesperrt, die anderen nicht`,
+    no_block: () => 'sie ist nicht auf Zeit gesperrt',
+    weaker_than_permanent: () => 'ihre dauerhafte Sperre geht vor',
+    not_permanent: () => 'sie ist nicht dauerhaft gesperrt',
+    on_no_feed: () => 'kein Feed sperrt sie',
+    open_country: () => 'ihr Land ist nicht gesperrt oder nicht bekannt',
+    known_source: () => 'ihr Land ist gesperrt, aber dieser Host kennt sie als Telefon oder Provider',
   },
   unknown: 'Über diese Adresse ist nichts bekannt: Kein Host hat einen Angriff von ihr gesehen.',
   behind: 'Dieser Host ist nicht auf dem Stand des Clusters: Was er sagt, kann veraltet sein.',

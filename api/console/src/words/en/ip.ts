@@ -31,7 +31,7 @@ export const ip = {
   /** The reason for the verdict; null: the API's own sentence, which is English. */
   reason: (_told: Explanation): string | null => null,
   /** Other texts for reasons that the API gives. */
-  passed: {} as Record<string, string | undefined>,
+  passed: {} as Record<string, ((ports: number) => string) | undefined>,
   unknown: 'Nothing is known of this address: no host has seen an attack from it.',
   behind: 'This host has not caught up with the cluster: what it says may be old.',
 
