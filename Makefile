@@ -42,7 +42,7 @@ fast: console
 
 ##* writes api/golden/openapi.json and the list of routes in docs/reference/api.md
 openapi:
-	UPDATE_GOLDEN=1 cargo test --locked -p api --lib -- openapi:: tests::reference::
+	UPDATE_GOLDEN=1 scripts/cargo.sh test --locked -p api --lib -- openapi:: tests::reference::
 
 ## compares the dependencies with the stored security advisories
 advisories:
@@ -56,7 +56,7 @@ setup:
 setup-test:
 	scripts/setup.sh test
 
-# Only after a change: each build of the console compiles the program again.
+# Only after a change: each build of the console links the program again.
 ## builds the web console
 console: setup api/console/dist/index.html
 
@@ -226,7 +226,7 @@ test-billing: setup-test
 ## an hour of honest traffic and planned restarts raises no alert (MINUTES=10: shorter)
 test-alerts: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts::quiet:: --include-ignored --nocapture
+	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts::quiet:: --nocapture
 
 # TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
 ## Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot

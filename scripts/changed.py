@@ -3,7 +3,8 @@
 
     scripts/changed.py [BASE]
 
-Prints three lines: the packages, the modules of tests/it, and `console` if the console has changed.
+Prints a line for each thing to do: `format FILE`, `scripts`, `console FILE`, `package NAME`, `target NAME`
+for a test binary that needs root, and `module NAME::` for a module of tests/it.
 The default base is the upstream branch, or HEAD without one. Uncommitted and new files always count.
 """
 
@@ -12,10 +13,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-# The rules for files, words, links and imports. They take seconds, and any file can break them.
-RULES = ("architecture::", "manual::", "tidy::", "words::")
 # Files that the build of every package reads.
 OF_ALL = ("Cargo.toml", "Cargo.lock", "rust-toolchain.toml")
+# What the linters and the tests of the scripts read, beside Python and shell.
+SCRIPTS = ("Makefile", "CHANGELOG.md", "ruff.toml", ".ci/", "packaging/", "scripts/")
 
 
 def output_of(*command: str) -> str:
@@ -46,37 +47,44 @@ def package_folders() -> dict[str, str]:
     return folders
 
 
-def select(files: list[str], folders: dict[str, str]) -> tuple[set[str], set[str], bool]:
-    """The packages and the modules of tests/it to test, and whether to check the console."""
-    packages: set[str] = set()
-    modules, has_console = set(RULES), False
-    for file in files:
-        if file in OF_ALL:
-            packages.update(folders.values())
-        elif file.startswith("api/console/"):
-            has_console = True
-        elif file.startswith("tests/console/"):
-            modules.add("browser::")
-        elif file.startswith("tests/guest/"):
-            modules.add("servers::")
-        elif file.startswith("tests/protection/") or file == "docs/integrations/asterisk.md":
-            modules.add("real_systems::")
-        elif file.startswith("tests/it/"):
-            modules.add(Path(Path(file).parts[2]).stem + "::")
-        elif file.startswith("docs/reference/"):
-            # Their tests compare these pages with the code.
-            packages.update(("api", "palisade"))
-        elif around := [folder for folder in folders if file.startswith(folder)]:
-            packages.add(folders[max(around, key=len)])
-    return packages, modules, has_console
+def tests_of(file: str, folders: dict[str, str]) -> list[str]:
+    """The lines that name the tests of a file."""
+    parts = Path(file).parts
+    if file in OF_ALL:
+        return [f"package {name}" for name in folders.values()]
+    if file.startswith("api/console/") and not file.endswith((".rs", ".toml", ".md")):
+        return [f"console {file}"]
+    if file.startswith("tests/console/"):
+        return [f"console {file}", "module browser::"]
+    if file.startswith("tests/guest/"):
+        return ["module servers::"]
+    if file.startswith("tests/protection/") or file == "docs/integrations/asterisk.md":
+        return ["module real_systems::"]
+    if file.startswith("tests/it/"):
+        return [f"module {Path(parts[2]).stem}::"]
+    if file.startswith(("src/engines/tests/conformance/", "src/engines/tests/stores/")):
+        return [f"target {parts[3]}"]
+    if file.startswith("docs/reference/"):
+        # Their tests compare these pages with the code.
+        return ["package api" if file == "docs/reference/api.md" else "package palisade"]
+    around = [folder for folder in folders if file.startswith(folder)]
+    return [f"package {folders[max(around, key=len)]}"] if around else []
+
+
+def select(files: list[str], folders: dict[str, str]) -> set[str]:
+    """The lines for all files."""
+    lines = {line for file in files for line in tests_of(file, folders)}
+    lines |= {f"format {file}" for file in files if file.endswith(".rs") and Path(file).exists()}
+    if any(file.endswith((".py", ".sh")) or file.startswith(SCRIPTS) for file in files):
+        lines.add("scripts")
+    # The rules run in any case, and the integration tests by their modules.
+    return lines - {"package rules", "package cluster-tests"}
 
 
 def main() -> None:
     base = sys.argv[1] if len(sys.argv) > 1 else ""
-    packages, modules, has_console = select(changed_files(base), package_folders())
-    print(*sorted(packages))
-    print(*sorted(modules))
-    print("console" if has_console else "")
+    for line in sorted(select(changed_files(base), package_folders())):
+        print(line)
 
 
 if __name__ == "__main__":

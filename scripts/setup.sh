@@ -98,7 +98,8 @@ need_guest_kernel() {
     say "fetching $package (about 30 MB) into $folder"
     rm -rf $folder
     mkdir -p $folder/package $folder/modules
-    (cd $folder/package && apt-get download -qq "$package" 2>/dev/null && dpkg -x ./*.deb .)
+    (cd $folder/package && apt-get download -qq "$package" 2>/dev/null && dpkg -x ./*.deb .) ||
+        { say "$package could not be fetched; run \`apt-get update\`, and try again"; exit 1; }
     for module in 'virtio*' failover net_failover button evdev; do
         find $folder/package -name "$module.ko*" -exec cp -t $folder/modules {} +
     done

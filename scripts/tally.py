@@ -15,7 +15,6 @@ import signal
 import sys
 import time
 from dataclasses import dataclass, field
-from fnmatch import fnmatchcase
 from pathlib import Path
 
 SLOWEST = 20
@@ -107,8 +106,8 @@ def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     not_run = sorted(returned + ignored)
     refused = []
     if may_not_run:
-        patterns = [line for line in may_not_run.read_text().splitlines() if line and not line.startswith("#")]
-        refused = [test for test in not_run if not any(fnmatchcase(test, pattern) for pattern in patterns)]
+        listed = may_not_run.read_text().splitlines()
+        refused = [test for test in not_run if test not in listed]
     passed = tally.counts["passed"] - len(returned)
     # A step can fail without a failed test, for example if its tests do not compile.
     failed = tally.counts["failed"] or sum("FAILED after" in step for step in tally.steps)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs checks and tests, quick ones first. The last line has the sum: `N passed, N failed, N not run`.
 #   scripts/test.sh                  everything that CI runs, with its set-up
-#   scripts/test.sh changed [BASE]   the same build, and the tests of what has changed
+#   scripts/test.sh changed [BASE]   the tests of what has changed, and only their build
 #   scripts/test.sh named WORD...    the same build, and the tests with one of these words in their name
 # With a list in PALISADE_MAY_NOT_RUN, the run fails on any other test that did not run.
 set -uo pipefail
@@ -35,7 +35,7 @@ export TMPDIR PALISADE_NOT_RUN=$TMPDIR/not-run PALISADE_REQUIRE_CONSOLE=1 PALISA
 export PROPTEST_RNG_SEED=20
 install -m 666 /dev/null "$PALISADE_NOT_RUN"
 log=$TMPDIR/steps.log
-cargo_test=(scripts/cargo.sh test --locked --workspace --no-fail-fast)
+cargo_test=(scripts/cargo.sh test --locked --no-fail-fast)
 
 # Runs one step and keeps its output for the sum. Of its tests, `threads` run at once.
 step() {
@@ -56,13 +56,13 @@ check() {
 
 in_console() { (cd api/console && "$@"); }
 
-check_text() {
-    step 'formatting' check formatting cargo fmt --check
+check_scripts() {
     step 'lint of scripts' check lint scripts/lint.sh
+    step 'tests of the scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
 }
 
 check_console() {
-    step 'console types and lint' check console in_console npm run --silent check
+    step 'console: format, lint and types' check console in_console npm run --silent check
     step 'console unit tests' in_console npm test --silent -- --reporter=default
 }
 
@@ -72,6 +72,7 @@ build_console() { step 'console build' check console-build make --silent --old-f
 compile() { step 'clippy and build' check clippy-and-build "$@" scripts/cargo.sh build --locked --workspace --all-targets; }
 
 build() {
+    TMPDIR=${TMPDIR%/*} scripts/setup.sh test || exit
     build_console
     compile
 }
@@ -89,39 +90,62 @@ everything() {
     log=$TMPDIR/build.log compile nice -n 10 >"$TMPDIR/built" &
     local compiler=$!
     TMPDIR=${TMPDIR%/*} scripts/setup.sh test || exit
-    check_text
+    step 'formatting' check formatting cargo fmt --check
+    check_scripts
     step 'advisories' check advisories python3 tests/advisories/check.py
-    step 'tests of these scripts' check scripts python3 -B -m unittest discover --start-directory tests/scripts
     check_console
     tail --follow --pid="$compiler" --lines=+1 "$TMPDIR/built"
     # Unit tests and simulated clusters need only the processor, so they run with a lower priority beside
     # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
     log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
-        nice -n 3 "${cargo_test[@]}" -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
-    run_tests 'integration tests' --test hosts --test stores
+        nice -n 3 "${cargo_test[@]}" --workspace -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
+    # The tests of alerts wait for the timers that users have, up to ten minutes each.
+    log=$TMPDIR/alerts.log run_tests 'tests of alerts, beside the integration tests' \
+        --workspace --test hosts -- servers::alerts:: >"$TMPDIR/alerts" &
+    run_tests 'integration tests' --workspace --test hosts --test stores -- --skip servers::alerts::
     wait
-    cat "$TMPDIR/beside"
+    cat "$TMPDIR/alerts" "$TMPDIR/beside"
+}
+
+# Few of the tests of `engines` are quick: the others start containers and machines.
+test_packages() {
+    local name others=()
+    for name in "$@"; do [ "$name" = engines ] || others+=(-p "$name"); done
+    [[ " $* " != *' engines '* ]] || run_tests 'unit tests of engines' -p engines --lib
+    [ ${#others[@]} -eq 0 ] || run_tests "tests of $*" "${others[@]}" --tests
 }
 
 changed() {
-    local selected packages modules console
+    local selected kind value
+    local -a format=() console=() package=() target=() module=() scripts=()
     selected=$(scripts/changed.py "$@") || exit
-    { read -r packages; read -ra modules; read -r console; } <<<"$selected"
-    check_text
-    [ -z "$console" ] || check_console
-    build || return
-    local -x PALISADE_PACKAGES=$packages
-    local only=(--config "target.'cfg(unix)'.runner = ['$PWD/scripts/only-packages.sh']")
-    [ -z "$packages" ] || run_tests "tests of $packages" --tests "${only[@]}"
-    [[ " $packages " != *' engines '* ]] || run_tests 'tests of the stores' --test stores
-    run_tests "integration tests of ${modules[*]%::}" --test hosts -- "${modules[@]}"
+    while read -r kind value; do
+        case $kind in
+        format) format+=("$value") ;;
+        console) console+=("$value") ;;
+        package) package+=("$value") ;;
+        target) target+=(--test "$value") ;;
+        module) module+=("$value") ;;
+        scripts) scripts=(yes) ;;
+        esac
+    done <<<"$selected"
+    run_tests 'rules for files, words, links and imports' -p rules --test rules
+    [ ${#format[@]} -eq 0 ] || step 'formatting' check formatting rustfmt --check --edition 2024 "${format[@]}"
+    [ ${#scripts[@]} -eq 0 ] || { scripts/setup.sh check || exit; check_scripts; }
+    [ ${#console[@]} -eq 0 ] || step 'console' check console in_console npm run --silent quick -- "${console[@]}"
+    # The program holds the console, though none of its unit tests needs the newest one.
+    [[ " ${package[*]} " != *' '@(palisade|console)' '* ]] || [ -e api/console/dist/index.html ] || build_console
+    test_packages "${package[@]}"
+    [ $((${#target[@]} + ${#module[@]})) -ne 0 ] && build || return
+    [ ${#target[@]} -eq 0 ] || run_tests 'tests of the engines' --workspace "${target[@]}"
+    [ ${#module[@]} -eq 0 ] || run_tests "integration tests of ${module[*]%::}" --workspace --test hosts -- "${module[@]}"
 }
 
 named() {
     build || return
     # Beside `--tests`, Cargo ignores `--test NAME`.
-    run_tests "unit tests named $*" --tests -- "$@"
-    run_tests "integration tests named $*" --test hosts --test stores -- "$@"
+    run_tests "unit tests named $*" --workspace --tests -- "$@"
+    run_tests "integration tests named $*" --workspace --test hosts --test stores -- "$@"
     grep -q ' running [1-9]' "$log" || step "no test has '$*' in its name" false
 }
 

@@ -83,7 +83,7 @@ def left_out(log: str, may_not_run: list[str]) -> list[str]:
     returned, _ = tally.not_run()
     if "test result:" in log and not tally.counts["passed"]:
         returned.append("all tests: none has the name that the command asks for")
-    return [test for test in returned if not any(fnmatchcase(test, pattern) for pattern in may_not_run)]
+    return [test for test in returned if test not in may_not_run]
 
 
 def duration(seconds: int) -> str:

@@ -16,7 +16,7 @@ use traffic::namespaces::{Namespaces, Place};
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 /// Shortest and longest pause between two looks at a condition.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
+const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
 /// Waits until the condition is true; fails the test after [`DEADLINE`].
 pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {

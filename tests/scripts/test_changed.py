@@ -7,7 +7,6 @@ import unittest
 from pathlib import Path
 
 CHANGED = Path(__file__).resolve().parents[2] / "scripts/changed.py"
-RULES = "architecture:: manual:: tidy:: words::"
 
 
 class Selections(unittest.TestCase):
@@ -36,32 +35,33 @@ class Selections(unittest.TestCase):
         done = subprocess.run([sys.executable, CHANGED, *base], cwd=self.root, check=False, capture_output=True, text=True)
         return (done.stdout if done.returncode == 0 else done.stderr).splitlines()
 
-    def test_docs_select_only_the_rules(self) -> None:
+    def test_docs_select_nothing(self) -> None:
         self.write("docs/a page.md")
-        self.assertEqual(self.selected(), ["", RULES, ""])
+        self.assertEqual(self.selected(), [])
 
     def test_a_file_selects_its_innermost_package_until_the_base_has_it(self) -> None:
         self.write("src/engines/new.rs")
-        self.assertEqual(self.selected()[0], "engines")
+        self.assertEqual(self.selected(), ["format src/engines/new.rs", "package engines"])
         self.commit()
-        self.assertEqual(self.selected()[0], "")
-        self.write("src/lib.rs", "// Changed.\n")
-        self.assertEqual(self.selected("HEAD~")[0], "engines palisade")
+        self.assertEqual(self.selected(), [])
+        (self.root / "src/engines/new.rs").rename(self.root / "src/new.rs")
+        self.assertEqual(self.selected(), ["format src/new.rs", "package engines", "package palisade"])
+        self.assertEqual(self.selected("HEAD~"), ["format src/new.rs", "package palisade"])
 
     def test_the_default_base_is_the_upstream(self) -> None:
         self.git("checkout", "--track", "-b", "work")
-        self.write("api/src/new.rs")
+        self.write("api/src/new.txt")
         self.commit()
-        self.assertEqual(self.selected()[0], "api")
+        self.assertEqual(self.selected(), ["package api"])
 
-    def test_the_console_and_integration_tests_select_no_package(self) -> None:
-        for name in ("api/console/src/App.svelte", "tests/it/servers/life.rs", "tests/it/kill.rs"):
+    def test_pages_scripts_and_tests_with_root_select_no_package(self) -> None:
+        for name in ("api/console/src/A page.svelte", "tests/it/servers/life.txt", "src/engines/tests/stores/a.txt", "scripts/new.sh"):
             self.write(name)
-        self.assertEqual(self.selected(), ["", "architecture:: kill:: manual:: servers:: tidy:: words::", "console"])
+        self.assertEqual(self.selected(), ["console api/console/src/A page.svelte", "module servers::", "scripts", "target stores"])
 
     def test_the_lock_file_selects_every_package(self) -> None:
         self.write("Cargo.lock", "version = 4\n")
-        self.assertEqual(self.selected()[0], "api engines palisade")
+        self.assertEqual(self.selected(), ["package api", "package engines", "package palisade"])
 
     def test_a_wrong_base_is_quoted(self) -> None:
         self.assertIn("'mian' is not a commit", self.selected("mian")[-1])

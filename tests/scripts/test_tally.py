@@ -77,9 +77,9 @@ class Sums(unittest.TestCase):
 
     def test_with_a_list_only_its_tests_may_be_left_out_and_only_for_its_reasons(self) -> None:
         log = self.log_of("--skip", "breaks")
-        whole = "lacks_two_tools: no *\nlacks_a_tool_in_its_inner_run: no XDP\n*: ignored, *make long\n"
+        whole = "lacks_two_tools: no nmap; no sipp\nlacks_a_tool_in_its_inner_run: no XDP\nis_slow: ignored, slow: make long\n"
         self.assertEqual(self.sum_of(log, whole)[0], 0)
-        for listed in (whole.replace("XDP", "root"), whole.replace("two", "three"), whole.replace("*: ign", "#*: ign")):
+        for listed in (whole.replace("XDP", "root"), whole.replace("two", "three"), whole.replace("is_slow", "#is_slow"), whole.replace("is_slow", "*")):
             code, lines = self.sum_of(log, listed)
             self.assertEqual((code, lines[-1]), (1, "1 passed, 0 failed, 3 not run, of which 1 must run"))
 

@@ -15,7 +15,6 @@ impl Site {
 }
 
 #[test]
-#[ignore = "waits for a lease to end: make test-alerts"]
 fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     let Some(mut site) = Site::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
     site.reconfigure(Host2, "lease_seconds = 600", "lease_seconds = 15");
@@ -60,7 +59,6 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
 }
 
 #[test]
-#[ignore = "waits half a minute until a drain counts as stuck: make test-alerts"]
 fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
     let Some(mut site) = Site::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
     site.run("vps create pbx1 --host host2 --template registrar --check sip --grace 1");

@@ -12,7 +12,6 @@ use crate::support::{KilledOnDrop, output_of, wait_until};
 use crate::wire_cluster::binary;
 
 #[test]
-#[ignore = "takes more than a minute: make test-alerts"]
 fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
     site.run("partition add acme");
@@ -46,7 +45,6 @@ impl Site {
 }
 
 #[test]
-#[ignore = "restarts hosts many times: make test-alerts"]
 fn a_host_that_does_not_protect_is_told_of() {
     let Some(mut site) = Site::bare("a_host_that_does_not_protect_is_told_of") else { return };
     let sensor = "[sensor]\ndevices = [\"eth0\"]";
@@ -82,7 +80,6 @@ fn a_host_that_does_not_protect_is_told_of() {
 }
 
 #[test]
-#[ignore = "restarts hosts many times: make test-alerts"]
 fn a_copied_host_is_told_of() {
     let Some(mut site) = Site::bare("a_copied_host_is_told_of") else { return };
     let original = site.lab.cluster.data(Host3).parent().unwrap().to_owned();

@@ -44,7 +44,6 @@ const WRITER: &[u8] = &[
 ];
 
 #[test]
-#[ignore = "emulates a machine: make test-alerts"]
 fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
     let Some(mut site) = Site::bare("a_machine_that_a_full_pool_has_paused") else { return };
     site.lab.start_engine_service(Host1, false);
