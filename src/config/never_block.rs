@@ -43,3 +43,41 @@ pub fn is_name(text: &str) -> bool {
         && text.split('.').all(is_label)
         && last.bytes().any(|byte| byte.is_ascii_alphabetic())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn networks_and_addresses_are_understood_and_slips_are_not() {
+        let text = |given: &str| network(given).map(|network| network.to_string());
+        assert_eq!(text("10.1.2.3/8").as_deref(), Ok("10.0.0.0/8"));
+        assert_eq!(text("192.0.2.1").as_deref(), Ok("192.0.2.1/32"));
+        assert_eq!(text("::ffff:192.0.2.0/120").as_deref(), Ok("192.0.2.0/24"));
+        assert!(text("0.0.0.0/0").unwrap_err().contains("wider than a /8"));
+        assert!(text("2000::/3").unwrap_err().contains("wider than a /16"));
+        assert!(text("pbx").unwrap_err().contains("is no network"));
+    }
+
+    #[test]
+    fn slips_in_addresses_are_no_names() {
+        for name in ["trunk.example.net", "a-1.b", "xn--bcher-kva.example", "1.2.3.4x"] {
+            assert!(is_name(name), "{name}");
+        }
+        let long = format!("{}.net", "a".repeat(64));
+        for text in [
+            "",
+            "trunk",
+            "192.0.2.300",
+            "192.0.2.0/33",
+            "a..b",
+            "-a.net",
+            "a-.net",
+            "a b.net",
+            "2001:db8::g",
+            &long,
+        ] {
+            assert!(!is_name(text), "{text}");
+        }
+    }
+}

@@ -380,8 +380,7 @@ impl Authority {
         Ok(params.signed_by(&PublicKey(public_key), &self.issuer).map_err(failed)?.pem())
     }
 
-    /// Certificate and key of a cluster's first authority.
-    #[cfg(test)]
+    /// Certificate and key of a cluster's first authority. The tests of renewals begin with it.
     pub fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
         let made = Self::new(&NewCluster { id: cluster, hosts: Vec::new() })?;
         Ok((made.certificate_pem, made.key_pem))

@@ -149,17 +149,6 @@ mod tests {
     }
 
     #[test]
-    fn networks_and_addresses_are_understood_and_slips_are_not() {
-        let text = |given: &str| network(given).map(|network| network.to_string());
-        assert_eq!(text("10.1.2.3/8").as_deref(), Ok("10.0.0.0/8"));
-        assert_eq!(text("192.0.2.1").as_deref(), Ok("192.0.2.1/32"));
-        assert_eq!(text("::ffff:192.0.2.0/120").as_deref(), Ok("192.0.2.0/24"));
-        assert!(text("0.0.0.0/0").unwrap_err().contains("wider than a /8"));
-        assert!(text("2000::/3").unwrap_err().contains("wider than a /16"));
-        assert!(text("pbx").unwrap_err().contains("is no network"));
-    }
-
-    #[test]
     fn what_is_named_is_always_there_and_the_smallest_network_says_why() {
         let network = |text: &str| text.parse::<IpNet>().unwrap();
         let mut spared = spared(&BTreeSet::from([network("10.0.0.0/8")]));

@@ -136,26 +136,4 @@ mod tests {
         assert!(names.answered(NAME, many, at(0)));
         assert_eq!(held(&names, at(0)).len(), MAX_ADDRESSES);
     }
-
-    #[test]
-    fn slips_in_addresses_are_no_names() {
-        for name in ["trunk.example.net", "a-1.b", "xn--bcher-kva.example", "1.2.3.4x"] {
-            assert!(is_name(name), "{name}");
-        }
-        let long = format!("{}.net", "a".repeat(64));
-        for text in [
-            "",
-            "trunk",
-            "192.0.2.300",
-            "192.0.2.0/33",
-            "a..b",
-            "-a.net",
-            "a-.net",
-            "a b.net",
-            "2001:db8::g",
-            &long,
-        ] {
-            assert!(!is_name(text), "{text}");
-        }
-    }
 }
