@@ -52,7 +52,7 @@ pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};
 pub use connections::{Place, Places};
 pub use console::{ConsoleFile, ConsoleFiles};
-pub use dto::compute;
+pub use dto::compute::escape_for_display;
 pub use limits::Limits;
 pub use server::{CertificateSetter, Server, SessionSources, StartError, is_serving_a_connection};
 pub use sign_in_reporter::SignInReporter;

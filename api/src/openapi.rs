@@ -57,12 +57,9 @@ fn paths(components: &Value) -> Value {
 }
 
 fn schemas() -> Object {
-    let files = AREAS.iter().map(|area| format!("schemas-{area}.json"));
-    let files = files.filter(|name| fs::exists(format!("{ROOT}/openapi/{name}")).unwrap());
-    let mut schemas: Object = files.flat_map(|name| read::<Object>(&name)).collect();
+    let mut schemas = Object::new();
     for (name, schema) in derived::schemas() {
-        assert!(!schemas.contains_key(&name), "{name} is derived; remove it from openapi/schemas-*.json");
-        schemas.insert(name, schema);
+        assert!(schemas.insert(name.clone(), schema).is_none(), "{name} is a request and an answer");
     }
     schemas.sort_keys();
     schemas

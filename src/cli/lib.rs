@@ -41,7 +41,6 @@ pub mod status;
 pub mod table;
 pub mod token;
 pub mod top;
-pub mod untyped;
 pub mod user;
 pub mod when;
 
@@ -50,4 +49,3 @@ pub use self::client::{Answer, Client, ClientError};
 pub use self::failure::Failure;
 pub use self::host::Host;
 pub use self::output::Format;
-pub use self::untyped::{ask, ask_if_unchanged};

@@ -10,7 +10,6 @@ use api_types::Time;
 use log_format::event::Text;
 use log_format::time::Timestamp;
 use projections::read::moment;
-use serde_json::Value;
 
 use super::output;
 
@@ -71,11 +70,6 @@ fn end_if_closed<T>(written: io::Result<T>) -> io::Result<T> {
     }
 }
 
-/// A number of the API for a column; a dash if there is none.
-pub fn number(value: &Value) -> String {
-    value.as_u64().map_or_else(|| "-".to_owned(), |number| number.to_string())
-}
-
 /// A value for a column; a dash if there is none.
 pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
@@ -91,11 +85,6 @@ pub fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
-/// A time of the API for a column; "never" if there is none.
-pub fn time(value: &Value) -> String {
-    Timestamp::parse(text(value)).map_or_else(|| "never".to_owned(), moment)
-}
-
 /// A user's text, with the characters escaped that would steer a terminal or deceive a reader.
 pub fn plain(text: &str) -> String {
     if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte)) {
@@ -103,9 +92,4 @@ pub fn plain(text: &str) -> String {
     }
     // One character at a time, because a `Text` is limited in length.
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
-}
-
-/// A text of the API for a column; a dash if there is none.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or("-")
 }

@@ -18,9 +18,9 @@ mod tests;
 mod usage;
 mod vps;
 
-pub use api_types::Time;
-pub use api_types::cluster::HostName;
-pub use api_types::compute::*;
+pub(crate) use api_types::Time;
+pub(crate) use api_types::cluster::HostName;
+pub(crate) use api_types::compute::*;
 
 pub(crate) use self::customer::{
     partition_address, partition_block, partition_countries, partition_list_entry,

@@ -7,7 +7,7 @@ pub(crate) mod api_token;
 pub(crate) mod attack;
 pub(crate) mod backtest;
 pub(crate) mod block;
-pub mod compute;
+pub(crate) mod compute;
 pub(crate) mod endpoint;
 pub(crate) mod entry;
 pub(crate) mod explanation;

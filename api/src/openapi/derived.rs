@@ -1,4 +1,4 @@
-//! The schemas that come from Rust types, in the form of those that are kept by hand.
+//! The schemas of the document, which come from the types of `api-types`.
 
 mod access;
 mod cluster;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::compute::{HostLoad, HostProcess, VpsName, escape_for_display};
+use api::escape_for_display;
+use api_types::compute::{HostLoad, HostProcess, VpsName};
 use engine_protocol::{BusiestProcesses, EngineRequest, EngineResponse};
 use engines::Client;
 use futures_util::future::join;

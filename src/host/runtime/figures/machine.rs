@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use api::compute::HostLoad;
+use api_types::compute::HostLoad;
 
 /// What the kernel tells at one time.
 #[derive(Default)]

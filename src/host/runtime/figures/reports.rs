@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use api::compute::{HostLoad, VpsFigures};
 use api::ports::{Figures, HistoryStep, LatestFigures};
+use api_types::compute::{HostLoad, VpsFigures};
 use bytes::Bytes;
 use config::Config;
 use engines::Client;

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use api::compute::VpsFigures;
 use api::ports::HistoryStep;
+use api_types::compute::VpsFigures;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::compute::{EndingCode, ServiceState, VpsEndings, escape_for_display};
+use api::escape_for_display;
 use api::ports::{HostHealth, ServerCondition, ServerHealth};
+use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
     Ask, EndingCause, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::PoisonError;
 
-use api::compute::{self as dto, Phone, PhoneList, Service, ServiceState, Trunk, VpsName};
 use api::ports::PhoneQuery;
+use api_types::compute::{self as dto, Phone, PhoneList, Service, ServiceState, Trunk, VpsName};
 use ipnet::IpNet;
 use log_format::event::{EnforcementMode, RuleMode};
 use log_format::time::Timestamp;

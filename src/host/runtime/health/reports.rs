@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use api::compute::PhoneList;
 use api::ports::{Health, HostHealth, PhoneQuery};
+use api_types::compute::PhoneList;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

@@ -1,7 +1,7 @@
 //! The troubles that only this host can see, as alerts: those of its servers, pools and phones.
 
-use api::compute::{Service, ServiceState, TrunkState};
 use api::ports::{ServerCondition, ServerHealth};
+use api_types::compute::{Service, ServiceState, TrunkState};
 use engine_protocol::{Pause, PoolFault};
 use log_format::event::{Alert, PoolRef, ServiceCheck};
 use projections::alerts::{About, AlertKind, Findings, with_servers};
