@@ -1,7 +1,6 @@
 //! Lists the files below a folder.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads folders")]
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -18,7 +18,6 @@ mod tests;
 mod usage;
 mod vps;
 
-pub(crate) use api_types::Time;
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
 
