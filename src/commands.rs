@@ -229,19 +229,27 @@ fn work() -> Option<Result<(), Failure>> {
 
 /// All commands, with their examples and the options that all of them take.
 fn program() -> clap::Command {
+    program_with(|_| true)
+}
+
+/// The same, but only some commands get these: the others would take much of a command's time.
+fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     fn complete(command: clap::Command, above: &str) -> clap::Command {
         let path = format!("{above} {}", command.get_name());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
         command.mut_subcommands(|below| complete(below, &path))
     }
-    let program = Arguments::command().mut_subcommands(|command| complete(command, ""));
+    let program = Arguments::command()
+        .mut_subcommands(|command| if is_wanted(&command) { complete(command, "") } else { command });
     help::add_groups(options::add_to_program(program))
 }
 
 /// Reads the command and its output format. Ends the process for a help text or a wrong usage.
 fn parse() -> Command {
-    let (program, mut words) = (program(), std::env::args_os());
+    let mut words = std::env::args_os();
     let (name, words) = (words.next(), Vec::from_iter(words));
+    let is_typed = |name: &str| words.iter().any(|word| word == name);
+    let program = program_with(|command| command.get_all_aliases().chain([command.get_name()]).any(is_typed));
     let ordered = options::Line::read(&program, &words).ordered();
     let matches = program.get_matches_from(name.into_iter().chain(ordered));
     output::begin(options::chosen_format(&matches));
