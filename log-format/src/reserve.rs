@@ -152,17 +152,22 @@ impl<D: Disk> Reserve<D> {
         let (mut at, mut state) = (0, 0x9e37_79b9_7f4a_7c15);
         while at < bytes {
             let length = bytes.saturating_sub(at).min(PIECE);
-            let mut piece = Vec::new();
-            while (piece.len() as u64) < length {
-                piece.extend(next(&mut state).to_le_bytes());
-            }
-            file.write_at(at, piece.get(..usize::try_from(length).unwrap_or(0)).unwrap_or(&piece))?;
+            file.write_at(at, &noise(&mut state, usize::try_from(length).unwrap_or(0)))?;
             at = at.saturating_add(length);
         }
         file.sync_data()?;
         self.disk.rename(path, &self.data.join(NAME))?;
         self.disk.sync_dir(&self.data)
     }
+}
+
+fn noise(state: &mut u64, length: usize) -> Vec<u8> {
+    let mut piece = vec![0; length.next_multiple_of(8)];
+    for word in piece.as_chunks_mut().0 {
+        *word = next(state).to_le_bytes();
+    }
+    piece.truncate(length);
+    piece
 }
 
 /// Marsaglia's xorshift: its bytes do not compress.
