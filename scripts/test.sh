@@ -84,6 +84,12 @@ run_tests() {
     threads=3 step "$name" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "$@"
 }
 
+# The tests of alerts wait for the timers that users have, up to ten minutes each. Those of the stores wait for disks.
+test_alerts_and_stores() {
+    run_tests 'tests of alerts, beside the integration tests' --workspace --test hosts -- servers::alerts::
+    run_tests 'tests of the stores, after those' --workspace --test stores
+}
+
 everything() {
     build_console
     # The set-up waits for the network, and the checks use one core: the compiler gets what they leave.
@@ -99,10 +105,8 @@ everything() {
     # the integration tests, which wait half of their time. A much lower one starves on a busy machine.
     log=$TMPDIR/unit.log threads=$(nproc) step 'unit tests and simulated clusters, beside the integration tests' \
         nice -n 3 "${cargo_test[@]}" --workspace -- --test-threads="$(nproc)" >"$TMPDIR/beside" &
-    # The tests of alerts wait for the timers that users have, up to ten minutes each.
-    log=$TMPDIR/alerts.log run_tests 'tests of alerts, beside the integration tests' \
-        --workspace --test hosts -- servers::alerts:: >"$TMPDIR/alerts" &
-    run_tests 'integration tests' --workspace --test hosts --test stores -- --skip servers::alerts::
+    log=$TMPDIR/alerts.log test_alerts_and_stores >"$TMPDIR/alerts" &
+    run_tests 'integration tests' --workspace --test hosts -- --skip servers::alerts::
     wait
     cat "$TMPDIR/alerts" "$TMPDIR/beside"
 }

@@ -16,7 +16,9 @@ use traffic::namespaces::{Namespaces, Place};
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 /// Shortest and longest pause between two looks at a condition.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
+const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
+/// The longest pause of a wait for the clock.
+const LONG_PAUSE: Duration = Duration::from_secs(1);
 
 /// Waits until the condition is true; fails the test after [`DEADLINE`].
 pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
@@ -25,14 +27,14 @@ pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
 
 /// The same with so many deadlines, for a condition that has to wait for the clock.
 pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
-    let deadline = DEADLINE * deadlines;
+    let (deadline, longest) = (DEADLINE * deadlines, if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE });
     // The channel has no messages: the receive timeout serves as a pause.
     let (_sender, pause) = mpsc::channel::<()>();
     let start = Instant::now();
     while !reached() {
         assert!(start.elapsed() < deadline, "not reached in {deadline:?}: {what}");
         // Most looks start a program. Without growing pauses, a waiting test takes a whole core.
-        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, PAUSES.1));
+        let _over = pause.recv_timeout((start.elapsed() / 15).clamp(PAUSES.0, longest));
     }
 }
 

@@ -110,6 +110,21 @@ fn functions_and_files_are_short_and_marks_have_references() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
+#[test]
+fn assertions_for_debug_builds_are_in_packages_that_have_them_on() {
+    let (root, mut paths) = (workspace_root(), Vec::new());
+    let profiles = fs::read_to_string(root.join("Cargo.toml")).expect("read Cargo.toml");
+    files(&root, &["rs"], &mut paths);
+    let read = |path: &Path| fs::read_to_string(path).expect("read a file of the project");
+    for path in paths.iter().filter(|path| read(path).contains(concat!("debug", "_assert"))) {
+        let mut manifests = path.ancestors().map(|folder| folder.join("Cargo.toml"));
+        let manifest = read(&manifests.find(|file| file.exists()).expect("a file has a package"));
+        let name = manifest.split('"').nth(1).expect("a manifest begins with its name");
+        let line = format!("\n{name}.debug-assertions = true");
+        assert!(profiles.contains(&line), "for {}, Cargo.toml needs: {line}", path.display());
+    }
+}
+
 /// Conflict markers of a merge.
 fn merge_conflicts(text: &str) -> Vec<Finding> {
     let is_mark = |line: &str| line.starts_with("<<<<<<< ") || line.starts_with(">>>>>>> ");
