@@ -214,8 +214,8 @@ fn a_data_directory_of_format_17_opens_completely() {
     );
 }
 
-/// Opens an archive and gives its host a new command. Each archive has the events of the one before,
-/// and `more`.
+/// Opens an archive and gives its host a new command. Each archive has the events of the one
+/// before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
     let config = unpack(archive, folder.path());

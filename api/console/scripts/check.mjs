@@ -1,4 +1,4 @@
-// `npm run check` and `npm run quick`: runs the console's checks side by side, and fails if one fails.
+// `npm run check` and `npm run quick`: runs the checks side by side, and fails if one fails.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -148,8 +148,7 @@ impl Host {
         let services = startup.start_services(&orders);
         let transport = startup.start_transport(peers, instance, &services, &orders)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
-        let durable = writer.durable_commit();
-        let (checkpoint_desk, checkpoint_orders) = checkpoints::channel();
+        let (durable, (desk, checkpoint_orders)) = (writer.durable_commit(), checkpoints::channel());
         let outlets = Outlets {
             writer,
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
@@ -161,7 +160,7 @@ impl Host {
             tokio: tokio.handle().clone(),
         };
         let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
-        checkpoints::start(checkpoint_desk, workshop)?;
+        checkpoints::start(desk, workshop)?;
         let driver = driver::start(node, messages, outlets)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);

@@ -19,11 +19,8 @@ impl ComputeView<'_> {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
         let seen = self.health_of(vps).filter(|_| vps.is_on);
         let endings = seen.and_then(|seen| seen.endings.clone());
-        let (running_mac, failure) = match &vps.condition.0 {
-            Condition::Running(mac) => (*mac, None),
-            Condition::Stopped(_) => (None, None),
-            Condition::Failed(problem) => (None, Some(problem)),
-        };
+        let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
+        let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
         let modes = profile.rules.modes.iter();
         let task = self.compute.open_jobs().rfind(|job| job.vps() == Some(vps.id));

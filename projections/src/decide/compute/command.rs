@@ -1,6 +1,6 @@
 //! The commands about virtual servers. They travel between hosts in the forms of `wire`. The types
-//! inside them travel as they are, so their variants are only ever added at the end, and their fields
-//! never change: see docs/internals/versions.md.
+//! inside them travel as they are, so their variants are only ever added at the end, and their
+//! fields never change: see docs/internals/versions.md.
 
 mod partition;
 mod remote;
