@@ -213,13 +213,20 @@ def add_jobs(cluster: Cluster) -> None:
     one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
 
 
+def run_job(host: Machine, job: str) -> None:
+    """A new job copies a server that has moved at once, so a run may be at work."""
+    wait(f"{job} has no run at work", lambda: all(run["ended_at"] for run in document(host, f"replication show {job}")["runs"]))
+    host.sh(f"palisade replication run {job}")
+
+
 def take_over_plain_server(cluster: Cluster, name: str, network: str, source: Machine, target: Machine) -> None:
     """Its job stays, and leads back, so that the server can be copied again."""
     source.sh(f"palisade vps create {name} --network {network} --memory 64M --grace 5 --host {source.name}")
     for origin, to in ((source, target), (target, source)):
         job = f"{name}-to-{to.name}"
         origin.sh(f"palisade replication add {job} --to {to.name} --every 24h --vps {name} --no-measure; palisade replication pause {job}")
-        origin.sh(f"palisade replication run {job}; palisade replication run {job}")
+        for _ in range(2):
+            run_job(origin, job)
         if to is target:
             has(target.sh(f"palisade vps takeover {name} --to {target.name}"), f"runs on {target.name}")
 
