@@ -12,6 +12,7 @@ MOVING = (
     ".last_run",
     ".usual_duration_ms",
     ".recovery.taken_at",
+    ".backup.taken_at",
     "backup dataset list.backups",
     ".free_bytes",
     ".storage.referenced_bytes",

@@ -1,5 +1,6 @@
 //! Each kind of alert is raised by its real cause, reaches all five places, and ends. The places
-//! are `status`, the list that the dashboard reads, the metrics, mail and the webhook.
+//! are `status`, the list that the dashboard reads, the metrics, mail and the webhook. Only
+//! `version` is missing: it needs the program of a host with a lower level.
 
 mod copies;
 mod direct;

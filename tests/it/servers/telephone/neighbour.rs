@@ -19,6 +19,7 @@ const PBX_IPV6: &str = "fd77::20";
 const NEIGHBOUR: &str = "10.77.0.21";
 /// How long the neighbour spins and floods.
 const SECONDS: u32 = 4;
+const WHAT_THE_GUEST_SAW: &str = "df -h /; journalctl --lines 30 --unit mariadb; true";
 /// Boots as the reference machine does, and then serves a shell instead of mounting a disk.
 const PACK_MACHINE: &str = r#"set -e; umask 022; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
     cp "$0/vmlinuz" .; cp -r "$0/modules" root; qemu-img create -q -f qcow2 disk.qcow2 64M
@@ -49,7 +50,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
             Customer::arrive().loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
             said
         });
-        work.join().unwrap()
+        work.join().unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
     });
     assert!(said.contains("the disk is full"), "{said}");
     // A machine's processes are its own kernel's, and under emulation they end as fast as they start.
