@@ -223,10 +223,10 @@ test-billing: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
 	PALISADE_MINUTES=$(or $(MINUTES),5) PALISADE_TEMPLATE=asterisk scripts/cargo.sh test --locked --workspace --test hosts -- servers::usage:: servers::customers:: --include-ignored --nocapture
 
-## an hour of honest traffic and planned restarts raises no alert (MINUTES=10: shorter)
+## alerts by their real causes; an hour of honest traffic raises none (MINUTES=0: one round)
 test-alerts: setup-test
 	scripts/cargo.sh build --locked --workspace --all-targets
-	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts::quiet:: --nocapture
+	PALISADE_MINUTES=$(or $(MINUTES),60) scripts/cargo.sh test --locked --workspace --test hosts -- servers::alerts:: --include-ignored --nocapture --test-threads=3
 
 # TEST_SYSTEMS='stores --only zfs' chooses steps; `tests/systems/run.py --help` lists them.
 ## Debian 13 in an emulated machine: OpenZFS, AppArmor, the packaged units, a reboot

@@ -84,7 +84,7 @@ run_tests() {
     threads=3 step "$name" env RUST_TEST_THREADS=3 "${cargo_test[@]}" "$@"
 }
 
-# The tests of alerts wait for the timers that users have, up to ten minutes each. Those of the stores wait for disks.
+# The tests of alerts wait for the timers that users have. Those of the stores wait for disks.
 test_alerts_and_stores() {
     run_tests 'tests of alerts, beside the integration tests' --workspace --test hosts -- servers::alerts::
     run_tests 'tests of the stores, after those' --workspace --test stores

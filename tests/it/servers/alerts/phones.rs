@@ -78,6 +78,7 @@ impl Site {
 }
 
 #[test]
+#[ignore = "takes more than two minutes: make test-alerts"]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
     let office = Office.ipv4().unwrap();
@@ -113,6 +114,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
 }
 
 #[test]
+#[ignore = "waits until registrations have expired: make test-alerts"]
 fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     let Some(site) = Site::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
     site.run("settings endpoints set 10.77.0.11 Switchboard");

@@ -16,6 +16,7 @@ use crate::support::wait_for;
 const CALL: Duration = Duration::from_secs(20);
 
 #[test]
+#[ignore = "takes minutes: make test-alerts"]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     let Some(mut site) = Site::with_patience("honest_traffic_raises_no_alert", 300) else { return };
     site.lab.add_pools("3G");

@@ -88,6 +88,7 @@ pub(super) fn registrar(site: &Site) -> KilledOnDrop {
 }
 
 #[test]
+#[ignore = "waits five minutes for a first report: make test-alerts"]
 fn traffic_that_is_not_protected_is_told_of() {
     let Some(mut site) = Site::bare("traffic_that_is_not_protected_is_told_of") else { return };
     let reports = "[sensor]\nhep = \"127.0.0.1:9060\"\n";
