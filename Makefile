@@ -240,107 +240,30 @@ test-hosting: setup-test
 	scripts/setup.sh hosting
 	scripts/test-hosting.sh $(ROWS)
 
-##@ Benchmarks
+## an upgrade and a drain of three hosts, in which no call may be lost
+test-maintenance: setup-test fast
+	tests/bench/outages.py --palisade target/fast/palisade upgrade drain
 
-# Published figures come from `release`. To try a change sooner: `make bench-log PROFILE=fast`.
+##@ Benchmarks (as root)
+
+# Published figures come from `release`. To try a change sooner: `make bench ONLY=idle PROFILE=fast`.
 PROFILE = release
 MEASURED = target/$(PROFILE)/palisade
 ## the program that the benchmarks run: that of `make build`, or with PROFILE=fast that of `make fast`
 measured: $(if $(filter release,$(PROFILE)),build,console)
 	$(if $(filter release,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p palisade)
 
-# With fail2ban, python3-pyinotify, crowdsec and crowdsec-firewall-bouncer installed, beside those, too.
-## 50 timed blocks, also beside other programs
-latency: setup-test measured
-	for lost in 0 20; do \
-	    PALISADE_LATENCY_LOSS=$$lost PALISADE_LATENCY_RUNS=50 PALISADE_BINARY=$(CURDIR)/$(MEASURED) scripts/cargo.sh test --locked --workspace --test hosts latency:: -- --nocapture --test-threads=1; \
-	done
-	tests/bench/latency.py --palisade $(MEASURED)
-	tests/bench/loaded.py --palisade $(MEASURED) --attacks 300
+##* measures, and writes the tables of docs/internals/performance (ONLY='idle log*')
+bench: measured
+	@set -f; scripts/bench.py --profile $(PROFILE) $(ONLY)
 
-# Needs `apt-get install etcd-server`.
-## the log's writer, three hosts beside etcd, a leader that is killed, a restart with a long log
-bench-log: measured
-	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/etcd-load/Cargo.toml
-	$(MEASURED) bench log --dir target
-	tests/bench/etcd.py --palisade $(MEASURED) --load target/bench/release/etcd-load
-	tests/bench/failover.py --palisade $(MEASURED)
-	tests/bench/restart.py --palisade $(MEASURED)
-	tests/bench/restart.py --palisade $(MEASURED) --hosts 3
+# `make bench-log` is `make bench ONLY='log*'`.
+bench-%: measured
+	@scripts/bench.py --profile $(PROFILE) '$**'
 
-# Needs `apt-get install tcpdump sngrep tshark`.
-## the stages of the sensor, a flood of forged sources, and other programs on the same capture
-bench-sensors: measured
-	$(MEASURED) bench sensors
-	$(MEASURED) bench sensors --flood
-	$(MEASURED) bench sensors --tables
-	tests/bench/sensors.py --palisade $(MEASURED)
-
-## memory and disk of an idle host with a sensor, nftables, XDP and countries (as root)
-bench-idle: console measured
-	tests/bench/idle.py --palisade $(MEASURED) --countries target/share/palisade/countries.mmdb
-
-## what 100,000 wrong passwords from 50,000 addresses cost a host (as root)
-bench-live: measured
-	scripts/packages.sh tcpreplay
-	tests/bench/guesses.py --palisade $(MEASURED)
-
-# It counts processor time, so other work on the machine disturbs it little.
-## what it costs to drop a frame, beside one bare rule and one bare XDP program (as root)
-bench-drops:
-	scripts/packages.sh ethtool
-	CARGO_TARGET_DIR=target/bench cargo build --locked --release --manifest-path tests/bench/drops/Cargo.toml
-	mkdir -p target/bench/rule-sets
-	PALISADE_RULE_SETS=$(CURDIR)/target/bench/rule-sets scripts/cargo.sh test --locked --workspace --test hosts -- firewall::partitions::a_thousand
-	PALISADE_RULE_SETS=target/bench/rule-sets unshare --net target/bench/release/drops
-
-## what the filter of a port costs the packets of a call, beside a bare bridge (as root)
-bench-filter: measured
-	scripts/packages.sh lxc busybox-static btrfs-progs
-	tests/bench/filter.py --palisade $(MEASURED)
-
-# Needs `apt-get install postgresql`.
-## ten million attacks, asked beside SQLite and PostgreSQL, and a host that starts with them
-bench-query: measured
-	tests/bench/query.py --palisade $(MEASURED)
-
-## the pages that show these attacks
-bench-console: console measured setup-test
-	tests/bench/console.sh $(MEASURED)
-
-## pages of long lists, and writes beside 40 readers
-bench-lists: measured
-	tests/bench/lists.py --palisade $(MEASURED)
-
-## a full copy of a virtual server beside `btrfs send | nc`, and a takeover (as root)
-bench-replication: measured setup-test
-	scripts/packages.sh netcat-openbsd
-	tests/bench/replication.py --palisade $(MEASURED) --link 1gbit --guest target/tools/reference-guest
-
-# ROWS='death drain' chooses among death, thirty, upgrade, drain and idle.
-## what phones notice of a dead host, an upgrade and a drain; a run over 100 servers (as root)
-bench-failover: measured setup-test
-	tests/bench/outages.py --palisade $(MEASURED) $(ROWS)
-
-## the start of a virtual server beside a bare `lxc-start` (as root)
-bench-start: measured
-	scripts/packages.sh lxc busybox-static btrfs-progs
-	tests/bench/start.py --palisade $(MEASURED)
-
-## a further server from an image, a command in it and a snapshot, beside LXD (as root)
-bench-guests: measured setup-test
-	scripts/packages.sh lxd lxd-client
-	tests/bench/guests.py --palisade $(MEASURED) --guest target/tools/reference-guest
-
-## an export beside LXD, a backup beside restic, and a copy to a far site (as root)
-bench-sites: measured setup-test
-	scripts/packages.sh lxd lxd-client
-	tests/bench/sites.py --palisade $(MEASURED) --guest target/tools/reference-guest
-
-# BEFORE=PATH measures another program beside it.
-## what 100 telephone systems with 10,000 phones cost a host (as root)
-bench-phones: measured
-	tests/bench/phones.py --palisade $(MEASURED) $(if $(BEFORE),--before $(BEFORE))
+## each benchmark once at its smallest size, to see that it works; writes nothing
+bench-smallest: measured
+	@set -f; scripts/bench.py --profile $(PROFILE) --smallest $(ONLY)
 
 ##@ Help
 

@@ -16,7 +16,7 @@ from pathlib import Path
 # Files that the build of every package reads.
 OF_ALL = ("Cargo.toml", "Cargo.lock", "rust-toolchain.toml")
 # What the linters and the tests of the scripts read, beside Python and shell.
-SCRIPTS = ("Makefile", "CHANGELOG.md", "ruff.toml", ".ci/", "packaging/", "scripts/")
+SCRIPTS = ("Makefile", "CHANGELOG.md", "ruff.toml", ".ci/", "packaging/", "scripts/", "tests/bench/", "docs/internals/performance/")
 
 
 def output_of(*command: str) -> str:

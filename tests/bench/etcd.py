@@ -5,7 +5,7 @@
         [--seconds 3] [--rounds 3] [--cases 1x1,64x64]
 
 Both sync every write to disk, and take turns. Needs Debian's package etcd-server. Prints one JSON
-object per line for each measurement and each ratio, and a table of the ratios on standard error.
+object per line for each measurement and each ratio.
 The ratios matter: absolute numbers depend on the machine.
 
 Each client has its own connection (vs-etcd). For etcd it is cheaper if the threads of one client
@@ -41,12 +41,6 @@ WAIT = 30
 SHARED = 4
 # Clients, and events per request.
 CASES = ((1, 1), (64, 1), (256, 1), (64, 64))
-GOALS = {
-    (1, 1): "p50 <= 1.0x",
-    (64, 1): "throughput >= 3x, p99 <= 0.4x",
-    (256, 1): "throughput >= 2x, p99 <= 0.5x",
-    (64, 64): "throughput >= 10x",
-}
 
 
 class Etcd:
@@ -146,7 +140,6 @@ def compare(name, clients, events, rounds):
     line = {"bench": "log", "figure": name, "clients": clients, "events_per_request": events, "rounds": len(rounds)}
     line |= {f"ratio_{figure}": round(ratio, 2) for figure, ratio in ratios.items()} | medians
     print(json.dumps(line), flush=True)
-    return line
 
 
 def cases(text):
@@ -200,16 +193,8 @@ def measure_all(etcd, palisade, arguments):
             for name, pair in figures.items():
                 pairs.setdefault((name, clients, events), []).append(pair)
         print(f"round {number + 1} of {arguments.rounds} done", file=sys.stderr)
-    lines = [compare(*case, rounds) for case, rounds in sorted(pairs.items())]
-    print(f"\n{'':18}{'clients':>8}{'events':>8}{'throughput':>12}{'p50':>8}{'p99':>8}   goal", file=sys.stderr)
-    for line in lines:
-        case = (line["clients"], line["events_per_request"])
-        goal = GOALS.get(case, "") if line["figure"] == "vs-etcd" else ""
-        print(
-            f"{line['figure']:18}{case[0]:8}{case[1]:8}{line['ratio_throughput']:11}x{line['ratio_p50']:7}x"
-            f"{line['ratio_p99']:7}x   {goal}",
-            file=sys.stderr,
-        )
+    for case, rounds in sorted(pairs.items()):
+        compare(*case, rounds)
 
 
 if __name__ == "__main__":

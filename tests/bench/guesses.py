@@ -2,7 +2,7 @@
 """Measures what 100,000 wrong passwords from 50,000 addresses cost a host.
 
     tests/bench/guesses.py --palisade target/release/palisade [--rounds 3] [--rate 20000]
-        [--dir target]
+        [--sources 50000] [--dir target]
 
 Each address guesses twice and is rejected twice, so none is blocked, and all are counted. tcpreplay
 sends the registrations and responses into one end of a veth pair; a running host captures on the
@@ -24,7 +24,7 @@ from pathlib import Path
 from failover import WAIT, Cluster, family, processor_seconds, until
 from veth import HERE, PORT, THERE, Wire, counts, enter_own_network, settled
 
-SOURCES, GUESSES = 50_000, 2
+GUESSES = 2
 VICTIM = "192.0.2.10"
 
 
@@ -36,11 +36,11 @@ def frame(source, target, text):
     return b"\2\0\0\0\0\1\2\0\0\0\0\2\x08\0" + ip + udp + payload
 
 
-def write_capture(path):
+def write_capture(path, sources):
     with open(path, "wb") as file:
         file.write(struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 65_535, 1))
-        for number in range(SOURCES * GUESSES):
-            source = socket.inet_ntoa(struct.pack("!I", 0x14000000 + number % SOURCES * 7))
+        for number in range(sources * GUESSES):
+            source = socket.inet_ntoa(struct.pack("!I", 0x14000000 + number % sources * 7))
             common = (
                 f"Via: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{number:08x}\r\nFrom: <sip:1001@{VICTIM}>;tag=a{number}\r\n"
                 f"To: <sip:1001@{VICTIM}>%s\r\nCall-ID: {number}@{source}\r\nCSeq: 2 REGISTER\r\n"
@@ -75,7 +75,7 @@ def measure(arguments, folder, wire, capture):
         until("the host responds", lambda: cluster.ask(1, "GET", "/hosts"), WAIT, pause=0.01)
         settled(cluster)
         process = cluster.processes[1]
-        seconds = SOURCES * GUESSES * 2 / arguments.rate + 1
+        seconds = arguments.sources * GUESSES * 2 / arguments.rate + 1
         used = processor_seconds(process)
         time.sleep(seconds)
         idle = processor_seconds(process) - used
@@ -96,6 +96,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--palisade", required=True)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--sources", type=int, default=50_000)
     parser.add_argument("--rate", type=int, default=20_000, help="packets per second, responses included")
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
     arguments = parser.parse_args()
@@ -104,11 +105,11 @@ def main():
     wire = Wire()
     try:
         capture = str(folder / "guesses.pcap")
-        write_capture(capture)
+        write_capture(capture, arguments.sources)
         rounds = [measure(arguments, folder / str(number), wire, capture) for number in range(arguments.rounds)]
         last = [each.pop("threads") for each in rounds][-1]
         medians = {name: round(statistics.median(each[name] for each in rounds), 2) for name in rounds[0]}
-        print(json.dumps({"bench": "guesses", "sources": SOURCES, "guesses": SOURCES * GUESSES, "rounds": len(rounds)} | medians | {"threads_of_last": last}))
+        print(json.dumps({"bench": "guesses", "sources": arguments.sources, "guesses": arguments.sources * GUESSES, "rounds": len(rounds)} | medians | {"threads_of_last": last}))
     finally:
         wire.end()
         shutil.rmtree(folder, ignore_errors=True)

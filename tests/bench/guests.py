@@ -103,10 +103,13 @@ def measure(hosts, folder, image, rounds):
     create = f"--image pbx --ssh-key {folder / 'key'} --grace 0"
     for line in ["storage init --loop 4G", "network add LAN 10.9.0.0/24", f"image add pbx {image}"]:
         hosts.palisade(line)
-    before = used_mib(hosts)
-    hosts.palisade(f"vps create first {create} --no-start")
-    figures = {"mib_of_a_further_server": used_mib(hosts) - before}
-    hosts.palisade("vps start first")
+    sizes = []
+    for number in range(rounds):
+        before = used_mib(hosts)
+        hosts.palisade(f"vps create stopped{number} {create} --no-start")
+        sizes.append(used_mib(hosts) - before)
+    figures = {"mib_of_a_further_server": median(sizes)}
+    hosts.palisade(f"vps create first {create}")
     prepare_lxd(image)
     time.sleep(BOOT)
 

@@ -71,6 +71,7 @@ def measure(arguments, folder):
             "resident_mib": round(resident(processes), 1),
             "rss_sum_mib": round(sum(map(rss, processes)), 1),
             "rss_mib": {Path(f"/proc/{process}/comm").read_text().strip(): round(rss(process), 1) for process in processes},
+            "program_mib": round(os.path.getsize(arguments.palisade) / MIB, 1),
             "disk_mib": round(int(disk.split()[0]) / MIB, 1),
             "percent_of_a_core": round(used / arguments.seconds * 200, 2),
         }

@@ -28,7 +28,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-from common import until
+from common import fail, until
 
 HOST, ATTACKER = "10.98.0.1", "10.98.0.2"
 SPACES = {"host": "palisade-bench-host", "attacker": "palisade-bench-attacker"}
@@ -236,8 +236,7 @@ def attack(name, arguments):
         delete_namespaces()
     tip, last = seen["tip"], max(seen["arrived"], default=0)
     if tip is None or last == len(sent):
-        print(f"{name} dropped nothing within {seconds} s; its files are in {folder}", file=sys.stderr)
-        return None
+        fail(f"{name} dropped nothing within {seconds} s; its files are in {folder}")
     shutil.rmtree(folder)
     return 1_000 * (sent[last] - tip), sum(tip <= sent[number - 1] for number in seen["arrived"])
 
@@ -256,10 +255,8 @@ def main():
         for name in there:
             figures[name].append(attack(name, arguments))
     for name, rounds in figures.items():
-        rounds = [figure for figure in rounds if figure]
-        delays, passed = [delay for delay, _ in rounds], [passed for _, passed in rounds]
-        median = lambda numbers: round(statistics.median(numbers), 1) if numbers else None
-        print(json.dumps({"bench": "latency", "defence": name, "rounds": len(rounds), "delay_ms": median(delays), "delays_ms": [round(d, 1) for d in delays], "passed": median(passed)}))
+        delays, passed = [round(delay, 2) for delay, _ in rounds], statistics.median(passed for _, passed in rounds)
+        print(json.dumps({"bench": "latency", "defence": name, "delay_ms": statistics.median(delays), "delays_ms": delays, "passed": passed}))
 
 
 if __name__ == "__main__":

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Measures what phones notice of a dead host, an upgrade and a drain, and a run over many servers.
 
-    tests/bench/outages.py --palisade target/release/palisade [--guest LAYOUT] [--rounds 3] [ROW ...]
+    tests/bench/outages.py --palisade target/release/palisade [--guest LAYOUT] [--rounds 3] [--servers 30] ROW ...
 
 Needs root. Each row has three new hosts with default settings. The phones call the echo of the
-reference guest; a call counts as answered once its echo is heard. Prints each figure beside its goal.
+reference guest; a call counts as answered once its echo is heard. Prints one JSON object for each row.
+The rows `upgrade` and `drain` fail if a call is lost.
 """
 
 import argparse
 import asyncio
+import json
 import signal
 import socket
 import struct
@@ -18,7 +20,6 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from statistics import median
 from typing import Any, Self
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
@@ -27,6 +28,7 @@ from rack import (
     PATIENCE,
     Failure,
     Rack,
+    Row,
     SetupError,
     answering,
     exit_on_signals,
@@ -165,7 +167,7 @@ def protect(rack: Rack) -> None:
         rack.when_free("replication run copy")
 
 
-def deaths(rack: Rack, rounds: int, await_service: Callable[[float], float]) -> str:
+def deaths(rack: Rack, rounds: int, await_service: Callable[[float], float]) -> Row:
     """Cuts the power of h1, which leads in every second round."""
     seconds = []
     for turn in range(rounds):
@@ -178,17 +180,17 @@ def deaths(rack: Rack, rounds: int, await_service: Callable[[float], float]) -> 
         died = time.monotonic()
         rack.hosts[0].power_off()
         seconds.append(await_service(time.monotonic()) - died)
-    return f"{median(seconds):.1f} s ({', '.join(f'{each:.1f}' for each in seconds)})"
+    return {"seconds": seconds}
 
 
-def death(rack: Rack, options: argparse.Namespace) -> str:
+def death(rack: Rack, options: argparse.Namespace) -> Row:
     with Caller(0, create_guest(rack, "pbx", options), length=2, pause=0.5) as phone:
         phone.await_answer(0)
         protect(rack)
         return deaths(rack, options.rounds, phone.await_answer)
 
 
-def thirty(rack: Rack, options: argparse.Namespace) -> str:
+def many(rack: Rack, options: argparse.Namespace) -> Row:
     def await_all(_since: float) -> float:
         silent = set(rack.addresses.values())
 
@@ -199,12 +201,12 @@ def thirty(rack: Rack, options: argparse.Namespace) -> str:
         wait("all servers answer", all_have_answered, pause=0.3)
         return time.monotonic()
 
-    create_many(rack, 30, "--template registrar --memory 128M")
+    create_many(rack, options.servers, "--template registrar --memory 128M")
     protect(rack)
     return deaths(rack, options.rounds, await_all)
 
 
-def upgrade(rack: Rack, options: argparse.Namespace) -> str:
+def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
     """One call lasts throughout, and a second phone makes short ones."""
     address = create_guest(rack, "pbx", options)
     with Caller(0, address, length=2, pause=0.5) as short:
@@ -221,10 +223,12 @@ def upgrade(rack: Rack, options: argparse.Namespace) -> str:
             time.sleep(20)
     calls = short.calls_after(began) + long.calls_after(began)
     lost = sum(call.is_cut or not call.answered for call in calls)
-    return f"{lost} of {len(calls)}; longest gap in an echo {max(call.longest_gap for call in calls):.2f} s"
+    if lost:
+        raise Failure(f"{lost} of {len(calls)} calls were lost")
+    return {"calls": len(calls), "longest_gap_seconds": max(call.longest_gap for call in calls)}
 
 
-def drain(rack: Rack, options: argparse.Namespace) -> str:
+def drain(rack: Rack, options: argparse.Namespace) -> Row:
     """Two guests, whose gaps come at different times. The drain begins during a call of each."""
     first = rack.hosts[0]
     addresses = [create_guest(rack, name, options) for name in ("pbx1", "pbx2")]
@@ -240,53 +244,48 @@ def drain(rack: Rack, options: argparse.Namespace) -> str:
             phone.await_answer(ended)
     calls = one.calls_after(began) + two.calls_after(began)
     answered = [call for call in calls if call.answered]
-    return (f"{sum(call.is_cut for call in answered)} of {len(answered)}; {len(calls) - len(answered)} "
-            f"attempts were not answered; the drain took {ended - began:.0f} s")
+    if cut := sum(call.is_cut for call in answered):
+        raise Failure(f"{cut} of {len(answered)} calls were cut")
+    return {"calls": len(answered), "attempts_not_answered": len(calls) - len(answered), "seconds": ended - began}
 
 
-def idle(rack: Rack, options: argparse.Namespace) -> str:
+def idle(rack: Rack, options: argparse.Namespace) -> Row:
     first, seconds = rack.hosts[0], []
-    create_many(rack, 100, "--template busybox --memory 32M")
+    create_many(rack, options.servers, "--template busybox --memory 32M")
     first.palisade(JOB.replace("1m", "24h"))
     rack.when_free("replication run copy")
     for _ in range(options.rounds):
         rack.when_free("replication run copy")
         last = first.read("/schedules")["items"][0]["last_run"]
-        if last["completed"] != 100:
-            raise Failure(f"the run has copied {last['completed']} of 100 servers")
+        if last["completed"] != options.servers:
+            raise Failure(f"the run has copied {last['completed']} of {options.servers} servers")
         seconds.append(last["duration_ms"] / 1000)
-    return f"{median(seconds):.1f} s ({', '.join(f'{each:.1f}' for each in seconds)})"
+    return {"seconds": seconds}
 
 
-ROWS = {
-    "death": (death, "from a host's death until the reference guest answers a call elsewhere", "30 s"),
-    "thirty": (thirty, "the same for the last of 30 small servers", "40 s"),
-    "upgrade": (upgrade, "calls lost with each `serve` stopped for a minute", "0"),
-    "drain": (drain, "calls cut by a drain", "0"),
-    "idle": (idle, "a run over 100 idle servers", "5 s"),
-}
+ROWS = {"death": death, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle}
 
 
 def measure(row: str, options: argparse.Namespace) -> bool:
-    work, what, goal = ROWS[row]
     with Rack(options.palisade, options.dir) as rack:
         try:
             rack.start(pool="16G")
-            print(f"{what}: {work(rack, options)}; goal {goal}", flush=True)
+            print(json.dumps({"bench": "outages", "row": row} | ROWS[row](rack, options)), flush=True)
         except (Failure, SetupError) as error:
-            logs = options.dir / "bench-failover" / row
+            logs = options.dir / "outages" / row
             rack.keep_logs(logs)
-            print(f"{what}: not measured: {error}; logs in {logs}", flush=True)
+            print(f"{row}: {error}; logs in {logs}", file=sys.stderr)
             return False
     return True
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)} (default: all)")
+    parser.add_argument("rows", nargs="+", metavar="ROW", help=", ".join(ROWS))
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--servers", type=int, default=30, help="in the rows `many` and `idle`")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, which selects the disk")
     options = parser.parse_args()
     for row in set(options.rows) - set(ROWS):
@@ -294,7 +293,7 @@ def main() -> int:
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
     exit_on_signals()
-    measured = [measure(row, options) for row in options.rows or ROWS]
+    measured = [measure(row, options) for row in options.rows]
     return 0 if all(measured) else 1
 
 

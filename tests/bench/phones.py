@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """Measures what it costs a host to follow 100 telephone systems with 10,000 phones.
 
-    tests/bench/phones.py --palisade target/release/palisade [--before PATH] [--period 60]
+    tests/bench/phones.py --palisade target/release/palisade [--systems 100] [--period 60] [--rounds 3]
 
 A host captures on a veth device, on which every phone of the named systems registers once in each
-period: REGISTER, 401, REGISTER with credentials, 200. The third period is measured. `--before` names
-a binary that does not follow phones, which gets the same traffic. Needs root. Prints one JSON object
-for each binary, and fails if a count is wrong, the log has grown, or a limit is exceeded.
+period: REGISTER, 401, REGISTER with credentials, 200. Each round is one period; two short ones
+come first. Needs root. Prints one JSON object for each round, and fails if a count is wrong or the log has grown.
 """
 
 import argparse
@@ -25,8 +24,9 @@ from failover import WAIT, Cluster, fail, family, processor_seconds, until
 from idle import resident
 from veth import HERE, PORT, Wire, enter_own_network
 
-SYSTEMS, PHONES = 100, 100
-MORE_PERCENT, MORE_MIB = 3, 40
+PHONES = 100
+# Seconds of each period before the measured ones.
+WARM_UP = 5
 ROUTER = bytes([2, 0, 0, 0, 1, 0])
 
 
@@ -39,9 +39,9 @@ def frame(source, destination, text):
     return destination[0] + source[0] + b"\x08\0" + packet + datagram
 
 
-def registration(number, turn, seconds):
+def registration(systems, number, turn, seconds):
     """The four frames of one phone. The phones of a system are in four offices."""
-    system, user = number % SYSTEMS, 100 + number // SYSTEMS
+    system, user = number % systems, 100 + number // systems
     pbx = (bytes([2, 0, 0, 0, 0, system]), f"198.51.100.{1 + system}", 5060)
     phone = (ROUTER, f"198.18.{system}.{1 + user % 4}", 20_000 + user)
     contact, nonce = f"Contact: <sip:{user}@{phone[1]}:{phone[2]}>;expires={seconds}\r\n", secrets.token_hex(12)
@@ -58,11 +58,11 @@ def registration(number, turn, seconds):
         yield frame(pbx, phone, f"SIP/2.0 {status}\r\n{both}{said}")
 
 
-def send_period(device, turn, period):
-    began, count = time.monotonic(), SYSTEMS * PHONES
+def send_period(device, arguments, turn, seconds):
+    began, count = time.monotonic(), arguments.systems * PHONES
     for number in range(count):
-        time.sleep(max(0, began + period * number / count - time.monotonic()))
-        for data in registration(number, turn, 2 * period):
+        time.sleep(max(0, began + seconds * number / count - time.monotonic()))
+        for data in registration(arguments.systems, number, turn, 2 * max(arguments.period, 60)):
             device.send(data)
 
 
@@ -70,8 +70,24 @@ def last_entry(cluster):
     return cluster.ask(1, "GET", "/log?per=1")[1]["items"][0]["index"]
 
 
-def measure(program, period, folder):
-    cluster = Cluster(program, folder, 1, PORT)
+def measure_period(cluster, device, arguments, turn):
+    entry, used, began = last_entry(cluster), processor_seconds(cluster.processes[1]), time.monotonic()
+    send_period(device, arguments, turn, arguments.period)
+    used = processor_seconds(cluster.processes[1]) - used
+    figures = {"percent_of_a_core": round(100 * used / (time.monotonic() - began), 2),
+               "resident_mib": round(resident(family(cluster.processes[1].pid)), 1),
+               "new_entries": last_entry(cluster) - entry}
+    systems = cluster.ask(1, "GET", f"/endpoints?per={arguments.systems}")[1]["items"]
+    phones = sum((system.get("service") or {}).get("phones") or 0 for system in systems)
+    if (phones, figures["new_entries"]) != (arguments.systems * PHONES, 0):
+        fail(f"the host counts {phones} phones, and its log has grown by {figures['new_entries']} entries")
+    file = cluster.folders[1] / "data/phones"
+    until("the phones are on disk", file.exists, WAIT)
+    print(json.dumps({"bench": "phones", "phones": phones, "file_bytes": file.stat().st_size} | figures), flush=True)
+
+
+def measure(arguments, folder):
+    cluster = Cluster(arguments.palisade, folder, 1, PORT)
     try:
         cluster.kill(1)
         configuration = cluster.folders[1] / "palisade.toml"
@@ -79,23 +95,14 @@ def measure(program, period, folder):
         cluster.start(1)
         until("the host captures", lambda: "capture started" in (cluster.folders[1] / "log").read_text(), WAIT, pause=0.1)
         cluster.leader()
-        for system in range(1, SYSTEMS + 1):
+        for system in range(1, arguments.systems + 1):
             cluster.ask(1, "PUT", f"/endpoints/198.51.100.{system}", {"name": f"pbx{system}"})
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as device:
             device.bind((HERE, 0))
             for turn in range(2):
-                send_period(device, turn, period)
-            entry, used, began = last_entry(cluster), processor_seconds(cluster.processes[1]), time.monotonic()
-            send_period(device, 2, period)
-        used = processor_seconds(cluster.processes[1]) - used
-        figures = {"percent_of_a_core": round(100 * used / (time.monotonic() - began), 2),
-                   "resident_mib": round(resident(family(cluster.processes[1].pid)), 1),
-                   "new_entries": last_entry(cluster) - entry}
-        systems = cluster.ask(1, "GET", f"/endpoints?per={SYSTEMS}")[1]["items"]
-        counts = [(system.get("service") or {}).get("phones") for system in systems]
-        file = cluster.folders[1] / "data/phones"
-        return figures | {"phones": None if None in counts else sum(counts),
-                          "file_bytes": file.stat().st_size if file.exists() else None}
+                send_period(device, arguments, turn, WARM_UP)
+            for turn in range(arguments.rounds):
+                measure_period(cluster, device, arguments, 2 + turn)
     finally:
         cluster.end()
 
@@ -103,27 +110,19 @@ def measure(program, period, folder):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--palisade", required=True)
-    parser.add_argument("--before", help="a binary to compare with; the limits are checked only then")
+    parser.add_argument("--systems", type=int, default=100, help=f"each has {PHONES} phones")
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--period", type=int, default=60, help="the seconds between two registrations of a phone")
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
     arguments = parser.parse_args()
     enter_own_network()
     folder = Path(tempfile.mkdtemp(prefix="bench-phones-", dir=arguments.dir)).resolve()
-    wire, figures = Wire(), {}
+    wire = Wire()
     try:
-        for name, program in (("now", arguments.palisade), ("before", arguments.before)):
-            if program:
-                figures[name] = measure(program, arguments.period, folder / name)
-                print(json.dumps({"bench": "phones", "binary": name} | figures[name]), flush=True)
+        measure(arguments, folder / "host")
     finally:
         wire.end()
         shutil.rmtree(folder, ignore_errors=True)
-    now, before = figures["now"], figures.get("before")
-    if (now["phones"], now["new_entries"]) != (SYSTEMS * PHONES, 0):
-        fail("the count of phones is wrong, or the log has grown")
-    limits = {"percent_of_a_core": MORE_PERCENT, "resident_mib": MORE_MIB}
-    if before and any(before[name] + more < now[name] for name, more in limits.items()):
-        fail(f"the host takes more than {MORE_PERCENT} % of a core or {MORE_MIB} MiB more than before")
 
 
 if __name__ == "__main__":

@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """Compares queries of the attack log with SQLite and PostgreSQL on the same ten million attacks.
 
-    tests/bench/query.py --palisade target/release/palisade [--rows 10000000]
+    tests/bench/query.py --palisade target/release/palisade [--rows 10000000] [--rounds 3]
         [--peers sqlite,postgresql] [--keep DIR [--load-only]] [--no-starts]
 
 Needs Debian's package postgresql; SQLite is part of Python. Both databases have an index for each
-query, and a trigram index for searches. Prints one JSON object per line for each measurement, and a
-table on standard error: Palisade's 99th percentile, and each database's median with its ratio to
-that, in milliseconds.
+query, and a trigram index for searches. Prints one JSON object per line for each measurement.
 
 Palisade and SQLite are measured inside their process; PostgreSQL is queried over a local socket
 with prepared statements.
@@ -29,7 +27,6 @@ import os
 import shutil
 import sqlite3
 import subprocess
-import sys
 import tempfile
 import time
 from contextlib import closing
@@ -44,7 +41,7 @@ PAGE = f"SELECT {COLUMNS} FROM attacks {{}} ORDER BY id DESC LIMIT 15"
 # Equal to the order by id, but supported by the index on the type.
 PAGE_OF_TYPE = PAGE.replace("ORDER BY id", "ORDER BY at")
 # Limits for each query: the total time in seconds, and the number of runs.
-SECONDS, TIMES = 5, 100
+SECONDS, TIMES = 1, 100
 # The console's port of a seeded host, and the time limit for a start or a checkpoint.
 CONSOLE, WAIT = 7091, 900
 
@@ -183,7 +180,7 @@ class Postgresql:
         where = ["-h", self.folder, "-U", "bench", "-n", "-M", "prepared", "-f", script]
         started = time.monotonic()
         self.run("pgbench", *where, "-t", 1, "postgres", stderr=subprocess.DEVNULL)
-        often = max(3, min(TIMES, int(SECONDS / (time.monotonic() - started))))
+        often = max(1, min(TIMES, int(SECONDS / (time.monotonic() - started))))
         self.run("pgbench", *where, "-t", often, "-l", "--log-prefix", self.folder / "times", "postgres", stderr=subprocess.DEVNULL)
         lines = [line for log in self.folder.glob("times.*") for line in log.read_text().splitlines()]
         return [float(line.split()[2]) for line in lines]
@@ -226,28 +223,16 @@ def load_peers(options, folder, scratch):
     rows.unlink(missing_ok=True)
 
 
-def ask_palisade(options):
-    """The figures of `palisade bench query`, by name."""
-    bench = [options.palisade, "bench", "query", "--rows", str(options.rows)]
-    lines = subprocess.run(bench, check=True, capture_output=True, text=True).stdout.splitlines()
-    print(*lines, sep="\n", flush=True)
-    return {figure["figure"]: figure for figure in map(json.loads, lines)}
-
-
 def ask_peer(name, folder):
-    """The median of each question in microseconds."""
-    medians = {}
     with closing(PEERS[name](folder / f"palisade-{name}")) as peer:
         peer.warm()
         for figure, question in QUESTIONS.items():
             times = sorted(peer.ask(question))
-            medians[figure] = times[len(times) // 2]
-            say(peer=name, figure=figure, p50_us=round(medians[figure], 1), times=len(times))
-    return medians
+            say(peer=name, figure=figure, p50_us=round(times[len(times) // 2], 1), times=len(times))
 
 
-def measure_starts(palisade, rows, folder):
-    """Measures how soon a host shows these attacks, without a checkpoint and with one."""
+def measure_starts(palisade, rows, rounds, folder):
+    """Measures how soon a host shows these attacks, once without a checkpoint and then with one."""
     seed = [palisade, "bench", "query", "--seed-only", "--rows", rows, "--data", folder / "host"]
     made = subprocess.run(list(map(str, seed)), check=True, capture_output=True, text=True).stdout
     config = Path(made.split()[-1])
@@ -266,7 +251,7 @@ def measure_starts(palisade, rows, folder):
     def has_checkpoint():
         return all(item["checkpoint"] and rows <= item["checkpoint"] for item in ask("/projections")["items"])
 
-    for checkpoint in ("none", "whole"):
+    for checkpoint in ["none"] + ["whole"] * rounds:
         started = time.monotonic()
         with open(folder / "host.log", "a", encoding="utf-8") as log:
             host = subprocess.Popen([palisade, "serve", "--config", config], stdout=subprocess.DEVNULL, stderr=log)
@@ -282,19 +267,11 @@ def measure_starts(palisade, rows, folder):
             host.wait()
 
 
-def print_table(ours, theirs):
-    heads = ["question", "Palisade p50", "p99", *(f"{name} p50 (times)" for name in theirs)]
-    print(f"| {' | '.join(heads)} |\n{'|---' * len(heads)}|", file=sys.stderr)
-    for figure in QUESTIONS:
-        median, mine = ours[figure]["p50_us"], ours[figure]["p99_us"]
-        cells = [f"{medians[figure] / 1000:.4g} ({medians[figure] / mine:.4g})" for medians in theirs.values()]
-        print(f"| {figure} | {median / 1000:.3g} | {mine / 1000:.3g} | {' | '.join(cells)} |", file=sys.stderr)
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", required=True, type=lambda path: Path(path).resolve())
     parser.add_argument("--rows", default=10_000_000, type=int)
+    parser.add_argument("--rounds", default=3, type=int)
     parser.add_argument("--peers", default=list(PEERS), type=lambda names: names.split(","))
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the loaded databases in this folder, and reuse them")
     parser.add_argument("--load-only", action="store_true", help="load the databases and ask nothing")
@@ -312,11 +289,12 @@ def main():
         load_peers(options, folder, scratch)
         if options.load_only:
             return
-        ours = ask_palisade(options)
-        theirs = {name: ask_peer(name, folder) for name in options.peers}
-        print_table(ours, theirs)
+        for _ in range(options.rounds):
+            subprocess.run([options.palisade, "bench", "query", "--rows", str(options.rows)], check=True)
+            for name in options.peers:
+                ask_peer(name, folder)
         if not options.no_starts:
-            measure_starts(options.palisade, options.rows, scratch)
+            measure_starts(options.palisade, options.rows, options.rounds, scratch)
 
 
 if __name__ == "__main__":

@@ -219,15 +219,17 @@ def first_answer(within=WAIT):
 def take_over(hosts: Hosts, rounds: int) -> dict[str, float]:
     hosts.palisade("replication add copy --vps pbx --to h2 --every 24h --no-measure")
     hosts.palisade("replication run copy")
-    hosts.palisade("replication run copy")
-    idle, takeovers = hosts.last_task()["rate"]["bytes"], []
+    idle, takeovers = [], []
+    for _ in range(rounds):
+        hosts.palisade("replication run copy")
+        idle.append(hosts.last_task()["rate"]["bytes"])
     for _ in range(rounds):
         hosts.palisade("vps stop pbx")
         takeovers.append(timed(lambda: (hosts.palisade("vps takeover pbx --to h2"), first_answer())))
         hosts.copy_after_move()
         hosts.palisade("vps failback pbx")
         hosts.copy_after_move()
-    return {"idle_incremental_bytes": idle, "takeover_seconds": median(takeovers)}
+    return {"idle_incremental_bytes": median(idle), "takeover_seconds": median(takeovers)}
 
 
 def measure(hosts: Hosts, options: argparse.Namespace) -> dict[str, object]:

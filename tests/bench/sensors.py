@@ -2,7 +2,7 @@
 """Compares the sensor with other programs that read SIP, in messages per processor second.
 
     tests/bench/sensors.py --palisade target/release/palisade [--capture FILE] [--rounds 3]
-        [--messages 1000000] [--dir target]
+        [--messages 1000000] [--only PROGRAM…] [--dir target]
 
 All programs read the same capture in turns. Measured is the user and system time of the whole
 process, reading the file included. `palisade capture` is the whole product: libpcap, detection,
@@ -21,6 +21,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+PEERS = ("tcpdump", "sngrep", "tshark")
 # sngrep's default number of dialogs; more would slow it down.
 DIALOGS = "20000"
 FIELDS = ["-T", "fields", "-e", "sip.Method", "-e", "sip.Status-Code", "-e", "sip.Call-ID", "-e", "sip.User-Agent"]
@@ -60,12 +61,13 @@ def main():
     parser.add_argument("--capture", help="a pcap file; by default, a capture is generated")
     parser.add_argument("--messages", type=int, default=1_000_000, help="in a generated capture")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", nargs="+", choices=PEERS, default=PEERS)
     parser.add_argument("--dir", type=Path, default=Path("target"))
     arguments = parser.parse_args()
     arguments.dir.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=arguments.dir, prefix="bench-sensors-") as folder:
         capture = arguments.capture or make(arguments.palisade, Path(folder), arguments.messages)
-        compare(arguments.palisade, str(capture), arguments.rounds)
+        compare(arguments.palisade, str(capture), arguments.rounds, arguments.only)
 
 
 def make(palisade, folder, messages):
@@ -75,8 +77,8 @@ def make(palisade, folder, messages):
     return capture
 
 
-def compare(palisade, capture, rounds):
-    wanted = programs(palisade, capture)
+def compare(palisade, capture, rounds, peers):
+    wanted = {name: command for name, command in programs(palisade, capture).items() if command[0] in [palisade, *peers]}
     missing = sorted({command[0] for command in wanted.values() if shutil.which(command[0]) is None})
     present = {name: command for name, command in wanted.items() if command[0] not in missing}
     seconds = {name: [] for name in present}

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures an export beside LXD, a backup beside bare restic, and a copy to a far site.
 
-    tests/bench/sites.py --palisade target/release/palisade --guest LAYOUT [--rounds 5] [--dir target] [ROW ...]
+    tests/bench/sites.py --palisade target/release/palisade --guest LAYOUT [--rounds 5] [--mib 400] [--dir target] [ROW ...]
 
 Needs root, and the packages lxd, lxd-client and restic. Exports and backups run in turns, and are timed
 until their commands return. Each backup goes into a new repository in a folder. The site lies behind a link of
@@ -27,7 +27,6 @@ from guests import BOOT, KEY, end_lxd, in_turns, lxc, pack, prepare_lxd, start_l
 from replication import INSIDE, Hosts, alone, run, timed
 
 LINK_MBPS, ONE_WAY_SECONDS = 100, 0.040
-NOISE_MIB = 400
 TUNSETIFF, TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
 
 Figures = dict[str, Any]
@@ -71,18 +70,24 @@ def far_link(folder: Path) -> list[str]:
 
 def exports(hosts: Hosts, folder: Path, rounds: int) -> Figures:
     ours, theirs, lxd = folder / "ours.tar.zst", folder / "theirs.tar.zst", start_lxd(folder)
+    sizes: dict[Path, list[int]] = {ours: [], theirs: []}
+
+    def weigh(file: Path) -> None:
+        sizes[file].append(file.stat().st_size)
+        file.unlink()
+
     try:
         prepare_lxd(folder / "image.tar")
         time.sleep(BOOT)
         sides = {
-            "palisade": (lambda _: hosts.palisade(f"vps export first --out {ours}"), lambda: ours.replace(folder / "last")),
-            "lxd": (lambda _: lxc(f"export first {theirs} --compression zstd"), lambda: None),
+            "palisade": (lambda _: hosts.palisade(f"vps export first --out {ours}"), lambda: weigh(ours)),
+            "lxd": (lambda _: lxc(f"export first {theirs} --compression zstd"), lambda: weigh(theirs)),
         }
         figures: Figures = in_turns(rounds, sides)
     finally:
         end_lxd(lxd)
-    sizes = [file.stat().st_size for file in (folder / "last", theirs)]
-    return figures | {"bytes": sizes[0], "lxd_bytes": sizes[1], "size_times_lxd": sizes[0] / sizes[1]}
+    size, lxd_size = map(median, sizes.values())
+    return figures | {"bytes": size, "lxd_bytes": lxd_size, "size_times_lxd": size / lxd_size}
 
 
 def backups(hosts: Hosts, folder: Path, rounds: int) -> Figures:
@@ -120,7 +125,7 @@ def backups(hosts: Hosts, folder: Path, rounds: int) -> Figures:
     return figures
 
 
-def far_copies(hosts: Hosts, folder: Path, rounds: int, far: list[str]) -> Figures:
+def far_copies(hosts: Hosts, folder: Path, rounds: int, mib: int, far: list[str]) -> Figures:
     site = Hosts(hosts.program, folder / "site", 1, far, first=2)
     try:
         site.leader()
@@ -135,9 +140,9 @@ def far_copies(hosts: Hosts, folder: Path, rounds: int, far: list[str]) -> Figur
         hosts.palisade("replication run geo")
         shares, sending = [], []
         for _ in range(rounds):
-            (hosts.volume("noise") / "rootfs/noise").write_bytes(b"".join(os.urandom(1 << 20) for _ in range(NOISE_MIB)))
+            (hosts.volume("noise") / "rootfs/noise").write_bytes(b"".join(os.urandom(1 << 20) for _ in range(mib)))
             seconds = timed(lambda: hosts.palisade("replication run geo"))
-            shares.append((NOISE_MIB << 23) / seconds / (LINK_MBPS * 1e6))
+            shares.append((mib << 23) / seconds / (LINK_MBPS * 1e6))
             rate = hosts.last_task()["rate"]
             sending.append(rate["mbps"] / LINK_MBPS)
         return {"share_while_sending": median(sending), "share_over_the_command": median(shares)}
@@ -150,6 +155,7 @@ def main() -> None:
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--guest", type=Path, required=True)
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--mib", type=int, default=400, help="random data for the site")
     parser.add_argument("--dir", type=Path, default=Path("target"))
     parser.add_argument("rows", nargs="*", metavar="ROW", help="export, backup or site; all by default")
     options = parser.parse_args()
@@ -163,7 +169,7 @@ def main() -> None:
     rows = {
         "export": lambda: exports(hosts, folder, options.rounds),
         "backup": lambda: backups(hosts, folder, options.rounds),
-        "site": lambda: far_copies(hosts, folder, options.rounds, far),
+        "site": lambda: far_copies(hosts, folder, options.rounds, options.mib, far),
     }
     try:
         hosts.leader()

@@ -2,7 +2,7 @@
 """Measures how many SIP frames per second a host captures on a network device.
 
     tests/bench/veth.py --palisade target/release/palisade [--capture FILE]
-        [--rates 100000,300000,...] [--seconds 10] [--dir target]
+        [--rates 100000,300000,...] [--seconds 10] [--messages 1000000] [--dir target]
 
 A host (`palisade serve`, one sensor thread, no drops) in a network namespace captures on one end of
 a veth pair. In another namespace, two tcpreplay processes send a generated capture into the other
@@ -115,6 +115,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--palisade", required=True)
     parser.add_argument("--capture", help="a pcap file; by default, a capture is generated")
+    parser.add_argument("--messages", default="1000000", help="in a generated capture")
     parser.add_argument("--rates", default=RATES)
     parser.add_argument("--seconds", type=int, default=10)
     parser.add_argument("--dir", default="target", help="the folder for the data, which selects the disk")
@@ -125,7 +126,8 @@ def main():
     try:
         if arguments.capture is None:
             arguments.capture = str(folder / "traffic.pcap")
-            words = ["bench", "traffic", "--out", arguments.capture, "--truth", str(folder / "truth.tsv")]
+            words = ["bench", "traffic", "--messages", arguments.messages, "--out", arguments.capture]
+            words += ["--truth", str(folder / "truth.tsv")]
             subprocess.run([arguments.palisade, *words], check=True, stdout=subprocess.DEVNULL)
         cluster = Cluster(arguments.palisade, folder / "one", 1, PORT)
         cluster.kill(1)

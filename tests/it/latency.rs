@@ -5,7 +5,7 @@
 //! three hosts. The time starts when the registrar sends its tenth rejection and ends with the
 //! first later probe that does not arrive.
 //!
-//! The results are printed and not asserted. `make latency` makes 50 runs of an optimised build,
+//! The results are printed and not asserted. `make bench` makes 50 runs of the release build,
 //! and 50 more with 20 % packet loss between the hosts; CI makes a few.
 
 #![cfg(test)]
@@ -15,12 +15,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use log_format::time::Timestamp;
+use serde_json::json;
 use traffic::attackers::AttackOptions;
 use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
 use traffic::namespaces::Place;
 use traffic::probe::RunId;
 use traffic::probe::prober::{self, ProberOptions};
-use traffic::probe::report::{Arrived, first_drop_after, percentile};
+use traffic::probe::report::{Arrived, first_drop_after};
 use traffic::registrar::Incident;
 use traffic::stop::Stop;
 
@@ -61,15 +62,11 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
             all.push(delay);
         }
     }
-    for (place, mut delays) in Place::HOSTS.into_iter().zip(delays) {
+    for (place, delays) in Place::HOSTS.into_iter().zip(delays) {
         assert_eq!(delays.len(), usize::from(runs));
-        let role = if place == Place::Host1 { "detected it" } else { "was notified" };
-        println!(
-            "tip to first dropped packet, {place} ({role}), {runs} runs, {lost} % lost between hosts: p50 {:?}, p99 {:?}, worst {:?}",
-            percentile(&mut delays, 50).unwrap(),
-            percentile(&mut delays, 99).unwrap(),
-            percentile(&mut delays, 100).unwrap(),
-        );
+        let host = if place == Place::Host1 { "detecting" } else { "notified" };
+        let millis: Vec<f64> = delays.iter().map(|delay| delay.as_secs_f64() * 1e3).collect();
+        println!("{}", json!({ "host": host, "lost_percent": lost, "ms": millis }));
     }
 }
 

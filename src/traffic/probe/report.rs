@@ -82,14 +82,6 @@ impl Came {
     }
 }
 
-/// The smallest value that at least `percent` of the values do not exceed. `values` need not be
-/// sorted.
-pub fn percentile(values: &mut [Duration], percent: u32) -> Option<Duration> {
-    values.sort_unstable();
-    let rank = (values.len() * percent as usize).div_ceil(100);
-    values.get(rank.saturating_sub(1)).copied()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,14 +119,6 @@ mod tests {
         assert_eq!(first_drop_after(&sent(10), &arrived(&[(0, 9)]), Timestamp::ZERO), None);
         assert_eq!(first_drop_after(&sent(10), &arrived(&[]), Timestamp::from_nanos(2_000)), None);
         assert_eq!(first_drop_after(&sent(0), &arrived(&[(4, 5)]), Timestamp::ZERO), None);
-    }
-
-    #[test]
-    fn a_percentile_is_a_value_that_occurred() {
-        let mut values: Vec<Duration> = (1..=50).rev().map(Duration::from_millis).collect();
-        assert_eq!(percentile(&mut values, 50), Some(Duration::from_millis(25)));
-        assert_eq!(percentile(&mut values, 99), Some(Duration::from_millis(50)));
-        assert_eq!(percentile(&mut [], 99), None);
     }
 
     #[test]

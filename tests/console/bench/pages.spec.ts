@@ -1,6 +1,11 @@
 import { expect, loaded, test } from '../support/test.ts';
 
-const ROUNDS = 3;
+/** The pages that have a figure of their own. */
+const FIGURES: Record<string, string> = {
+  'By attacker': 'by_attacker',
+  'Audit log': 'audit_log',
+  'an address': 'address',
+};
 /** Links and buttons, clicked in this order. */
 const CLICKS = [
   'Attack log',
@@ -53,7 +58,7 @@ test('the first look at yesterday is drawn', async ({ watch }) => {
   await expect(page.getByRole('region', { name: 'You are looking at the past' })).toBeVisible();
   await expect(page.getByRole('heading', { name: 'Attacks per minute' })).toBeVisible();
   await expect(page.getByRole('main').getByRole('alert')).toHaveCount(0);
-  console.log(`first look at yesterday ${time} ms`);
+  console.log(JSON.stringify({ yesterday: time }));
 });
 
 test('every page is drawn', async ({ watch }) => {
@@ -65,12 +70,9 @@ test('every page is drawn', async ({ watch }) => {
     ...CLICKS.map((name) => ({ name, target: named(name) })),
     { name: 'an address', target: address },
   ];
-  const times = steps.map((): number[] => []);
-  for (let round = 0; round < ROUNDS; round++) {
-    for (const [place, { target }] of steps.entries()) {
-      times[place]?.push(await target.evaluate(click));
-      await expect(page.getByRole('main').getByRole('alert')).toHaveCount(0);
-    }
+  for (const { name, target } of steps) {
+    const time = await target.evaluate(click);
+    await expect(page.getByRole('main').getByRole('alert')).toHaveCount(0);
+    console.log(JSON.stringify({ page: name, [FIGURES[name] ?? 'others']: time }));
   }
-  steps.forEach(({ name }, place) => console.log(`${name.padEnd(20)} ${times[place]?.join(', ')} ms`));
 });

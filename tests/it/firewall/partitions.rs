@@ -89,8 +89,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
     });
 }
 
-/// With `PALISADE_RULE_SETS`, it writes the rule sets that `make bench-drops` compares into that
-/// folder.
+/// With `PALISADE_RULE_SETS`, it writes the rule sets that `make bench` compares into that folder.
 #[test]
 fn a_thousand_partitions_are_loaded_and_then_left_alone() {
     const TEST: &str = "firewall::partitions::a_thousand_partitions_are_loaded_and_then_left_alone";
