@@ -26,6 +26,21 @@ export default defineConfig(
     },
   },
   {
+    files: ['src/**'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector:
+            'CallExpression > MemberExpression.callee[property.name=/^(match|matchAll|replace|replaceAll|split|startsWith|endsWith|includes)$/]' +
+            ':matches([object.name=/^(detail|message|reason)$/], [object.property.name=/^(detail|message|reason|sentence)$/])',
+          message:
+            "A host's sentence may change. Give the API a code or a member for what the page needs of it.",
+        },
+      ],
+    },
+  },
+  {
     // Their sets, dates and parameters are local values or lists of listeners, on which no effect may depend.
     files: ['src/state/{blocklist,polled,route}.svelte.ts', 'src/pages/events/Moments.svelte'],
     rules: { 'svelte/prefer-svelte-reactivity': 'off' },

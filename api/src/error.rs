@@ -23,6 +23,7 @@ use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WW
 use projections::decide::{Refusal, Refused, Rejection};
 use warp::reply::Response;
 
+use crate::brief::without_shell_advice;
 use crate::ports::{NoRandomness, SecretError};
 
 /// The media type of every error (RFC 9457).
@@ -281,6 +282,8 @@ impl ApiError {
         let Answer { mut problem, status, retry_after, allow, must_close } = *self.0;
         problem.r#type = format!("urn:palisade:problem:{}", problem.code);
         problem.request_id = request_id.to_owned();
+        problem.brief = without_shell_advice(&problem.detail);
+        problem.reason = without_name(&problem).map(str::to_owned);
         // Texts and numbers can always be written.
         let mut response = Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
         *response.status_mut() = status;
@@ -328,6 +331,13 @@ impl From<NoRandomness> for ApiError {
         );
         Self::new(Code::Internal, "this host cannot draw random numbers; see its log")
     }
+}
+
+/// The message after the name of its field or parameter. A field within a member is named alone.
+fn without_name(problem: &Problem) -> Option<&str> {
+    let name = problem.field.as_deref().or(problem.parameter.as_deref())?;
+    let (named, reason) = problem.brief.as_deref().unwrap_or(&problem.detail).split_once(": ")?;
+    (name == named || name.strip_suffix(named)?.ends_with('.')).then_some(reason)
 }
 
 /// The rules' `source` is an `address` in this API, also within the items of a batch.

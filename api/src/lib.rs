@@ -16,6 +16,7 @@ mod app;
 pub mod audit;
 mod auth;
 mod authorize;
+mod brief;
 mod connections;
 mod console;
 mod dto;

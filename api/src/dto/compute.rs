@@ -38,6 +38,8 @@ use log_format::time::Timestamp;
 use projections::decide::{Compute, HostState};
 use projections::read::ReadModels;
 
+use crate::brief::without_shell_advice;
+
 use crate::ports::HostHealth;
 
 /// Builds the API's responses about virtual servers from the read models at one point in time.
@@ -82,7 +84,7 @@ pub(crate) fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = Host
 fn vps_problem(problem: &event::Problem) -> VpsProblem {
     let detail = escape_for_display(&problem.detail);
     let cause = FailureSentence::recognise(&detail).map(cause);
-    VpsProblem { code: problem.code.name().into(), detail, cause }
+    VpsProblem { code: problem.code.name().into(), brief: without_shell_advice(&detail), detail, cause }
 }
 
 fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {

@@ -51,7 +51,9 @@ async fn blocks_have_a_country_and_are_found_by_it_and_by_sanction() {
     for (query, parameter) in [("country=Poland", "country"), ("sanction=shape", "sanction")] {
         let answer = client.get(&format!("/api/v1/blocks?{query}")).await;
         assert_eq!((answer.status, answer.code().as_str()), (StatusCode::BAD_REQUEST, "invalid_parameter"));
-        assert_eq!(answer.json()["parameter"], parameter);
+        let problem = answer.json();
+        assert_eq!(problem["parameter"], parameter);
+        assert_eq!(problem["detail"], format!("{parameter}: {}", problem["reason"].as_str().unwrap()));
     }
 }
 

@@ -20,6 +20,15 @@ pub struct Problem {
     pub code: ProblemCode,
     /// What is wrong and what to do.
     pub detail: String,
+    /// `detail` without its advice for the command line; absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub brief: Option<String>,
+    /// The same for a place beside the field or parameter: without its name in front. Absent if
+    /// `detail` does not begin with that name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub reason: Option<String>,
     /// Also in the header x-request-id and in the host's log.
     pub request_id: String,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -86,6 +86,10 @@ pub struct SkippedVps {
     /// `switched_off`, or the code of the error that a request for this server alone would get.
     pub code: String,
     pub detail: String,
+    /// `detail` without its advice for the command line; absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub brief: Option<String>,
 }
 
 impl SkippedVps {

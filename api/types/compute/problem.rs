@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct VpsProblem {
     pub code: VpsProblemCode,
     pub detail: String,
+    /// `detail` without its advice for the command line; absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub brief: Option<String>,
     /// What `detail` says, if that has a code.
     pub cause: Option<Cause<FailureCode>>,
 }

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import openapi from '../../../golden/openapi.json?raw';
 import { common } from '../words/de/common';
 import { errors as german } from '../words/de/errors';
-import { errorText, withoutShellAdvice, worded } from './error-text';
+import { errorText, worded } from './error-text';
+import { readProblem } from './problem';
 
 test('German has words for every code of the API', () => {
   const codes: string[] = JSON.parse(openapi).components.schemas.Problem.properties.code.enum;
@@ -21,12 +22,14 @@ test('the words of the host stay where they have the figures', async () => {
   expect(await errorText('quota_exceeded', '3 of 2 servers')).toBe('Over quota: 3 of 2 servers');
 });
 
-test('advice for the shell is left out, unless only a shell can do it', () => {
-  expect(withoutShellAdvice("'x' is no host; `palisade cluster status` shows them")).toBe("'x' is no host");
-  expect(withoutShellAdvice('it is not on btrfs; for a pool in a file, add `--loop 8G`')).toBe(
-    'it is not on btrfs',
-  );
-  expect(withoutShellAdvice('it has no engine service; run `palisade storage init` there')).toContain(
-    'storage init',
-  );
+test('a form shows the message without advice for the shell, and beside its field without the name', async () => {
+  const body = {
+    code: 'invalid_field',
+    detail: 'port: 0 is too low; add --port 25',
+    brief: 'port: 0 is too low',
+    reason: '0 is too low',
+  };
+  const read = (members: object) => readProblem(Response.json(members, { status: 422 }));
+  expect(await read(body)).toMatchObject({ message: body.brief, reason: body.reason });
+  expect(await read({ code: body.code, detail: 'no' })).toMatchObject({ message: 'no', reason: 'no' });
 });

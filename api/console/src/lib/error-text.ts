@@ -4,13 +4,10 @@ import { loadWords, words } from '../words';
 import type { Words } from '../words/en';
 import { forPage } from './host-sentence';
 
-/** A clause that names a command or an option. One that begins with "run" is about what only a shell can do. */
-const SHELL_ADVICE = /^(?!run )(?:.*`palisade |.*[ `]--[a-z])/;
-
 /** `detail` is the host's own text. */
 export async function errorText(code: string, detail: string): Promise<string> {
   await loadWords(['errors']);
-  return worded(words.errors, code, forPage(withoutShellAdvice(detail), Date.now()));
+  return worded(words.errors, code, forPage(detail, Date.now()));
 }
 
 export function worded({ whole, leads, withDetail }: Words['errors'], code: string, detail: string): string {
@@ -18,12 +15,4 @@ export function worded({ whole, leads, withDetail }: Words['errors'], code: stri
     Object.entries(texts).find(([codes]) => codes.split(' ').includes(code))?.[1];
   const lead = find(leads);
   return find(whole) ?? (lead === undefined ? detail : withDetail(lead, detail));
-}
-
-/** The first clause says what is wrong, and stays. */
-export function withoutShellAdvice(detail: string): string {
-  return detail
-    .split('; ')
-    .filter((clause, place) => place === 0 || !SHELL_ADVICE.test(clause))
-    .join('; ');
 }

@@ -10,11 +10,7 @@ test('times are those of the reader, as everywhere on the page', () => {
   );
 });
 
-test('a command for the settings is left out', () => {
-  expect(forPage('PL is denied (`palisade settings geo`).', NOW)).toBe('PL is denied.');
-});
-
 test('what a user or an attacker wrote stays as it is', () => {
-  const sentence = '"ada" blocked it ("at 2026-01-02 03:04:05 UTC (`palisade settings geo`)").';
+  const sentence = '"ada" blocked it ("at 2026-01-02 03:04:05 UTC").';
   expect(forPage(sentence, NOW)).toBe(sentence);
 });

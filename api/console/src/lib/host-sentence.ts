@@ -1,14 +1,13 @@
-/** Adapts a sentence of the host, which is written for the shell, to a page. Pure. */
+/** Shows the times in a host's sentence as the page shows all others. Pure. */
 
 import { shortTime } from './format';
 
-/** Untrusted text in quotes, a time in UTC, or a command in brackets. */
-const PARTS = /"[^"]*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC|( \(`palisade settings [^`]*`\))/g;
+/** Untrusted text in quotes, or a time in UTC. */
+const PARTS = /"[^"]*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g;
 
-/** The sentence with times in the reader's zone, and without commands for settings that the console has. Quoted text stays as it is. */
+/** The sentence with times in the reader's zone. Quoted text stays as it is. */
 export function forPage(sentence: string, now: number): string {
-  return sentence.replaceAll(PARTS, (part, day?: string, time?: string, command?: string) => {
-    if (command !== undefined) return '';
+  return sentence.replaceAll(PARTS, (part, day?: string, time?: string) => {
     const at = `${day}T${time}Z`;
     return day === undefined || Number.isNaN(Date.parse(at)) ? part : shortTime(at, now);
   });

@@ -11,6 +11,8 @@ export class Problem extends Error {
     readonly retryAfterSeconds: number | null = null,
     /** Everything that the answer says, such as the `field` that is wrong. */
     readonly members: Readonly<Record<string, unknown>> = {},
+    /** The message for a place beside its field, without that field's name. */
+    readonly reason = detail,
   ) {
     super(detail);
   }
@@ -21,16 +23,17 @@ export async function readProblem(response: Response): Promise<Problem> {
   const body = (await response.json().catch(() => ({}))) as Record<string, unknown>;
   const text = (name: string): string | null => (typeof body[name] === 'string' ? body[name] : null);
   const code = text('code') ?? `http_${response.status}`;
-  const own = text('detail') ?? text('title') ?? `HTTP ${response.status}`;
+  const own = text('brief') ?? text('detail') ?? text('title') ?? `HTTP ${response.status}`;
   // These two are answers that no page shows, so they fetch no words.
   const isQuiet = code === 'unauthenticated' || code === 'still_folding';
-  const said =
+  const word = async (english: string) =>
     words.failure.byCode[code] ??
     (isQuiet
-      ? own
-      : await import('./error-text').then(({ errorText }) => errorText(code, own)).catch(() => own));
+      ? english
+      : await import('./error-text').then(({ errorText }) => errorText(code, english)).catch(() => english));
+  const [said, reason] = await Promise.all([word(own), word(text('reason') ?? own)]);
   const id = text('request_id');
   // The id of an internal error leads to the host's log.
   const detail = response.status === 500 && id !== null ? `${said} (${words.failure.requestId(id)})` : said;
-  return new Problem(response.status, code, detail, retryAfter > 0 ? retryAfter : null, body);
+  return new Problem(response.status, code, detail, retryAfter > 0 ? retryAfter : null, body, reason);
 }

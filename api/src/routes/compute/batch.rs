@@ -9,6 +9,7 @@ use projections::decide::{CommandBody, ComputeCommand};
 
 use super::request_missing_bridge_reports;
 use crate::app::App;
+use crate::brief::without_shell_advice;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::write::IdempotentWrite;
@@ -70,7 +71,8 @@ impl Batch {
 
     fn skip(&mut self, id: VpsId, name: &str, code: &str, detail: &str) {
         let [name, code, detail] = [name, code, detail].map(str::to_owned);
-        self.skipped.push(SkippedVps { vps: id.to_string(), name, code, detail });
+        let brief = without_shell_advice(&detail);
+        self.skipped.push(SkippedVps { vps: id.to_string(), name, code, detail, brief });
     }
 
     pub(super) fn finish(self) -> HostTasksStarted {

@@ -47,7 +47,9 @@ impl Counters {
         self.fast_path_text = match &state {
             FastPathState::Off => String::new(),
             FastPathState::Unavailable { .. } => state.to_string(),
-            FastPathState::Loaded { .. } => format!("{state}; {fast_path_drops} packets dropped"),
+            FastPathState::Loaded { .. } => {
+                format!("{state}; {fast_path_drops} packets dropped by the fast path")
+            }
         };
         let sets = fills.into_iter().map(|SetFill { set, held, size }| TableMeasure {
             name: set.to_owned(),

@@ -48,9 +48,7 @@
       : { filters: list.filters(Date.parse(list.answer.now)), asOf: list.answer.as_of },
   );
   /** The search text has a mistake, which is shown where it is typed. */
-  const mistake = $derived(
-    list.problem?.code === 'invalid_parameter' ? list.problem.message.replace(/^q: /, '') : null,
-  );
+  const mistake = $derived(list.problem?.code === 'invalid_parameter' ? list.problem.reason : null);
   const hasCountries = $derived(
     list.answer?.items.some((item) => (item as { country?: string | null }).country != null),
   );

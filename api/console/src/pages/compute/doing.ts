@@ -4,7 +4,7 @@ import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
 import type { Task } from './dto';
-import { withoutShellAdvice, worded, type Reason } from './reason';
+import { worded, type Reason } from './reason';
 import { size, speed } from './units';
 
 type Step = Task['steps'][number];
@@ -68,7 +68,7 @@ const WAITS = {
 export function waitOf({ wait, waits_for }: Pick<Task, 'wait' | 'waits_for'>, now: number): Reason {
   const say = words.tasks.waits;
   const kind = wait && WAITS[wait.code];
-  if (!wait || !kind) return { text: '', detail: withoutShellAdvice(waits_for ?? '') };
+  if (!wait || !kind) return worded(null, null, waits_for ?? '');
   const cause = say[kind](wait.host);
   if (wait.lease_seconds === null) return { text: cause, detail: '' };
   const left = duration(wait.lease_seconds * 1000);

@@ -1,17 +1,11 @@
 import { expect, test } from 'vitest';
 import { shortTime } from '../../lib/format';
 import { doing, fallbackOf, waitOf } from './doing';
-import { reasonOf, withoutShellAdvice } from './reason';
+import { reasonOf } from './reason';
 
-test('advice for the shell is left out, and a command that installs a package stays', () => {
-  expect(withoutShellAdvice('/var/lib is not on btrfs; for a pool in a file, add `--loop 8G`')).toBe(
-    '/var/lib is not on btrfs',
-  );
-  expect(withoutShellAdvice('it is left as it is. Take it with `palisade storage adopt`')).toBe(
-    'it is left as it is.',
-  );
-  expect(withoutShellAdvice('no UEFI; run `apt-get install ovmf`')).toBe(
-    'no UEFI; run `apt-get install ovmf`',
+test('a failure is shown without its advice for the shell', () => {
+  expect(reasonOf({ detail: 'not on btrfs; add `--loop 8G`', brief: 'not on btrfs' }).detail).toBe(
+    'not on btrfs',
   );
 });
 

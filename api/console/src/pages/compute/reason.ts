@@ -14,17 +14,8 @@ export interface Reason {
 export interface Failure {
   code?: string;
   detail: string;
+  brief?: string;
   cause?: Cause | null;
-}
-
-/** Advice for the command line, which has a form or a button here. */
-const FOR_SHELL = /(?:^|[\s`])--[a-z]|`(?:sudo )?palisade /;
-
-/** A host's text without the clauses that advise an option or a command of Palisade. */
-export function withoutShellAdvice(detail: string): string {
-  const [first = '', ...others] = escapeInvisible(detail).split(/; |(?<=\.) /);
-  const kept = [first, ...others.filter((clause) => !FOR_SHELL.test(clause))];
-  return kept.reduce((text, clause) => `${text}${text.endsWith('.') ? '' : ';'} ${clause}`);
 }
 
 /** The console's text for a code, with the error that the host quotes; without a text, the host's sentence. */
@@ -33,15 +24,15 @@ export function worded(
   error: string | null | undefined,
   sentence: string,
 ): Reason {
-  return { text: text ?? '', detail: withoutShellAdvice(text ? (error ?? '') : sentence) };
+  return { text: text ?? '', detail: escapeInvisible(text ? (error ?? '') : sentence) };
 }
 
-export function reasonOf({ code = '', detail, cause }: Failure): Reason {
+export function reasonOf({ code = '', detail, brief = detail, cause }: Failure): Reason {
   const say = words.compute;
-  if (cause?.code === 'not_live') return worded(say.notLive, cause.error, detail);
+  if (cause?.code === 'not_live') return worded(say.notLive, cause.error, brief);
   if (cause?.code === 'needs_uefi') return { text: say.needsUefi, detail: '' };
   // The detail of `fenced` only compares two epochs.
-  return { text: say.problems[code] ?? '', detail: code === 'fenced' ? '' : withoutShellAdvice(detail) };
+  return { text: say.problems[code] ?? '', detail: code === 'fenced' ? '' : escapeInvisible(brief) };
 }
 
 /** For places that take plain text: messages and the errors of dialogs. */

@@ -51,9 +51,9 @@
   <Dialog {title} {onclose}>
     <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
     <ul>
-      {#each answer.skipped as { vps, name, code, detail } (vps)}<li>
+      {#each answer.skipped as { vps, name, ...failure } (vps)}<li>
           <a href="/vps/{vps}"><strong>{name}</strong></a>
-          <Reason {...reasonOf({ code, detail })} />
+          <Reason {...reasonOf(failure)} />
         </li>{/each}
     </ul>
     <div><button type="button" class="button main" onclick={onclose}>{say.close}</button></div>

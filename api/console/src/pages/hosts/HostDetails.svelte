@@ -9,7 +9,6 @@
   import { may } from '../../state/session.svelte';
   import { laterWithTexts } from '../guest/later';
   import { remove } from './actions';
-  import { splitReason } from './hosts';
   import SelfTest from './SelfTest.svelte';
 
   const { host }: { host: Host } = $props();
@@ -35,14 +34,8 @@
     const known = [{ name: say.address, text: address }];
     if (!heard) return known;
     const built = geo === null || geo.built_at === null ? null : say.builtAt(fullTime(geo.built_at));
-    const { reason, fastPathDrops } = splitReason(firewall);
     return [
-      { name: say.firewall, text: visible(reason), long: true },
-      {
-        name: say.fastPath,
-        text: fastPathDrops === null ? null : say.fastPathDrops(fastPathDrops),
-        long: true,
-      },
+      { name: say.firewall, text: visible(firewall.reason), long: true },
       {
         name: say.database,
         text: geo === null || geo.problem === '' ? built : visible(geo.problem),
@@ -68,7 +61,7 @@
 
 {#if !heard}<p>{say.silentMore}</p>{/if}
 {#each host.alerts as { kind, detail } (kind)}
-  <p class="alert">{visible(detail).split('. ').map(sentence).join(' ')}</p>
+  <p class="alert">{sentence(detail)}</p>
 {/each}
 {#if servers.Component !== null}<servers.Component {host} />{/if}
 {#if heard && load.Component !== null}<load.Component id={host.id} />{/if}

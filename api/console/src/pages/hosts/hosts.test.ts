@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { sampleHost } from '../../lib/samples';
-import { daysSince, doing, joinCommand, outdated, search, splitReason } from './hosts';
+import { daysSince, doing, joinCommand, outdated, search } from './hosts';
 
 const SILENT = { status: 'inactive', unknown_since: '2026-01-02T02:50:00.000000Z' } as const;
 
@@ -45,14 +45,4 @@ test('the command for a new host has the port of the others, and brackets around
   expect(joinCommand({ ...host, address: '2001:db8::4' }, '[2001:db8::1]:7100')).toContain(
     '--address [2001:db8::4]:7100 ',
   );
-});
-
-test('the packets that the fast path has dropped do not pass for those of the firewall', () => {
-  expect(
-    splitReason({ mode: 'enforcing', reason: 'on eth0; fast path: generic on eth0; 0 packets dropped' }),
-  ).toEqual({ reason: 'on eth0; fast path: generic on eth0', fastPathDrops: 0 });
-  expect(splitReason({ mode: 'enforcing', reason: 'on eth0' })).toEqual({
-    reason: 'on eth0',
-    fastPathDrops: null,
-  });
 });

@@ -12,17 +12,6 @@ export function doing(host: Host): Doing {
   return host.excluded ? 'excluded' : host.firewall.mode;
 }
 
-/** A blocking host's reason ends with the packets that its fast path has dropped. The firewall behind it drops more. */
-export function splitReason({ mode, reason }: Host['firewall']): {
-  reason: string;
-  fastPathDrops: number | null;
-} {
-  const counted = mode === 'enforcing' ? /; (\d+) packets dropped$/.exec(reason) : null;
-  return counted === null
-    ? { reason, fastPathDrops: null }
-    : { reason: reason.slice(0, counted.index), fastPathDrops: Number(counted[1]) };
-}
-
 /** Hosts with an older version than another host that answers. */
 export function outdated(hosts: readonly Host[]): Set<string> {
   const heard = hosts.filter((host) => isHeard(host) && host.version !== '');

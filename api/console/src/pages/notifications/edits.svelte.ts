@@ -30,7 +30,7 @@ export class Edits<Fields extends Record<string, string | boolean>> extends Send
 
   /** The problem, if it is about one of these fields, without the field's name in the API. */
   about(...names: (keyof Fields & string)[]): string | null {
-    return names.some((name) => this.isWrong(name)) ? this.message.replace(/^\w+: /, '') : null;
+    return names.some((name) => this.isWrong(name)) ? (this.problem?.reason ?? '') : null;
   }
 
   /** Writes, then shows what the host made of it. */

@@ -33,9 +33,9 @@
     {#if answer.skipped.length > 0}
       <p>{say.skipped}</p>
       <ul>
-        {#each answer.skipped as { vps, name, code, detail } (vps)}<li>
+        {#each answer.skipped as { vps, name, ...failure } (vps)}<li>
             <strong><bdi>{visible(name)}</bdi></strong>
-            <Reason {...reasonOf({ code, detail })} />
+            <Reason {...reasonOf(failure)} />
           </li>{/each}
       </ul>
     {/if}

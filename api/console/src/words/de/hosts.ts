@@ -43,9 +43,6 @@ export const hosts: Words['hosts'] = {
 
   address: 'Adresse',
   kernel: 'Kernel',
-  fastPath: 'Schneller Pfad',
-  fastPathDrops: (n) =>
-    `hat ${many(n, 'Paket', 'Pakete')} verworfen; was die Firewall dahinter verwirft, ist hier nicht gezählt`,
   sensorOn: 'Lauscht auf',
   messages: 'SIP-Nachrichten',
   malformed: 'Davon fehlerhaft',

@@ -42,9 +42,6 @@ export const hosts = {
 
   address: 'Address',
   kernel: 'Kernel',
-  fastPath: 'Fast path',
-  fastPathDrops: (n: number) =>
-    `has dropped ${many(n, 'packet', 'packets')}; what the firewall drops behind it is not counted here`,
   sensorOn: 'Listens on',
   messages: 'SIP messages',
   malformed: 'Malformed ones',
