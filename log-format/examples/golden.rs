@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "writes the golden files")]
 #![expect(clippy::expect_used, reason = "a tool for developers; the samples are constants")]
 
-#[path = "../tests/samples/mod.rs"]
+#[path = "../tests/it/samples/mod.rs"]
 mod samples;
 
 use std::fs;

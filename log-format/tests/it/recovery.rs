@@ -2,8 +2,6 @@
 //! suspect, and never holds a wrong entry nor lacks an acknowledged one. `PROPTEST_CASES` raises
 //! the number of trials.
 
-#![expect(clippy::expect_used, clippy::indexing_slicing, reason = "helpers of tests")]
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

@@ -2,10 +2,6 @@
 //! in `golden/`.
 
 #![expect(clippy::disallowed_methods, reason = "reads the golden files")]
-#![expect(clippy::expect_used, reason = "helpers of tests")]
-
-#[path = "samples/mod.rs"]
-mod samples;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,6 +16,8 @@ use log_format::seal::Seal;
 use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{FileStamp, LogEntry, TailEnd, Wal, WalOptions, WalSetup};
+
+use crate::samples;
 
 const CHANGED: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
     A changed event is a new schema number (Kind::schema), with its old struct kept; \

@@ -1,8 +1,6 @@
 //! Every byte of a log is turned in turn: each is noticed, and repaired to the same bytes from
 //! another host's entries.
 
-#![expect(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "helpers of tests")]
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

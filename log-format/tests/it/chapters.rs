@@ -1,12 +1,6 @@
 //! Chapters: built, read, damaged, repaired, erased and fetched, with a crash at every change of
 //! the disk.
 
-#![expect(dead_code, reason = "the samples are shared with the golden files")]
-#![expect(clippy::expect_used, clippy::unwrap_used, reason = "helpers of tests")]
-
-#[path = "samples/mod.rs"]
-mod samples;
-
 use std::path::{Path, PathBuf};
 
 use log_format::chapter::{self, ChapterError, ChapterReader, Part};
@@ -17,7 +11,8 @@ use log_format::seal::Seal;
 use log_format::verify;
 use log_format::wal::LogEntry;
 
-use samples::chapter::{build, disk, entries, plan};
+use crate::samples;
+use crate::samples::chapter::{build, disk, entries, plan};
 
 const ATTACK: Part = Part::Class(Class::Attack);
 

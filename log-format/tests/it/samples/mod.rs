@@ -1,7 +1,7 @@
 //! What the golden files hold: the events, an envelope, a log and a chapter's seal.
 
 pub(crate) mod chapter;
-mod events;
+pub(crate) mod events;
 
 use std::path::Path;
 use std::sync::Arc;

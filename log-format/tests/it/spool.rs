@@ -1,8 +1,6 @@
 //! The spool on a disk in memory: power cuts between any two changes, a bound, and damage at every
 //! byte.
 
-#![expect(clippy::expect_used, clippy::panic, reason = "helpers of tests")]
-
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

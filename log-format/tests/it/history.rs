@@ -1,12 +1,6 @@
 //! The whole log over both: chapters return entries that were retired from the write-ahead log, and
 //! both are verified together.
 
-#![expect(dead_code, reason = "the samples are shared with the golden files")]
-#![expect(clippy::expect_used, clippy::unwrap_used, reason = "helpers of tests")]
-
-#[path = "samples/mod.rs"]
-mod samples;
-
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,6 +18,8 @@ use log_format::verify::{self, Problem};
 use log_format::wal::{
     Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalOptions, WalSetup,
 };
+
+use crate::samples;
 
 /// A host's log, one entry a batch, in files of a few batches.
 struct Host {

@@ -2,9 +2,7 @@
 //! take the bytes apart.
 
 #![expect(clippy::disallowed_methods, reason = "reads the page and the golden files")]
-#![expect(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "helpers of tests")]
 
-#[path = "format/levels.rs"]
 mod levels;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,6 @@
 //! The log on real files.
 
 #![expect(clippy::disallowed_methods, reason = "looks at the files behind the log's back")]
-#![expect(clippy::expect_used, reason = "helpers of tests")]
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,11 +1,6 @@
 //! Envelopes of random events: they decode to what was encoded, and no damage makes a decoder panic
 //! or lie.
 
-#![expect(clippy::expect_used, reason = "helpers of tests")]
-
-#[path = "samples/events.rs"]
-mod events;
-
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use log_format::envelope::{Envelope, Recorded};
@@ -16,6 +11,8 @@ use log_format::event::{
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use proptest::prelude::*;
+
+use crate::samples::events;
 
 proptest! {
     #[test]
