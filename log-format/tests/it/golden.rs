@@ -1,7 +1,7 @@
 //! Bytes once written decode for ever: every event kind, the envelope and the log against the files
 //! in `golden/`.
 
-#![expect(clippy::disallowed_methods, reason = "reads the golden files")]
+#![expect(clippy::disallowed_methods, reason = "reads and adds golden files")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,16 +17,19 @@ use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{FileStamp, LogEntry, TailEnd, Wal, WalOptions, WalSetup};
 
-use crate::samples;
+use crate::samples::{self, Sample};
 
 const CHANGED: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
     A changed event is a new schema number (Kind::schema), with its old struct kept; \
     a changed envelope or log is a new version of it";
 const ABSENT: &str =
-    "is missing: run `cargo run -p log-format --example golden`, which only adds files, and commit it";
+    "is missing: run `UPDATE_GOLDEN=1 cargo test -p log-format every_sample`, which only adds files, and commit it";
 
 #[test]
 fn every_sample_encodes_to_its_golden_bytes_and_text() {
+    if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        add_missing_files();
+    }
     for sample in samples::all() {
         let name = &sample.name;
         let bytes = fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT}"));
@@ -34,6 +37,19 @@ fn every_sample_encodes_to_its_golden_bytes_and_text() {
         let text =
             fs::read_to_string(path(name, "txt")).unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT}"));
         assert_eq!(text, sample.text, "golden/{name}.txt differs from what its bytes are shown as");
+    }
+}
+
+/// An existing file is never changed.
+fn add_missing_files() {
+    let both = |Sample { name, bytes, text }| {
+        [(format!("{name}.bin"), bytes), (format!("{name}.txt"), text.into_bytes())]
+    };
+    for (name, contents) in samples::all().into_iter().flat_map(both).chain(samples::compressed()) {
+        let path = folder().join(name);
+        if !path.exists() {
+            fs::write(path, contents).unwrap();
+        }
     }
 }
 
