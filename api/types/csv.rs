@@ -13,23 +13,3 @@ pub fn push_text(text: &str, out: &mut String) {
     out.push_str(&text.replace('"', "\"\""));
     out.push('"');
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_text_is_a_formula_or_ends_its_cell() {
-        for (text, cell) in [
-            ("sipsak 0.9", "\"sipsak 0.9\""),
-            ("=cmd|'/c calc'!A1", "\"'=cmd|'/c calc'!A1\""),
-            (" +48123", "\"' +48123\""),
-            ("a\",\"=1", "\"a\"\",\"\"=1\""),
-            ("", "\"\""),
-        ] {
-            let mut written = String::new();
-            push_text(text, &mut written);
-            assert_eq!(written, cell);
-        }
-    }
-}

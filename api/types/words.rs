@@ -73,21 +73,3 @@ macro_rules! words {
         }
     };
 }
-
-#[cfg(test)]
-mod tests {
-    #![expect(unreachable_pub, reason = "the macro is for public types")]
-
-    words! {
-        Power { On = "on", Off = "off" }
-    }
-
-    #[test]
-    fn a_word_of_a_newer_version_is_kept() {
-        let read: Vec<Power> = serde_json::from_str(r#"["off","standby"]"#).unwrap();
-        assert_eq!(read, [Power::Off, Power::Other("standby".to_owned())]);
-        assert_eq!(serde_json::to_string(&read).unwrap(), r#"["off","standby"]"#);
-        assert_eq!(format!("{:4}|", Power::On), "on  |");
-        assert_eq!(Power::WORDS, ["on", "off"]);
-    }
-}

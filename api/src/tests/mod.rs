@@ -46,6 +46,7 @@ mod setup;
 mod sign_in;
 mod sites;
 mod tasks;
+mod types;
 mod users;
 mod visibility;
 mod world;

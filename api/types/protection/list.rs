@@ -133,17 +133,3 @@ pub struct PutListed {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirm: bool,
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_size_of_any_network_is_read_back() {
-        for exponent in 0..128 {
-            let listed = Listed { addresses: 1 << exponent, ..Listed::default() };
-            let sent: serde_json::Value = serde_json::to_string(&listed).unwrap().parse().unwrap();
-            assert_eq!(Listed::deserialize(&sent).unwrap(), listed);
-        }
-    }
-}
