@@ -5,17 +5,21 @@ set -euo pipefail
 
 say() { printf 'setup: %s\n' "$*"; }
 
-missing=()
-for package in "$@"; do
-    dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing+=("$package")
-done
+find_missing() {
+    local package
+    missing=()
+    for package in "$@"; do
+        dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing+=("$package")
+    done
+}
+
+find_missing "$@"
 [ ${#missing[@]} -eq 0 ] && exit
 as_root=()
 if [ "$(id -u)" -ne 0 ]; then
     as_root=(sudo)
     say "root is needed once, to install packages"
 fi
-say "installing with apt: ${missing[*]}"
 
 # Debian's packages ask policy-rc.d before they start a service; 101 forbids it. An existing policy
 # is kept.
@@ -36,4 +40,13 @@ for package in "$@"; do
 done
 ROOT
 )
-"${as_root[@]}" bash -euc "$install" packages "${POLICY_RC_D:-/usr/sbin/policy-rc.d}" "${missing[@]}"
+# apt removes a package that does not fit the new ones, such as a qemu-utils from the backports. The
+# second pass brings it back in the version that fits.
+for _ in first second; do
+    say "installing with apt: ${missing[*]}"
+    "${as_root[@]}" bash -euc "$install" packages "${POLICY_RC_D:-/usr/sbin/policy-rc.d}" "${missing[@]}"
+    find_missing "$@"
+    [ ${#missing[@]} -ne 0 ] || exit 0
+done
+say "apt cannot install these beside the others: ${missing[*]}" >&2
+exit 1
