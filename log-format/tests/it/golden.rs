@@ -22,8 +22,8 @@ use crate::samples::{self, Sample};
 const CHANGED: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
     A changed event is a new schema number (Kind::schema), with its old struct kept; \
     a changed envelope or log is a new version of it";
-const ABSENT: &str =
-    "is missing: run `UPDATE_GOLDEN=1 cargo test -p log-format every_sample`, which only adds files, and commit it";
+const ABSENT: &str = "is missing: run `UPDATE_GOLDEN=1 cargo test -p log-format every_sample`, which \
+    only adds files, and commit it";
 
 #[test]
 fn every_sample_encodes_to_its_golden_bytes_and_text() {
