@@ -161,7 +161,8 @@ def fail2ban(folder, log, _arguments):
 
 def crowdsec(folder, log, _arguments):
     config = folder / "crowdsec"
-    shutil.copytree("/etc/crowdsec", config)
+    # Without the package's own rules, one of which exempts private addresses such as the attacker's.
+    shutil.copytree("/etc/crowdsec", config, ignore=shutil.ignore_patterns("parsers", "scenarios", "collections", "postoverflows"))
     for name in ("data", "hub", "notifications", "parsers/s00-raw", "parsers/s01-parse", "scenarios", "postoverflows"):
         (config / name).mkdir(parents=True, exist_ok=True)
     (config / "hub/.index.json").write_text('{"parsers": {}, "scenarios": {}, "collections": {}, "postoverflows": {}}')
@@ -209,7 +210,7 @@ def crowdsec(folder, log, _arguments):
 DEFENCES = {
     "palisade": (palisade, [], 2),
     "fail2ban": (fail2ban, ["fail2ban-server"], 4),
-    "crowdsec": (crowdsec, ["crowdsec", "crowdsec-firewall-bouncer"], 16),
+    "crowdsec": (crowdsec, ["crowdsec", "crowdsec-firewall-bouncer"], 20),
 }
 
 

@@ -42,12 +42,14 @@ def started(command):
 
 def prepare_bare(hosts):
     """Provides, once, what the server's configuration names. Returns LXC's options for it."""
-    config = next((hosts.folders[1] / "data-engines/servers").glob("*/config")).read_text()
+    (server,) = (hosts.folders[1] / "data-engines/servers").iterdir()
+    config = (server / "config").read_text()
     settings = dict(re.findall(r"^lxc\.(\S+) = (.*)$", config, re.MULTILINE))
     folder, rootfs = Path(settings["console.logfile"]).parent, Path("/run/bare")
     run("mount", "--no-mtab", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     folder.mkdir(parents=True)
     rootfs.mkdir()
+    shutil.copy(server / "seccomp", folder)
     # The bare container's port gets no filter.
     config = re.sub(r"^lxc\.net\.\d+\.script\.up = .*\n", "", config, flags=re.MULTILINE)
     (folder / "config").write_text(config.replace(settings["rootfs.path"], f"dir:{rootfs}"))
