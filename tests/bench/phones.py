@@ -4,8 +4,9 @@
     tests/bench/phones.py --palisade target/release/palisade [--systems 100] [--period 60] [--rounds 3]
 
 A host captures on a veth device, on which every phone of the named systems registers once in each
-period: REGISTER, 401, REGISTER with credentials, 200. Each round is one period; two short ones
-come first. Needs root. Prints one JSON object for each round, and fails if a count is wrong or the log has grown.
+period: REGISTER, 401, REGISTER with credentials, 200. Each round is one period; two more come
+first, since a host knows the phones only after a whole registration. Needs root.
+Prints one JSON object for each round, and fails if a count is wrong or the log has grown.
 """
 
 import argparse
@@ -25,8 +26,6 @@ from idle import resident
 from veth import HERE, PORT, Wire, enter_own_network
 
 PHONES = 100
-# Seconds of each period before the measured ones.
-WARM_UP = 5
 ROUTER = bytes([2, 0, 0, 0, 1, 0])
 
 
@@ -58,11 +57,11 @@ def registration(systems, number, turn, seconds):
         yield frame(pbx, phone, f"SIP/2.0 {status}\r\n{both}{said}")
 
 
-def send_period(device, arguments, turn, seconds):
+def send_period(device, arguments, turn):
     began, count = time.monotonic(), arguments.systems * PHONES
     for number in range(count):
-        time.sleep(max(0, began + seconds * number / count - time.monotonic()))
-        for data in registration(arguments.systems, number, turn, 2 * max(arguments.period, 60)):
+        time.sleep(max(0, began + arguments.period * number / count - time.monotonic()))
+        for data in registration(arguments.systems, number, turn, 2 * arguments.period):
             device.send(data)
 
 
@@ -72,7 +71,7 @@ def last_entry(cluster):
 
 def measure_period(cluster, device, arguments, turn):
     entry, used, began = last_entry(cluster), processor_seconds(cluster.processes[1]), time.monotonic()
-    send_period(device, arguments, turn, arguments.period)
+    send_period(device, arguments, turn)
     used = processor_seconds(cluster.processes[1]) - used
     figures = {"percent_of_a_core": round(100 * used / (time.monotonic() - began), 2),
                "resident_mib": round(resident(family(cluster.processes[1].pid)), 1),
@@ -100,7 +99,7 @@ def measure(arguments, folder):
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as device:
             device.bind((HERE, 0))
             for turn in range(2):
-                send_period(device, arguments, turn, WARM_UP)
+                send_period(device, arguments, turn)
             for turn in range(arguments.rounds):
                 measure_period(cluster, device, arguments, 2 + turn)
     finally:
