@@ -19,7 +19,7 @@ const CLICKS = [
   'Health',
   'Firewall settings',
   'Telephone systems',
-  'Partitions',
+  'Customers',
   'Users and access',
   'Roles',
   'API tokens',
