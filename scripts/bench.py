@@ -15,11 +15,11 @@ import sys
 import time
 import tomllib
 from dataclasses import asdict, dataclass, field
-from fnmatch import fnmatchcase
 from pathlib import Path
 
 import figures
 from figures import Record
+from verify import LAST_LINES, choose
 
 ROOT = Path(__file__).resolve().parent.parent
 FOLDER = ROOT / "tests/bench"
@@ -29,7 +29,6 @@ LOGS = ROOT / "target/bench"
 QUIET_SHARE, QUIET_SECONDS = 0.15, 2
 # After so many seconds, the other work is not the end of the last benchmark.
 QUIET_WITHIN = 120
-LAST_LINES = 20
 
 
 @dataclass(frozen=True)
@@ -71,13 +70,6 @@ def write(tables: dict[str, str], records: dict[str, Record]) -> None:
     RECORDS.write_text(re.sub(r"\[[^\]]*\]", lambda row: json.dumps(json.loads(row[0])), text) + "\n")
     for page in pages():
         page.write_text(figures.fill_page(page.read_text(), tables, records))
-
-
-def choose(known: list[str], patterns: list[str]) -> list[str]:
-    for pattern in patterns:
-        if not any(fnmatchcase(name, pattern) for name in known):
-            sys.exit(f"'{pattern}' is no benchmark; there are {', '.join(known)}")
-    return [name for name in known if any(fnmatchcase(name, pattern) for pattern in patterns or ["*"])]
 
 
 def commit_of(version: str) -> str | None:
@@ -183,7 +175,7 @@ def main() -> None:
     if arguments.tables:
         write(tables, {name: record for name, record in read_records().items() if name in benchmarks})
         return
-    chosen = choose(list(benchmarks), arguments.only)
+    chosen = choose(list(benchmarks), arguments.only, "benchmark")
     program, commit = ROOT / "target" / arguments.profile / "palisade", None
     if not program.exists():
         sys.exit(f"{program.relative_to(ROOT)} is missing; `make bench` builds it")

@@ -57,11 +57,11 @@ def read_suites(table: str) -> dict[str, str]:
     return suites
 
 
-def choose(suites: list[str], patterns: list[str]) -> list[str]:
+def choose(known: list[str], patterns: list[str], noun: str = "suite") -> list[str]:
     for pattern in patterns:
-        if not any(fnmatchcase(suite, pattern) for suite in suites):
-            sys.exit(f"'{pattern}' is no suite; there are {', '.join(suites)}")
-    return [suite for suite in suites if any(fnmatchcase(suite, pattern) for pattern in patterns or ["*"])]
+        if not any(fnmatchcase(name, pattern) for name in known):
+            sys.exit(f"'{pattern}' is no {noun}; there are {', '.join(known)}")
+    return [name for name in known if any(fnmatchcase(name, pattern) for pattern in patterns or ["*"])]
 
 
 def latest(runs: list[Run], suite: str, commit: str | None) -> Run | None:
