@@ -138,6 +138,8 @@ impl Viewer<'_> {
             E::PointChecked(event) => subject(&event.subject),
             E::VpsAdopted(event) => subject(&event.subject),
             E::WhereaboutsSet(event) => subject(&event.subject),
+            E::PowerAtSiteSet(event) => subject(&event.subject),
+            E::VpsImported(event) => subject(&event.subject),
             E::PointKept(kept) => partition(&kept.point.profile.partition),
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
@@ -177,7 +179,7 @@ impl Viewer<'_> {
             },
             // Sites and repositories concern all partitions.
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
-            E::SitePointExpected(_) | E::SitePointReceived(_) => false,
+            E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             // These name no server, network or partition.
             E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,

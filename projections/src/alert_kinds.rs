@@ -48,6 +48,7 @@ kinds! {
     HostInactive = "host-inactive", Critical, Some(0), "Host Down";
     EnginesDown = "engines-down", Critical, Some(20), "Engine Service Down";
     FailoverHeld = "failover-held", Critical, Some(0), "Failover Needs a Person";
+    ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
@@ -68,6 +69,8 @@ kinds! {
     SiteUnreachable = "site-unreachable", Warning, Some(30), "Site Not Answering";
     SiteTookOver = "site-took-over", Warning, Some(0), "Servers Run at a Site";
     SiteLate = "site-late", Warning, SET_UP, "Source Sends No Copies";
+    LeftBehind = "left-behind", Warning, SET_UP, "Data Left Behind";
+    TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
     RepositoryFailing = "repository-failing", Warning, Some(2), "Repository Failing";
     CheckFailed = "check-failed", Warning, Some(0), "Check Failed";
     LateCopy = "late-copy", Warning, Some(30), "Copy Late";

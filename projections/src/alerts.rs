@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
+use crate::decide::SYSTEM;
 use crate::decide::Vps;
 
 /// The bytes of a hash that make an alert's id.
@@ -142,8 +143,10 @@ fn servers_in_words(servers: &[&Subject]) -> String {
     groups.extend((MAX_NAMED_SERVERS < servers.len()).then(|| "and more".to_owned()));
     let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
-    let (servers, customers) = (counted(servers.len(), "server"), counted(by_partition.len(), "customer"));
-    format!("{at_least}{servers} of {customers}: {}", groups.join(", "))
+    let customers = by_partition.keys().filter(|partition| **partition != SYSTEM).count();
+    let whose =
+        if customers == 0 { String::new() } else { format!(" of {}", counted(customers, "customer")) };
+    format!("{at_least}{}{whose}: {}", counted(servers.len(), "server"), groups.join(", "))
 }
 
 #[cfg(test)]

@@ -27,6 +27,12 @@ impl Bug {
         self.what.starts_with("jobs:")
     }
 
+    /// The rule of the sequence judge that is to find it; 0: none.
+    pub fn rule(self) -> u8 {
+        let number = self.what.strip_prefix("sequences: rule ").and_then(|rest| rest.get(..1));
+        number.and_then(|number| number.parse().ok()).unwrap_or(0)
+    }
+
     /// The defect with this name.
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|bug| bug.name == name)

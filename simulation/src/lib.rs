@@ -20,7 +20,7 @@
 //! `bugs.txt`, `make bugs`.
 //!
 //! Every sixteenth seed has a second run, with virtual servers. [`run_servers`] and [`matrix`] try
-//! those without consensus, and so many times faster.
+//! those without consensus, and so many times faster. [`sequences`] judges long orders of commands.
 //!
 //! Not simulated: a full disk (spool and reserve), a wiped host that returns under its old id, a
 //! commit on fewer disks than a majority, a snapshot that is applied in several turns, and files
@@ -52,7 +52,7 @@ mod world;
 pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
-pub use servers::{Flaw, Work, matrix, run_servers, scenarios};
+pub use servers::{Flaw, Work, matrix, run_servers, scenarios, sequences};
 pub use trace::Echo;
 pub use world::{
     Failure, Figures, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,

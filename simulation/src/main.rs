@@ -7,6 +7,7 @@
 //! simulation --seeds 1..2001 --bugs       (of a build that has them: `make bugs`)
 //! simulation --seeds 1..2001 --nodes      (virtual servers over real nodes)
 //! simulation --seeds 1..2001 --servers    (the matrix of kills, then virtual servers alone)
+//! simulation --seeds 1..5001 --sequences  (the sequence judge)
 //! ```
 
 #![expect(
@@ -15,6 +16,8 @@
     clippy::print_stderr,
     reason = "the command line: it prints, and reads the clock to say how fast it was"
 )]
+
+mod judging;
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -29,7 +32,7 @@ use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
 use simulation::{
     Checker, Echo, Failure, Figures, Planted, Report, Work, matrix, run, run_servers, run_with_servers,
-    scenarios, shrink,
+    scenarios, sequences, shrink,
 };
 
 /// Simulated hosts allocate as much as real ones do.
@@ -69,6 +72,9 @@ struct Arguments {
     /// Run each seed with virtual servers over real nodes, and nothing else
     #[arg(long, conflicts_with_all = ["bugs", "servers", "planted"])]
     nodes: bool,
+    /// Judge a sequence of commands and faults for each seed, and shorten those that fail
+    #[arg(long, conflicts_with_all = ["bugs", "servers", "planted", "nodes"])]
+    sequences: bool,
     /// Continue after a failure and count
     #[arg(long)]
     keep_going: bool,
@@ -79,6 +85,14 @@ struct Arguments {
 }
 
 impl Arguments {
+    fn all_seeds(&self) -> Range<u64> {
+        match (self.seed, &self.seeds) {
+            (Some(seed), _) => seed..seed.saturating_add(1),
+            (None, Some(seeds)) => seeds.clone(),
+            (None, None) => 0..0, // The parser asks for one of them.
+        }
+    }
+
     fn threads(&self) -> usize {
         let cores = || thread::available_parallelism().map_or(1, usize::from);
         self.threads.unwrap_or_else(cores).max(1)
@@ -93,6 +107,9 @@ fn main() -> ExitCode {
     }
     if let (true, Some(seeds)) = (arguments.bugs, &arguments.seeds) {
         return find_bugs(seeds, arguments.threads());
+    }
+    if arguments.sequences {
+        return judging::run(&arguments);
     }
     if let (true, Some(seeds)) = (arguments.servers, &arguments.seeds) {
         bugs::switch(arguments.bug);
@@ -118,11 +135,7 @@ struct Tally {
 }
 
 fn run_seeds(arguments: &Arguments) -> ExitCode {
-    let seeds = match (arguments.seed, &arguments.seeds) {
-        (Some(seed), _) => seed..seed.saturating_add(1),
-        (None, Some(seeds)) => seeds.clone(),
-        (None, None) => 0..0, // The parser asks for one of them.
-    };
+    let seeds = arguments.all_seeds();
     let (started, threads) = (Instant::now(), arguments.threads());
     let (next, is_over, tally) =
         (AtomicU64::new(seeds.start), AtomicBool::new(false), Mutex::new(Tally::default()));
@@ -233,6 +246,16 @@ fn search(bug: Bug, seeds: &Range<u64>) -> Option<(String, Checker)> {
         let found = scenarios().err().map(|violation| ("script", violation));
         let (name, violation) = found.or_else(|| Some(("matrix", matrix().err()?)))?;
         return Some((name.to_owned(), violation.checker));
+    }
+    if bug.what.starts_with("sequences:") {
+        let seed =
+            seeds.clone().find(|seed| sequences::judge(&sequences::draw(*seed)).breaks_rule(bug.rule()))?;
+        return Some((seed.to_string(), Checker::Sequences));
+    }
+    if bug.what.starts_with("servers:") {
+        return seeds
+            .clone()
+            .find_map(|seed| Some((seed.to_string(), run_servers(seed, None, None).err()?.checker)));
     }
     let failure = seeds.clone().find_map(|seed| run(seed, Planted::Nothing, None).err())?;
     Some((failure.seed.to_string(), failure.violation.checker))

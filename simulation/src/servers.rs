@@ -1,7 +1,7 @@
 //! Hosts with virtual servers: for each an engine service in memory, and a shell around the
 //! product's reconciler. They follow either real nodes (`world/servers.rs`) or a plain log
 //! (`plain.rs`), which is fast enough for the matrix of kills (`matrix.rs`) and the scenarios
-//! (`scenarios.rs`).
+//! (`scenarios.rs`). The sequence judge (`sequences.rs`) has two clusters of them.
 //!
 //! ```text
 //!  log ──state──> Shell ──orders──> Engine        Checks: the log against all engines
@@ -15,6 +15,7 @@ mod flight;
 mod matrix;
 mod plain;
 mod scenarios;
+pub mod sequences;
 mod shell;
 mod users;
 
@@ -22,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::envelope::Envelope;
-use log_format::event::Absence;
-use log_format::ids::{HostId, LogIndex, VpsId};
+use log_format::event::{Absence, Output, Problem};
+use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::Checks;
@@ -126,6 +127,19 @@ pub(crate) struct Site {
     calls: BTreeSet<VpsId>,
     /// Second copies of reports about leases, each with the time at which it is submitted.
     late_reports: Vec<(Duration, HostId, Report)>,
+    /// What the hosts ask of repositories and of other clusters.
+    outside: Outside,
+}
+
+/// Requests that leave the cluster, and their answers. The cluster's owner answers them.
+#[derive(Clone, Default)]
+struct Outside {
+    /// The steps that wait, each with its result once it has one.
+    steps: BTreeMap<(HostId, JobId), Option<Result<Output, Problem>>>,
+    /// The sites that booting hosts ask, each with the servers that it runs once it has answered.
+    questions: BTreeMap<(HostId, String), Option<Vec<VpsId>>>,
+    /// The hosts that have heard of their removal.
+    removed: BTreeSet<HostId>,
 }
 
 impl Site {
@@ -141,6 +155,7 @@ impl Site {
             lease_seconds: BTreeMap::new(),
             calls: BTreeSet::new(),
             late_reports: Vec::new(),
+            outside: Outside::default(),
         }
     }
 
@@ -174,6 +189,11 @@ impl Site {
 
     /// Lets every machine work for one step. Returns what the hosts ask of the cluster.
     pub(crate) fn step(&mut self, around: &Around<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
+        let requests = self.work_for_a_step(around);
+        self.checks.look(&self.engines, around.now).map(|()| requests)
+    }
+
+    fn work_for_a_step(&mut self, around: &Around<'_>) -> Vec<(HostId, Request)> {
         if self.is_rough {
             self.make_trouble(around);
         }
@@ -189,8 +209,7 @@ impl Site {
         {
             self.report(host, report);
         }
-        self.checks.look(&self.engines, around.now)?;
-        Ok(std::mem::take(&mut self.requests))
+        std::mem::take(&mut self.requests)
     }
 
     fn make_trouble(&mut self, around: &Around<'_>) {
@@ -228,9 +247,7 @@ impl Site {
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state.open_jobs().any(|job| job.changes_host() && job.at.host == *host);
             if self.prng.chance(if is_critical { 150 } else { 10 }) {
-                self.engines.entry(*host).and_modify(|engine| {
-                    engine.crashed.extend(engine.guests.pop_first().map(|(vps, _)| vps))
-                });
+                self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
             }
         }
     }

@@ -32,6 +32,19 @@ struct ClusterSection {
     ca_key: Option<Spanned<String>>,
 }
 
+/// Names the engine service's folder, which otherwise follows from the data directory; `None` if
+/// the text has a form of the section `vps` that takes no further key.
+pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
+    let line = format!("engines = {}\n", quoted(folder.to_str()?));
+    let is_header =
+        |own: &str| own.split('#').next().is_some_and(|own| own.replace([' ', '\t'], "").trim() == "[vps]");
+    let lines = text.split_inclusive('\n');
+    let in_section =
+        lines.map(|own| if is_header(own) { format!("{}\n{line}", own.trim_end()) } else { own.to_owned() });
+    let forms = [in_section.collect(), format!("{text}\n[vps]\n{line}"), format!("vps.{line}{text}")];
+    forms.into_iter().find(|form: &String| form != text && toml::from_str::<toml::Table>(form).is_ok())
+}
+
 /// A configuration that cannot be changed.
 #[derive(Debug, Error)]
 pub enum RewriteError {
@@ -140,5 +153,16 @@ mod tests {
         let text = TEXT.replace("\"data\"", "\"..\"");
         let error = for_another_cluster(&text, ClusterId::new([1; 16]), "01").unwrap_err();
         assert!(error.to_string().starts_with("host.data = \"..\""), "{error}");
+    }
+
+    #[test]
+    fn the_folder_of_the_engine_service_is_named_in_any_form_of_its_section() {
+        for rest in ["", "[vps] # servers\r\nlease_seconds = 9\n", "[ vps ]"] {
+            let text = with_engines(&format!("{TEXT}\n{rest}"), Path::new("/srv/a \"b\"")).unwrap();
+            let table: toml::Table = toml::from_str(&text).unwrap();
+            assert_eq!(table["vps"]["engines"].as_str(), Some("/srv/a \"b\""), "{text}");
+        }
+        assert!(with_engines(&format!("vps.lease_seconds = 9\n{TEXT}"), Path::new("/srv")).is_some());
+        assert_eq!(with_engines(&format!("vps = {{}}\n{TEXT}"), Path::new("/srv")), None);
     }
 }

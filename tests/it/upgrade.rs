@@ -9,7 +9,7 @@ use std::process::Command;
 
 use log_format::disk::StdDisk;
 use log_format::event::{
-    Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, OLDEST_LEVEL, Output, PoolRef, Step,
+    Actor, Event, JobKind, JobPlanned, JobStarted, JobStepDone, LEVEL, OLDEST_LEVEL, Output, PoolRef, Step,
 };
 use log_format::ids::{CommandId, HostId, JobId, LogIndex};
 use log_format::verify::{self, LogView};
@@ -247,7 +247,9 @@ fn opens_completely(archive: &str, more: &[&str]) {
     assert!(palisade(&["blocks"]).contains(NEW_ATTACKER), "the host takes no new command");
     drop(host);
     let dump = String::from_utf8_lossy(&log_of("dump").stdout).into_owned();
-    let [raised, blocked] = [&format!("level={OLDEST_LEVEL}"), NEW_ATTACKER].map(|words| dump.find(words));
-    assert!(raised.is_some() && raised < blocked, "the level is not raised before the command: {dump}");
+    // The leader goes straight to its own level if it has heard its own report by then.
+    let raised = [OLDEST_LEVEL, LEVEL].iter().find_map(|level| dump.find(&format!("level={level}")));
+    let blocked = dump.find(NEW_ATTACKER);
+    assert!(raised.is_some() && raised < blocked, "the level is not raised before the command of {archive}");
     assert!(log_of("verify").status.success(), "the log is not valid");
 }

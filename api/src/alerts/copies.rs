@@ -1,5 +1,6 @@
 //! The troubles of replication and backups: jobs that fail, and servers without a fresh copy.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
@@ -54,9 +55,32 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
             }
         }
     }
+    let unseen = shown.compute.points().filter(|point| shown.compute.is_unseen(point));
+    let newest = BTreeMap::from_iter(unseen.map(|point| (point.vps, point)));
+    findings.found.extend(newest.into_values().map(|point| left_behind(shown, point)));
     for vps in shown.compute.servers().filter(|vps| !is_at_site(shown, vps)) {
         of_server(shown, vps, findings);
     }
+}
+
+/// The alert about the newest data that a server, which may be deleted, has left behind.
+fn left_behind(shown: ComputeView<'_>, point: &Point) -> Alert {
+    let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
+    let (name, host) = (&subject.name, shown.host_name(point.place.host));
+    let text = format!("{name} has left data behind on {host}, which may hold its last writes there");
+    let removal = match shown.compute.vps(point.vps) {
+        Some(_) => format!("vps points {name} --remove {id}"),
+        None => format!("backup remove {id}"),
+    };
+    let remedy = format!(
+        "`palisade backup restore {id} --as {name}-old --isolated` lets you look at it, and `palisade {removal}` removes it"
+    );
+    let alert = About::named(SubjectKind::Server, &subject.id.to_string(), name).alert(
+        AlertKind::LeftBehind,
+        &text,
+        &remedy,
+    );
+    Alert { host: Some(point.place.host), servers: vec![subject], ..alert }
 }
 
 fn is_at_site(shown: ComputeView<'_>, vps: &Vps) -> bool {

@@ -50,6 +50,13 @@ pub(super) fn with_fates(shown: ComputeView<'_>, mut alert: Alert, host: HostId,
     if fates.contains_key(&Fate::NeedsPerson) {
         alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
     }
+    if fates.contains_key(&Fate::NoPoint) {
+        alert.remedy +=
+            "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
+    }
+    if shown.compute.abandoned_on(host).any(|(id, _)| shown.compute.vps(id).is_none()) {
+        alert.remedy += "; deleted servers may still run there, so switch it off or connect it again";
+    }
     if fates.keys().any(|fate| *fate < Fate::NoPoint) {
         alert.remedy += &format!(
             "; once it works again, `palisade vps failback --all-of {name}` brings its servers back"

@@ -1,6 +1,6 @@
 //! The troubles of virtual servers and pools that the log shows.
 
-use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind};
+use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
 use projections::decide::{Vps, VpsState};
 
@@ -13,7 +13,11 @@ pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
     for vps in shown.compute.servers() {
         let about = About::server(vps);
         failure(shown, vps, &about, findings);
-        findings.found.extend(filtered_packets(shown, vps, &about));
+        findings.found.extend(
+            [filtered_packets(shown, vps, &about), stranded(shown, vps, &about), trunks_off(vps, &about)]
+                .into_iter()
+                .flatten(),
+        );
         if vps.profile.address_filter() == AddressFilter::Observe && !vps.profile.nics.is_empty() {
             let name = about.name();
             let text = format!("{name}: forged addresses are only observed");
@@ -53,6 +57,30 @@ fn failure(shown: ComputeView<'_>, vps: &Vps, about: &About, findings: &mut Find
     let alert = about.alert(AlertKind::ServerFailed, &format!("{name} has failed"), &remedy);
     let is_explained = !is_working(shown, vps.place.host) || has_pool_fault(shown, &vps.place);
     findings.add(Alert { since: vps.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
+}
+
+/// A forced new cluster removes hosts that still have servers.
+fn stranded(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+    (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
+        let (name, host) = (about.name(), shown.host_name(vps.place.host));
+        let remedy = match shown.compute.takeover_point(vps) {
+            Some(_) => format!("keep {host} switched off, and run `palisade vps takeover --all-of {host} --force --i-know-the-source-is-off`"),
+            None => format!("it has no recovery point; run `palisade vps delete {name}` and `palisade backup restore {name}`, or take it over at a site"),
+        };
+        about.alert(AlertKind::ServerStranded, &format!("{name} runs nowhere, since its host {host} was removed"), &remedy)
+    })
+}
+
+fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
+    (vps.is_on && !vps.profile.nics.is_empty() && vps.profile.trunks() == Trunks::Off).then(|| {
+        let name = about.name();
+        let text = format!(
+            "{name}: its trunks are off, so it registers at no carrier and calls only its own phones"
+        );
+        let remedy =
+            format!("once no other server uses its accounts, run `palisade vps set {name} --trunks on`");
+        about.alert(AlertKind::TrunksOff, &text, &remedy)
+    })
 }
 
 fn filtered_packets(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<Alert> {

@@ -15,6 +15,7 @@ mod storage;
 mod task;
 #[cfg(test)]
 mod tests;
+mod ties;
 mod usage;
 mod vps;
 
@@ -30,6 +31,7 @@ pub(crate) use self::task::{transfer_rate, vps_created};
 pub(crate) use self::usage::with_rows;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine_protocol::{FailureSentence, Progress, Recognised};
 use log_format::event::{self, HostRole, Text};
@@ -54,11 +56,21 @@ pub(crate) struct ComputeView<'a> {
     pub(crate) health: &'a [(HostId, Arc<HostHealth>)],
     /// Whether the read models are those of an earlier time, of which no host reports anything.
     pub(crate) is_past: bool,
+    /// How long this host has heard no leader.
+    pub(crate) staleness: Duration,
 }
 
 impl<'a> ComputeView<'a> {
     pub(crate) const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
-        Self { views, compute: &views.compute, now, progress: &[], health: &[], is_past: false }
+        Self {
+            views,
+            compute: &views.compute,
+            now,
+            progress: &[],
+            health: &[],
+            is_past: false,
+            staleness: Duration::ZERO,
+        }
     }
 
     pub(crate) fn host_name(self, host: HostId) -> String {

@@ -24,6 +24,11 @@ words! {
 }
 
 words! {
+    /// Whether a server may begin SIP with others than its own phones. A copy beside its original has `off`.
+    Trunks { On = "on", Off = "off" }
+}
+
+words! {
     /// Why a server may not send a packet.
     PacketKind {
         Mac = "mac",

@@ -24,6 +24,8 @@ pub struct HostServers {
     pub here: usize,
     /// The number of servers whose former host this is.
     pub moved_away: usize,
+    /// What its removal would concern. Empty for a caller who does not reach all partitions.
+    pub ties: Vec<HostTie>,
 }
 
 /// The leases under which a host runs its replicated servers.
@@ -63,6 +65,8 @@ pub struct DrainedVps {
     /// Whether the deadline came before a moment without a call.
     pub overdue: bool,
     pub problem: Option<String>,
+    /// Whether the drained host is the only one with a recovery point of it, until its job has run.
+    pub awaits_copy: bool,
 }
 
 /// The response to a takeover or a failback of a whole host.
@@ -137,5 +141,33 @@ words! {
         WaitingForCalls = "waiting_for_calls",
         Failed = "failed",
         Done = "done",
+    }
+}
+
+/// Something that lies on a host or names it, apart from its servers.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct HostTie {
+    pub kind: TieKind,
+    /// The name of the server whose copies these are, or else of the dataset, job, image or source.
+    pub name: String,
+    /// The number of copies; 1 for the other kinds.
+    pub count: usize,
+    /// What it is, and what becomes of it when the host is removed.
+    pub detail: String,
+}
+
+words! {
+    /// What lies on a host or names it.
+    TieKind {
+        LeftBehind = "left_behind",
+        Backups = "backups",
+        Snapshots = "snapshots",
+        RecoveryPoints = "recovery_points",
+        Dataset = "dataset",
+        Job = "job",
+        Image = "image",
+        Source = "source",
     }
 }

@@ -38,6 +38,10 @@ pub struct Point {
     pub size_bytes: Option<u64>,
     /// The result of the last test boot of this snapshot, without a network.
     pub check: Option<PointCheck>,
+    /// Whether its server has got other data since, as by a rollback. A failover to it needs a person.
+    pub outdated: bool,
+    /// Whether it is data left behind at which nobody has looked, which is an alert.
+    pub unseen: bool,
 }
 
 /// The result of the last test boot of a recovery point or backup, without a network.
@@ -87,6 +91,10 @@ pub struct PostRestore {
     /// a snapshot. No new server is made.
     #[serde(default, skip_serializing_if = "is_false")]
     pub replace: bool,
+    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with others
+    /// than its own phones until `trunks` is set to `on`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub with_trunks: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -129,6 +137,7 @@ words! {
         NoJob = "no_job",
         OnTarget = "on_target",
         NoRecoveryPoint = "no_recovery_point",
+        Outdated = "outdated",
         NoBackup = "no_backup",
         NoBridge = "no_bridge",
         CheckFailed = "check_failed",

@@ -46,6 +46,8 @@ pub struct Schedule {
     /// Whether the job has no server to copy.
     pub without_servers: bool,
     pub last_run: Option<Run>,
+    /// The names of the servers that it leaves out, since a site runs them.
+    pub at_site: Vec<String>,
 }
 
 /// A time at which a job will run.

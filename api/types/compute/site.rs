@@ -70,6 +70,10 @@ pub struct SiteServer {
     pub running_as: Option<String>,
     /// The drill of its newest recovery point that had one. Null for a target.
     pub check: Option<PointCheck>,
+    /// At the site: what its source has last said of it. Null if the source has not, as one of version 0.1.0.
+    pub at_source: Option<SourceState>,
+    /// At the site: its partition at the source.
+    pub customer: Option<String>,
 }
 
 /// The recovery points that a site keeps of its source, the newest first.
@@ -213,6 +217,10 @@ pub struct PostSiteServers {
     /// Whether all servers are meant.
     #[serde(default, skip_serializing_if = "is_false")]
     pub all: bool,
+    /// For a failback: the host that gets them. Without it each goes to its own host, or to another
+    /// one with room if that does not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -248,4 +256,9 @@ words! {
         Paired = "paired",
         Unpaired = "unpaired",
     }
+}
+
+words! {
+    /// The state of a server at its source. A takeover of all servers starts only the running ones.
+    SourceState { Running = "running", Stopped = "stopped", Suspended = "suspended", Deleted = "deleted" }
 }

@@ -78,6 +78,9 @@ pub struct VpsTask {
     pub started_at: Time,
     pub ended_at: Option<Time>,
     pub duration_ms: u64,
+    /// Whether a deletion has ended without its host. The server may still run there, and the host
+    /// keeps its data as left behind when it is back.
+    pub leaves_volume: bool,
 }
 
 /// Why a task makes no progress.

@@ -4,8 +4,8 @@ use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, FilteredPackets, PoolKind, Service, VpsBackup, VpsEndings, VpsExposure, VpsFailover,
-    VpsProblem,
+    AddressFilter, FilteredPackets, PoolKind, Service, Trunks, VpsBackup, VpsEndings, VpsExposure,
+    VpsFailover, VpsProblem,
 };
 use crate::Time;
 use crate::cluster::HostName;
@@ -34,6 +34,7 @@ pub struct Vps {
     /// How its host checks the service: auto, off, sip:PORT or command:LINE.
     pub check: String,
     pub restart_when_silent: bool,
+    pub trunks: Trunks,
     /// The server's place in a failover, a drain and a boot of its host: a higher one comes first.
     pub priority: u32,
     /// How a virtual machine boots: bios or uefi. Null for a container.

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AddressFilter, BackupExclusion, EngineKind, Firmware, RuleMode, given_or_null, is_false};
+use super::{
+    AddressFilter, BackupExclusion, EngineKind, Firmware, RuleMode, Trunks, given_or_null, is_false,
+};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -168,6 +170,8 @@ pub struct PatchVps {
     pub time_zone: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protection: Option<VpsProtection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trunks: Option<Trunks>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -224,6 +228,10 @@ pub struct PostVpsClone {
     /// Whether the clone starts once it is made. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<bool>,
+    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with others
+    /// than its own phones until `trunks` is set to `on`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub with_trunks: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

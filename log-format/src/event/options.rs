@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{AddressFilter, AllowedAddresses, ServiceCheck, Swap, VpsSpec};
+use super::{AddressFilter, AllowedAddresses, ServiceCheck, Swap, Trunks, VpsSpec};
 use crate::ids::Level;
 
 macro_rules! vps_options {
@@ -85,6 +85,8 @@ vps_options! {
     Uefi(bool) = uefi, level 13;
     /// The name or the path of the ISO in the drive of a virtual machine; empty: it has none.
     Iso(String) = iso, level 14;
+    /// Whether the server may begin SIP with others than its own phones.
+    Trunks(Trunks) = trunks, level 16;
 }
 
 impl VpsSpec {
@@ -98,6 +100,11 @@ impl VpsSpec {
     /// The place of the server in a failover and at a boot of its host: a higher one comes first.
     pub fn priority(&self) -> u32 {
         VpsOption::priority(&self.options).copied().unwrap_or_default()
+    }
+
+    /// Whether the server may begin SIP with others than its own phones.
+    pub fn trunks(&self) -> Trunks {
+        VpsOption::trunks(&self.options).copied().unwrap_or_default()
     }
 
     /// The options that the engine service applies. The host keeps the others to itself.

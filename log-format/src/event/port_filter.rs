@@ -31,6 +31,24 @@ impl Display for AddressFilter {
     }
 }
 
+named! {
+    /// Whether a server may begin SIP with others than its own phones.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+    pub enum Trunks {
+        /// It may register at carriers, and call anybody.
+        #[default]
+        On = "on",
+        /// Its filter drops such requests, so that a copy takes no call of its original.
+        Off = "off",
+    }
+}
+
+impl Display for Trunks {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(self.name())
+    }
+}
+
 /// A further source address that a server may use, such as a floating address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AllowedAddress {

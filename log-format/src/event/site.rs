@@ -4,7 +4,8 @@
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, PoolRef, Problem, Sealed, Subject};
+use super::named::named;
+use super::{Fields, Nic, PoolRef, Problem, Sealed, Subject, Trunks};
 use crate::ids::{HostId, PairingId, PointId, VpsId};
 use crate::time::Timestamp;
 
@@ -219,5 +220,102 @@ impl WhereaboutsSet {
                 out.word("point", point);
             }
         }
+    }
+}
+
+named! {
+    /// What a source says of one of its servers.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum SourceState {
+        /// The server is switched on.
+        Running = "running",
+        /// The server is switched off.
+        Stopped = "stopped",
+        /// The server's customer is suspended.
+        Suspended = "suspended",
+        /// The server is deleted.
+        Deleted = "deleted",
+    }
+}
+
+/// The settings of a source's server that must not be as old as its recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsAtSource {
+    /// The server's name.
+    pub name: String,
+    /// The server's partition at the source.
+    pub customer: String,
+    /// The server's cards, with the addresses and the networks of the source.
+    pub nics: Vec<Nic>,
+    /// Whether the server may use its trunks.
+    pub trunks: Trunks,
+    /// The first server that had this one's data, before any restore or import.
+    pub ancestor: VpsId,
+}
+
+/// A source has told its site the state of a server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceServerSet {
+    /// The source's name.
+    pub site: String,
+    /// The server, by its id in this cluster.
+    pub vps: VpsId,
+    /// Its state at the source.
+    pub state: SourceState,
+    /// Its settings there; `None`: they stay as they were last told.
+    pub settings: Option<SettingsAtSource>,
+    /// Whether this cluster has stopped the server because of that state.
+    pub is_stopped_here: bool,
+}
+
+impl SourceServerSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("site", &self.site);
+        out.word("id", self.vps);
+        out.word("state", self.state.name());
+        if let Some(settings) = &self.settings {
+            out.string("vps", &settings.name);
+            out.string("customer", &settings.customer);
+            out.list(
+                "addresses",
+                settings.nics.iter().flat_map(|card| &card.addresses).map(|own| own.address),
+            );
+        }
+        out.word("stopped_here", self.is_stopped_here);
+    }
+}
+
+/// A person at a site has stopped or started a server that the site runs for this cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PowerAtSiteSet {
+    /// The site's name.
+    pub site: String,
+    /// The server.
+    pub subject: Subject,
+    /// Whether the server is switched on there.
+    pub is_on: bool,
+}
+
+impl PowerAtSiteSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.string("site", &self.site);
+        out.word("on", self.is_on);
+    }
+}
+
+/// A new server is made from the archive of another one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VpsImported {
+    /// The new server.
+    pub subject: Subject,
+    /// The server that was exported, by its id in this cluster if it has one.
+    pub original: VpsId,
+}
+
+impl VpsImported {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("original", self.original);
     }
 }

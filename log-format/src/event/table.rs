@@ -491,5 +491,11 @@ events! {
         0x0c42 NetworkOffered(NetworkOffered), schema 1, Audit, level 13;
         /// What the servers of a host have used on one day.
         0x0c43 UsageRecorded(UsageRecorded), schema 1, Control, level 13;
+        /// A source has told the state of a server.
+        0x0c44 SourceServerSet(SourceServerSet), schema 1, Control, level 16;
+        /// A server that a site runs was stopped or started there.
+        0x0c45 PowerAtSiteSet(PowerAtSiteSet), schema 1, Control, level 16;
+        /// A new server is made from the archive of another one.
+        0x0c46 VpsImported(VpsImported), schema 1, Control, level 16;
     }
 }

@@ -12,7 +12,7 @@ use crate::ids::Level;
 /// The level of this version. A host stops at an event that it cannot read, so the leader writes an
 /// event only once all members have reported its level. All new kinds, schemas and variants of one
 /// release share the next level.
-pub const LEVEL: Level = Level::new(15);
+pub const LEVEL: Level = Level::new(16);
 
 /// The lowest level of a host with which this version shares a cluster: that of the release before.
 /// A leader raises a log to it before it decides anything else, so rules take it for granted.
@@ -32,6 +32,14 @@ pub enum Feature {
     LiveMemory,
     /// A running machine gets its network's new NAT at once.
     LiveNat,
+    /// A move leaves a recovery point on the host that the server has left.
+    PointAfterMove,
+    /// A repository's dataset goes to another host when its own is removed.
+    RepositoryOutlivesHost,
+    /// A server comes back from a site to another host than its own.
+    FailbackToAnyHost,
+    /// The log records the server from which an archive was made.
+    ImportOrigin,
 }
 
 impl Feature {
@@ -40,6 +48,10 @@ impl Feature {
         let first = match self {
             Self::Outbox => 3,
             Self::LiveMemory | Self::LiveNat => 9,
+            Self::PointAfterMove
+            | Self::RepositoryOutlivesHost
+            | Self::FailbackToAnyHost
+            | Self::ImportOrigin => 16,
         };
         Level::new(first) <= level
     }

@@ -140,6 +140,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::WhereaboutsSet => ("site.takeover", &[("vps", "vps"), ("site", "site")]),
         Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
         Kind::SitePointExpected | Kind::SitePointReceived => return None,
+        Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::VpsImported => return None,
         Kind::LeaseTermsSet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),

@@ -131,6 +131,11 @@ impl Leases {
         outcome.map(|(_, outcome)| outcome.clone())
     }
 
+    /// Whether a majority has confirmed the host's state since the process started.
+    pub(super) const fn is_confirmed(&self) -> bool {
+        self.inherited.is_some()
+    }
+
     /// The outcome of the last renewal, if the host has to renew any lease.
     pub fn last_outcome(&self) -> Option<&Result<(), Problem>> {
         self.outcome.as_ref().map(|(_, outcome)| outcome)

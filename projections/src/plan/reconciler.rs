@@ -11,10 +11,13 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, Running};
 use log_format::event::{Absence, Condition, Problem, ProblemCode};
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 
+use super::boot::Boot;
 use super::leases::{Leases, Situation};
-use super::servers::{Action, ActionKey, PlannedAction, may_start, planned_actions};
+use super::servers::{
+    Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start, planned_actions,
+};
 use crate::decide::Report;
 
 /// How often the engine service is asked which servers run, while nothing suggests a change.
@@ -27,9 +30,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(15);
 const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The most actions of one kind at once, so a booting host starts its servers in batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
-/// How long after its start a host waits for a majority before it starts replicated servers that
-/// have no lease. It waits because another host may have taken one of them over by force.
-const STARTUP_QUORUM_WAIT: Duration = Duration::from_secs(30);
 
 /// What the reconciler asks of its shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub enum Effect {
     Lease(EngineRequest),
     /// Submit a report once.
     Report(Report),
+    /// Ask the site with this name which servers it runs, and call [`Reconciler::site_answered`].
+    AskSite(String),
 }
 
 #[derive(Debug, Clone)]
@@ -65,7 +67,7 @@ enum Stage {
 #[derive(Debug, Clone)]
 pub struct Reconciler {
     host: HostId,
-    started: Duration,
+    boot: Boot,
     /// The host's leases.
     pub leases: Leases,
     /// It has at most one entry for each action that is planned, or was a moment ago.
@@ -85,7 +87,7 @@ impl Reconciler {
     pub fn new(host: HostId, now: Duration) -> Self {
         Self {
             host,
-            started: now,
+            boot: Boot::new(now),
             leases: Leases::new(host),
             actions: BTreeMap::new(),
             observed: None,
@@ -99,6 +101,7 @@ impl Reconciler {
     /// [`Self::next_time`].
     pub fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
         if !self.is_stopping && at.compute.host(self.host).is_some() {
+            self.boot.ask_sites(at, effects);
             self.observe_if_due(at, effects);
             self.advance_actions(at, effects);
         }
@@ -124,6 +127,16 @@ impl Reconciler {
     pub fn leave(&mut self, absence: Absence) {
         self.stop();
         self.leases.leave(absence);
+    }
+
+    /// A site runs these servers of this cluster; none if it does not answer.
+    pub fn site_answered(&mut self, at: Situation<'_>, site: &str, taken_over: Vec<VpsId>) {
+        self.boot.answered(site, taken_over, at.now);
+    }
+
+    /// Another host has said that this one was removed from the cluster. It runs no server any more.
+    pub fn removed(&mut self) {
+        self.boot.is_removed = true;
     }
 
     /// Whether an action is known, and has not begun to run.
@@ -156,7 +169,7 @@ impl Reconciler {
     /// changes the state several times for each of them.
     fn plan_from_last_answer(&self, at: Situation<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
         let (_, asked) = self.observed.filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
-        let wanted = planned_actions(at.compute, self.host, Some(self.running.as_deref()?));
+        let wanted = self.plan(at, Some(self.running.as_deref()?));
         let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
         (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked, wanted))
     }
@@ -172,7 +185,14 @@ impl Reconciler {
     pub fn observed(&mut self, at: Situation<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
         self.running = running.filter(|_| self.only_copies()).map(<[Running]>::to_vec);
         self.is_observing = false;
-        self.follow_plan(at, planned_actions(at.compute, self.host, running), effects);
+        self.follow_plan(at, self.plan(at, running), effects);
+    }
+
+    fn plan(&self, at: Situation<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
+        match self.boot.is_removed {
+            true => actions_after_removal(at.compute, running),
+            false => planned_actions(at.compute, self.host, running),
+        }
     }
 
     fn follow_plan(&mut self, at: Situation<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
@@ -215,19 +235,25 @@ impl Reconciler {
     }
 
     fn advance_actions(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
-        let is_alone = self.started + STARTUP_QUORUM_WAIT <= at.now;
+        let is_alone = self.boot.is_alone(at.now);
         for (planned, stage) in self.actions.values_mut() {
             if matches!(stage, Stage::Waits(until) if *until <= at.now) {
                 *stage = Stage::AwaitsRenewal(at.now);
             }
             let Stage::AwaitsRenewal(since) = *stage else { continue };
+            if self.boot.holds(planned, (at, self.leases.is_confirmed()), effects) {
+                // A renewal from before the wait may be over by its end.
+                *stage = Stage::AwaitsRenewal(at.now);
+                continue;
+            }
             let renewal = if needs_renewal(&planned.action, self.host) {
                 self.leases.renewal_since(since)
             } else {
                 Some(Ok(()))
             };
             let Some(renewal) = renewal else { continue };
-            match action_after_renewal(planned, renewal, at, is_alone) {
+            let is_wanted = !planned.is_start || is_still_wanted(at.compute, self.host, planned);
+            match action_after_renewal(planned, renewal, at, is_alone).filter(|_| is_wanted) {
                 Some(action) => {
                     self.running.take_if(|_| !is_part_of_copy(&action));
                     (planned.action, *stage) = (action, Stage::Runs);

@@ -85,11 +85,13 @@ pub struct PlannedAction {
     pub generation: u64,
     /// Whether the action restarts a server that stopped by itself while the log shows it running.
     pub is_restart: bool,
+    /// Whether the action starts a server that does not run.
+    pub is_start: bool,
 }
 
 impl PlannedAction {
     fn new(name: ActionKey, action: Action) -> Self {
-        Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false }
+        Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false, is_start: false }
     }
 
     /// Turns the engine's answer into a report to the cluster; `None`: the action is retried later.
@@ -151,11 +153,29 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
         .collect()
 }
 
+/// The actions of a host that was removed from the cluster. Its servers are deleted or run
+/// elsewhere, so it kills those that it runs. Their data stays.
+pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running]>) -> Vec<PlannedAction> {
+    let stop = |found: &Running| {
+        let stop = EngineRequest::Stop(fence(compute, found.vps)?, 0);
+        Some(PlannedAction::new(ActionKey::Power(found.vps), Action::Request(stop, None)))
+    };
+    running.into_iter().flatten().filter_map(stop).collect()
+}
+
 /// Whether the state of a renewal, or a later one, still allows an [`Action::StartLeased`]. If a
 /// takeover has begun meanwhile, the server got no lease, and an engine that never had a lease for
 /// it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
-    matches!(start, EngineRequest::Start(given, _) if fence(compute, given.vps) == Some(*given))
+    let EngineRequest::Start(given, _) = start else { return false };
+    compute.vps(given.vps).is_some_and(|vps| vps.is_on && vps.epoch == given.epoch)
+}
+
+/// Whether a start that was planned from an older state is the one that this state asks of a host.
+pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAction) -> bool {
+    let ActionKey::Power(id) = start.name else { return true };
+    let own = compute.vps(id).filter(|vps| vps.place.host == host);
+    own.and_then(|vps| plan_power_action(compute, vps, None)).is_some_and(|now| now.action == start.action)
 }
 
 /// How long the target of a takeover waits from the moment at which it sees the job. The leader
@@ -494,6 +514,7 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
     Some(PlannedAction {
         generation: vps.generation,
         is_restart,
+        is_start: vps.is_on && running.is_none(),
         ..PlannedAction::new(ActionKey::Power(vps.id), action)
     })
 }

@@ -154,6 +154,24 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 bytes_in_words(received.bytes)
             )
         }
+        ComputeEvent::SourceServerSet(set) => {
+            let server = set
+                .settings
+                .as_ref()
+                .map_or_else(|| format!("The server {:.8}", set.vps.to_string()), |own| named(&own.name));
+            format!("{server} is {} at {}.", set.state.name(), named(&set.site))
+        }
+        ComputeEvent::PowerAtSiteSet(set) => {
+            let verb = if set.is_on { "started" } else { "stopped" };
+            format!("{} was {verb} at {}.", named(&set.subject.name), named(&set.site))
+        }
+        ComputeEvent::VpsImported(imported) => {
+            format!(
+                "{} is made from an archive of the server {:.8}.",
+                named(&imported.subject.name),
+                imported.original.to_string()
+            )
+        }
         ComputeEvent::SiteAllowlistSet(set) => {
             format!(
                 "The allowlist of {} has {}.",

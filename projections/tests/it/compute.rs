@@ -21,6 +21,7 @@ mod points;
 mod quotas;
 mod reconciler;
 mod repositories;
+mod second_steps;
 mod servers;
 mod sites;
 mod snapshots;
@@ -333,6 +334,7 @@ fn set_decoys_in_lan() -> ComputeCommand {
 fn clone_of(original: VpsId, name: &str) -> ComputeCommand {
     let (name, card) = (name.to_owned(), NicRequest::default());
     ComputeCommand::Clone(NewClone {
+        with_trunks: false,
         original,
         name,
         card,

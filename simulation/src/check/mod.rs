@@ -85,6 +85,7 @@ pub enum Checker {
     Erasure,
     Members,
     Servers,
+    Sequences,
     Running,
     Liveness,
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobKind as Kind, JobOutcome, Output, Point, SnapshotPurpose, Step,
+    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, Point, SnapshotPurpose,
+    Step,
 };
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
@@ -30,6 +31,8 @@ pub(super) struct Checks {
     /// The time from which each schedule was last told to go on.
     resets: BTreeMap<String, Timestamp>,
     ended: BTreeSet<JobId>,
+    /// The volumes of moves that have turned back, each with the writes that its snapshot must have.
+    to_keep: BTreeMap<Leftover, u64>,
 }
 
 fn holds(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
@@ -77,6 +80,8 @@ impl Checks {
                 self.slots.retain(|(name, _)| *name != removed.schedule);
             } else if let ComputeEvent::VpsMoved(moved) = event {
                 self.check_switch(moved.subject.id, engines)?;
+            } else if let ComputeEvent::LeftoverRemoved(removed) = event {
+                self.check_kept(&removed.leftover, engines)?;
             } else if let ComputeEvent::JobStarted(started) = event {
                 let forced = started
                     .subject
@@ -138,7 +143,7 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn check_switch(&self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
+    fn check_switch(&mut self, id: VpsId, engines: &Engines) -> Result<(), Violation> {
         let state = self.model.compute();
         let job = state.jobs().find(|job| job.vps() == Some(id) && job.changes_host());
         let (Some(Kind::Move { .. }), Some(vps)) = (job.map(|job| &job.work), state.vps(id)) else {
@@ -148,15 +153,29 @@ impl Checks {
         let writes = |engine: Option<&Engine>| Some(engine?.volumes.get(&id)?.writes);
         let (made, brought) = (writes(former), writes(engines.get(&vps.place.host)));
         let runs_on = former.is_some_and(|engine| engine.guests.contains_key(&id));
-        // A start whose report was lost looks like none once the server has crashed. If the next
-        // start fails, the move turns back without what the server wrote in between.
-        let is_unnoticed = job.is_some_and(|job| job.cause.is_some())
-            && former.is_some_and(|engine| engine.crashed.contains(&id));
+        // A move that turns back keeps what the server may have written at its target.
+        let left = state.leftovers().map(|(left, _)| left).find(|left| {
+            left.vps == id
+                && Some(&left.place) == vps.former_place.as_ref()
+                && matches!(left.remains, LeftoverKind::Diverged(..))
+        });
+        let is_kept = left.is_some() && job.is_some_and(|job| job.cause.is_some());
+        self.to_keep.extend(left.cloned().zip(made).filter(|_| is_kept));
         // A machine that has moved live writes at its target before the log knows.
         let has_gone_on = job.is_some_and(Job::is_live) && made < brought;
-        holds((made == brought || has_gone_on || is_unnoticed) && !runs_on, || {
+        holds((made == brought || has_gone_on || is_kept) && !runs_on, || {
             format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
         })
+    }
+
+    /// Checks that the volume of a move that has turned back is a point of the log now.
+    fn check_kept(&mut self, left: &Leftover, engines: &Engines) -> Result<(), Violation> {
+        let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains) else {
+            return Ok(());
+        };
+        let point = self.model.compute().point(left.vps, id, &left.place);
+        let kept = point.and_then(|point| engines.get(&left.place.host)?.snapshots.get(&key(point)));
+        holds(Some(&made) <= kept, || format!("{left:?} keeps {kept:?} of {made} writes"))
     }
 
     /// Checks that no server is on the network from two hosts.

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig, Running,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig,
+    Running,
 };
 use log_format::event::{
     EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
@@ -62,8 +63,12 @@ pub(super) struct Engine {
     pub(super) spools: BTreeSet<Key>,
     dropped: BTreeSet<Key>,
     pub(super) guests: BTreeMap<VpsId, Option<Mac>>,
-    /// The servers that have ended by themselves since their volume was made.
-    pub(super) crashed: BTreeSet<VpsId>,
+    /// The settings with which each server was last started or reconfigured.
+    pub(super) definitions: BTreeMap<VpsId, RunConfig>,
+    /// Whether its owner writes into the volumes, so that the servers count no writes themselves.
+    pub(super) is_written_to: bool,
+    /// The archives that have arrived, each with its pool and its contents.
+    pub(super) archives: BTreeMap<VpsId, (String, u64)>,
     pub(super) has_machines: bool,
     /// The machines that a live move of this epoch has paused for good.
     handed_over: BTreeMap<VpsId, Epoch>,
@@ -110,7 +115,7 @@ impl Engine {
                 |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
             self.guests.retain(|vps, _| !self.leases.get(vps).is_some_and(is_due));
         }
-        for vps in self.guests.keys() {
+        for vps in self.guests.keys().filter(|_| !self.is_written_to) {
             self.volumes.entry(*vps).and_modify(|volume| volume.writes += 1);
         }
     }
@@ -252,6 +257,12 @@ impl Engine {
         let started =
             |vps: &VpsId, mac| Ok(EngineResponse::Started(Running { vps: *vps, mac, is_impaired: false }));
         match order {
+            EngineRequest::AddImage { .. } => return Ok(EngineResponse::Bytes(1)),
+            EngineRequest::ChangePool(..) => {}
+            EngineRequest::Archive(ArchiveRequest::AwaitImport(fence)) => {
+                let (pool, writes) = self.archives.get(&fence.vps).cloned().ok_or_else(missing)?;
+                self.fill_volume(*fence, pool, writes)?;
+            }
             EngineRequest::Version
             | EngineRequest::Survey
             | EngineRequest::Observe
@@ -262,8 +273,6 @@ impl Engine {
             | EngineRequest::Counters(_)
             | EngineRequest::BusiestProcesses
             | EngineRequest::Points { .. }
-            | EngineRequest::AddImage { .. }
-            | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
             | EngineRequest::Isolate(_)
             | EngineRequest::ShutDown
@@ -297,9 +306,17 @@ impl Engine {
                 }
                 self.volumes.get(vps).filter(|volume| volume.pool == definition.pool).ok_or_else(missing)?;
                 let mac = definition.card.as_ref().map(|card| card.mac);
+                if !self.guests.contains_key(vps) {
+                    self.definitions.insert(*vps, definition.clone());
+                }
                 return started(vps, *self.guests.entry(*vps).or_insert(mac));
             }
-            EngineRequest::Reconfigure(Fence { vps, .. }, _) => {
+            EngineRequest::Reconfigure(Fence { vps, .. }, new) => {
+                // A machine keeps its cards until its next start.
+                self.definitions.entry(*vps).and_modify(|own| match own.engine {
+                    EngineKind::Lxc => *own = new.clone(),
+                    EngineKind::Qemu => own.options.clone_from(&new.options),
+                });
                 return started(vps, *self.guests.get(vps).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(fence, _) => {
@@ -358,6 +375,14 @@ impl Engine {
         self.volumes.insert(fence.vps, Volume { pool: definition.pool.clone(), epoch: fence.epoch, writes });
         self.guests.insert(fence.vps, definition.card.as_ref().map(|card| card.mac));
         self.arrived.insert(fence.vps, fence.epoch);
+        self.definitions.insert(fence.vps, definition.clone());
+        Ok(())
+    }
+
+    /// Makes a volume from data that has come from outside the cluster.
+    pub(super) fn fill_volume(&mut self, fence: Fence, pool: String, writes: u64) -> Result<(), Problem> {
+        self.admit(fence)?;
+        self.volumes.entry(fence.vps).or_insert(Volume { pool, epoch: fence.epoch, writes });
         Ok(())
     }
 
@@ -403,7 +428,7 @@ impl Engine {
             Contents::Point { of, point } => self.snapshots.get(&(pool.to_owned(), *of, *point)).copied(),
         };
         let writes = writes.ok_or_else(|| problem(ProblemCode::Missing))?;
-        self.crashed.remove(&fence.vps);
+
         self.volumes.insert(fence.vps, Volume { pool: pool.to_owned(), epoch: fence.epoch, writes });
         Ok(())
     }

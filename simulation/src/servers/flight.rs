@@ -59,6 +59,10 @@ impl Site {
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
         // A live move needs the host process, except for its last message.
         let needs_process = matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
+        if let Action::Remote(job) = flight.planned.action {
+            self.outside.steps.remove(&(host, job));
+            return;
+        }
         if !matches!(flight.planned.action, Action::AwaitIdle(_)) && !needs_process && self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
             self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
@@ -113,11 +117,14 @@ impl Site {
             Action::Migrate(machine) => {
                 self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
             }
-            Action::Request(..)
-            | Action::StartLeased(_)
-            | Action::Both(..)
-            | Action::Probed(..)
-            | Action::Remote(_) => {
+            Action::Remote(job) => {
+                let Some(result) = self.outside.steps.entry((host, *job)).or_default().take() else {
+                    return Flown::OnItsWay;
+                };
+                self.outside.steps.remove(&(host, *job));
+                Some(planned.report_step(result))
+            }
+            Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
                 self.execute(host, flight, around.now).transpose().map(|answer| planned.report(answer))
             }
         };

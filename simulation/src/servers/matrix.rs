@@ -177,6 +177,7 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         Kind::Pool => users::pool(HOME),
         Kind::Create => ComputeCommand::Create(users::new_vps(&name), Vec::new(), None),
         Kind::Clone => ComputeCommand::Clone(NewClone {
+            with_trunks: false,
             original: vps,
             name,
             card,
@@ -184,7 +185,9 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
             exclusion: BackupExclusion::Never,
             is_on: true,
         }),
-        Kind::Restore => ComputeCommand::Restore { point, name: Some(name), card: Some(card) },
+        Kind::Restore => {
+            ComputeCommand::Restore { with_trunks: false, point, name: Some(name), card: Some(card) }
+        }
         Kind::Delete => ComputeCommand::Delete(vps),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),

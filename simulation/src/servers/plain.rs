@@ -19,9 +19,9 @@ use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
 use crate::trace::Echo;
 
-const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
+pub(super) const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
 /// How long a host is silent before it is marked inactive, as in the product.
-const INACTIVE_AFTER: Duration = Duration::from_secs(15);
+pub(super) const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// The length of the phase with faults.
 const ROUGH: Duration = Duration::from_secs(240);
 /// The longest absence of a host: longer than a job waits for a silent host.
@@ -29,7 +29,7 @@ const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
 /// The most changes that a host applies once more after a crash.
 const MOST_REPLAYED: u64 = 6;
 /// The most copies and moves that the leader starts in one second.
-const MOST_DECISIONS: usize = 8;
+pub(super) const MOST_DECISIONS: usize = 8;
 /// How many of the last log entries are printed after a failure.
 const TAIL: usize = 30;
 

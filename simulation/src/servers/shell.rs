@@ -149,6 +149,14 @@ impl Site {
 
     fn take_answers(&mut self, process: &mut Process<'_>, around: &Around<'_>) {
         let Process { host, shell, reconciler, at, effects } = process;
+        let is_answered =
+            |(asker, _): &(HostId, String), answer: &mut Option<_>| asker == host && answer.is_some();
+        for ((_, site), answer) in self.outside.questions.extract_if(.., is_answered) {
+            reconciler.site_answered(*at, &site, answer.unwrap_or_default());
+        }
+        if self.outside.removed.contains(host) {
+            reconciler.removed();
+        }
         let is_confirmed = shell.confirming <= shell.confirmed_at;
         if shell.confirming.take_if(|asked| is_confirmed || *asked + CONFIRM_WITHIN <= at.now).is_some() {
             reconciler.leases.confirmed(*at, is_confirmed, effects);
@@ -208,6 +216,7 @@ impl Site {
             Effect::Abort(name) => {
                 shell.flights.remove(&name).into_iter().for_each(|flight| self.abandon(*host, flight))
             }
+            Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
             Effect::Confirm => {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));

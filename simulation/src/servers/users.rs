@@ -152,9 +152,12 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         9 => pool(host),
         10 => ComputeCommand::RemovePoint(point?),
         11 => ComputeCommand::Check(point?),
-        12 if has_room => {
-            ComputeCommand::Restore { point: point?, name: Some(name(prng)), card: Some(card(prng)) }
-        }
+        12 if has_room => ComputeCommand::Restore {
+            with_trunks: false,
+            point: point?,
+            name: Some(name(prng)),
+            card: Some(card(prng)),
+        },
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_jobs().collect::<Vec<_>>())?.id),
         15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
         16..=17 if state.is_draining(host) => ComputeCommand::Undrain(host, 20),
@@ -174,6 +177,7 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
         3 => ComputeCommand::Stop(vps.id, None),
         4 => ComputeCommand::Delete(vps.id),
         5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
+            with_trunks: false,
             original: vps.id,
             name: name(prng),
             card: card(prng),

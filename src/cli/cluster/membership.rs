@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use api_types::cluster::{self, Cluster, HostRole, PostJoinToken, PostTransfer, PutHostMode};
+use api_types::compute::HostServers;
 use api_types::protection::EnforcementMode;
 use clap::{Args, Subcommand, ValueEnum};
 use config::installation::{Installation, USUAL_STATE};
@@ -223,11 +224,17 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
+    // A caller who may only remove hosts, and a host of an older version, give no list.
+    let ties = ask::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|own| own.ties);
+    let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
     if !arguments.confirm && io::stdin().is_terminal() {
-        confirm_removal(&arguments.host, &id)?;
+        confirm_removal(&arguments.host, &id, &ties)?;
     }
     ask::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
     println!("host {id} is removed; its id is never used again");
+    if !ties.is_empty() {
+        println!("with it the cluster has lost:\n{}", ties.trim_end());
+    }
     println!(
         "Before you stop another host, wait until `palisade cluster status` shows an odd number of hosts with a vote \
          (leader and followers)."
@@ -235,14 +242,15 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     Ok(())
 }
 
-fn confirm_removal(host: &Host, id: &str) -> Result<(), Failure> {
+fn confirm_removal(host: &Host, id: &str, ties: &str) -> Result<(), Failure> {
     let cluster: Cluster = ask::get(host, "/cluster")?;
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
     let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
+    let lost = if ties.is_empty() { String::new() } else { format!("With it the cluster loses:\n{ties}") };
     eprint!(
         "Host {id} is {name} ({role}, {status}). Removing it cannot be undone: the machine would have to join as a new host.\n\
-         Remove it? [y/N] "
+         {lost}Remove it? [y/N] "
     );
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).context("read the answer")?;

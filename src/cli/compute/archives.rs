@@ -69,6 +69,9 @@ pub struct Import {
     /// Import the server without a network card
     #[arg(long, conflicts_with_all = ["network", "address"])]
     isolated: bool,
+    /// Let the server use its trunks although the exported one exists
+    #[arg(long)]
+    with_trunks: bool,
     /// The host that runs the server [default: as for `palisade vps create`]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
@@ -185,7 +188,8 @@ impl Out {
 }
 
 fn import(arguments: &Import) -> Result<(), Failure> {
-    let Import { file, name, network, address, isolated, on, pool, partition, no_start, host } = arguments;
+    let Import { file, name, network, address, isolated, with_trunks, on, pool, partition, no_start, host } =
+        arguments;
     let opened = if file == STANDARD_STREAM {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -200,6 +204,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         ("network", network.as_deref()),
         ("address", address.as_deref()),
         ("isolated", isolated.then_some("true")),
+        ("with_trunks", with_trunks.then_some("true")),
         ("host", on.as_deref()),
         ("pool", pool.as_deref()),
         ("partition", partition.as_deref()),

@@ -52,6 +52,9 @@ pub enum Command {
         /// Restore the server without a network card
         #[arg(long, conflicts_with_all = ["network", "address"])]
         isolated: bool,
+        /// Let the server use its trunks although its original exists
+        #[arg(long, conflicts_with = "replace")]
+        with_trunks: bool,
         /// Make no new server: stop the backup's own server and give it this data. Its present data
         /// is kept as a snapshot
         #[arg(long, conflicts_with_all = ["name", "network", "address", "isolated"])]
@@ -143,12 +146,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 snapshots::print_rollback(&backup.host, &task)?;
             }
         }
-        Command::Restore { backup, name, network, address, isolated, wait, .. } => {
+        Command::Restore { backup, name, network, address, isolated, with_trunks, wait, .. } => {
             let form = PostRestore {
                 name: name.clone(),
                 network: network.clone(),
                 address: address.clone(),
                 isolated: *isolated,
+                with_trunks: *with_trunks,
                 replace: false,
             };
             backup

@@ -37,6 +37,14 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     println!("{name} is drained and takes no new servers; `palisade cluster undrain {name}` ends that");
+    let waiting =
+        Vec::from_iter(ended.drain.iter().filter(|vps| vps.awaits_copy).map(|vps| plain(&vps.name)));
+    if !waiting.is_empty() {
+        println!(
+            "only {name} has a recovery point of {}; keep it on until the same command no longer says so",
+            waiting.join(", ")
+        );
+    }
     Ok(())
 }
 

@@ -163,6 +163,13 @@ pub enum Command {
         /// The interval between runs, such as 4h
         #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: Option<u16>,
+        /// Another target, for a replication job. The former one keeps each server's recovery points
+        /// until this one has one
+        #[arg(long, value_name = "HOST")]
+        to: Option<String>,
+        /// Another dataset, for a backup job
+        #[arg(long, value_name = "NAME", conflicts_with = "to")]
+        dataset: Option<String>,
         /// Recovery points to keep, for a replication job
         #[arg(long, value_name = "N")]
         keep: Option<u16>,
@@ -202,8 +209,9 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
             show_job(&job.host, &job_path(job, kind)?, run.as_deref(), *format)
         }
         Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
-        Command::Set { job, every, keep, failover, options } => {
-            change(job, failover.add_to(PostSchedule { keep: *keep, ..options.form(*every) }))
+        Command::Set { job, every, to, dataset, keep, failover, options } => {
+            let (to, dataset) = (to.clone(), dataset.clone());
+            change(job, failover.add_to(PostSchedule { keep: *keep, to, dataset, ..options.form(*every) }))
         }
         Command::Pause(job) => change(job, PostSchedule { enabled: Some(false), ..PostSchedule::default() }),
         Command::Resume(job) => change(job, PostSchedule { enabled: Some(true), ..PostSchedule::default() }),
@@ -274,6 +282,9 @@ fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait)
     output::set("ended_run", &ended.run);
     output::set("tasks", &ended.tasks);
     print_run(&ended.run, &ended.tasks);
+    for server in get::<Schedule>(host, path)?.at_site {
+        println!("{} is left out: a site runs it, so its data here is outdated", plain(&server));
+    }
     if ended.run.state == RunState::Completed {
         return Ok(());
     }
@@ -378,7 +389,8 @@ fn format_next_run(job: &Schedule) -> String {
 
 fn format_warnings(job: &Schedule) -> String {
     let all = [
-        (job.without_servers, "it has no server to copy"),
+        (job.without_servers && job.at_site.is_empty(), "it has no server to copy"),
+        (!job.at_site.is_empty(), "it leaves out the servers that a site runs"),
         (job.slow_link, "the link is under 25 Mbps"),
         (job.cycle_too_short, "the cycle is shorter than a run"),
     ];

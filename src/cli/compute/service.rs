@@ -1,7 +1,7 @@
 //! The service of a virtual server: the options for its check, its rows in `vps show`, and
 //! `vps phones`.
 
-use api_types::compute::{PatchVps, Phone, PhoneList, Service, Vps, WantedState};
+use api_types::compute::{PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState};
 use clap::Args;
 use log_format::event::ServiceCheck;
 
@@ -95,6 +95,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
             )),
         )
     }));
+    rows.extend((vps.trunks == Trunks::Off).then(|| ("trunks", "off".to_owned())));
     rows.extend((check != "auto").then_some(("check", check)));
     if let Some(endings) = &vps.endings {
         let (count, at) = (counted(endings.count.into(), "time", "times"), format_time(&endings.at));

@@ -4,8 +4,8 @@ use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
 use api_types::compute::{
-    BackupExclusion, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Vps, VpsNic, VpsProcess,
-    VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
+    BackupExclusion, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Vps, VpsNic,
+    VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
 };
 use engine_protocol::bytes_in_words;
 
@@ -70,6 +70,7 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             PointKind::Base => "base of the next copy".to_owned(),
             PointKind::Diverged | PointKind::Other(_) => "data left behind on a former host".to_owned(),
         };
+        let kept = if point.outdated { format!("{kept} (outdated)") } else { kept };
         let name = plain(&point.vps.name);
         [
             short_id(&point.id),
@@ -315,6 +316,14 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
             }
             jobs => println!("its jobs: {jobs}"),
         }
+    }
+    if vps.trunks == Trunks::Off
+        && matches!(task.kind, TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
+    {
+        println!(
+            "its trunks are off, so that it takes no call of its original; `palisade vps set {} --trunks on` ends that",
+            plain(&vps.name)
+        );
     }
     if let Some(exposure) = &vps.exposure {
         println!("attention: {}", plain(&exposure.detail));

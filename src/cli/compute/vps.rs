@@ -262,6 +262,9 @@ pub struct CloneVps {
     /// Do not start the clone after making it
     #[arg(long)]
     no_start: bool,
+    /// Let the clone register at the original's carriers, which then send the calls to it
+    #[arg(long)]
+    with_trunks: bool,
 }
 
 #[derive(Args)]
@@ -278,7 +281,8 @@ pub struct Set {
 }
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 11] = [
+const CHANGES: [&str; 12] = [
+    "trunks",
     "firmware",
     "partition",
     "memory",
@@ -295,6 +299,10 @@ const CHANGES: [&str; 11] = [
 #[derive(Args)]
 #[group(skip)]
 struct Changes {
+    /// Whether the server may register at carriers and call others than its own phones. A copy
+    /// beside its original starts with off
+    #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]
+    trunks: Option<String>,
     /// Give the server, with its snapshots and backups, to this partition
     #[arg(long, value_name = "NAME")]
     partition: Option<String>,
@@ -534,7 +542,7 @@ pub(super) fn print_accounts(VpsCreated { accounts, echo_number, .. }: &VpsCreat
 }
 
 fn clone(
-    CloneVps { target, new, card, replicate, exclude_from_backup, no_start }: &CloneVps,
+    CloneVps { target, new, card, replicate, exclude_from_backup, no_start, with_trunks }: &CloneVps,
 ) -> Result<(), Failure> {
     let NicArguments { network, address, mac } = card;
     let form = PostVpsClone {
@@ -545,6 +553,7 @@ fn clone(
         replicate: replicate.clone(),
         exclude_from_backup: word(exclude_from_backup),
         start: no_start.then_some(false),
+        with_trunks: *with_trunks,
     };
     let task = target.start_task("clone", &form)?;
     task.map_or(Ok(()), |task| shown::wait_and_print_location(&target.vps.host, &task))
@@ -579,6 +588,7 @@ fn change_settings(
         cpus: changes.cpus.map(Cpus::number),
         grace_seconds: changes.grace,
         priority: changes.priority,
+        trunks: word(&changes.trunks),
         firmware: word(&changes.firmware),
         time_zone: changes.time_zone.clone(),
         exclude_from_backup: word(&changes.exclude_from_backup),
@@ -586,8 +596,13 @@ fn change_settings(
         ..checks.add_to(limits.form(allowed))
     };
     submit(host, "PATCH", &path, &form)?;
-    let is_for_engine =
-        [changes.memory.is_some(), changes.cpus.is_some(), changes.time_zone.is_some()].contains(&true);
+    let is_for_engine = [
+        changes.memory.is_some(),
+        changes.cpus.is_some(),
+        changes.time_zone.is_some(),
+        changes.trunks.is_some(),
+    ]
+    .contains(&true);
     let mut later = String::new();
     if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
         let (vps, is_applied) = shown::wait_until_changes_applied(host, name)?;
@@ -610,16 +625,24 @@ fn delete(
     is_sure: bool,
 ) -> Result<(), Failure> {
     if !is_sure && std::io::stdin().is_terminal() {
-        let known = plain(&get::<Vps>(host, &format!("{}?usage=false", resource_path("vps", name)))?.name);
-        eprint!("This deletes {known} with all its data and recovery points. Type its name to go on: ");
+        let vps = get::<Vps>(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+        let known = plain(&vps.name);
+        eprint!(
+            "This deletes {known} with all its data, snapshots and recovery points. Type its name to go on: "
+        );
         let mut typed = String::new();
         std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
         if typed.trim() != known {
             return Err(Failure::Refused(format!("that is not {known}, so nothing was deleted")));
         }
     }
-    if wait.wait_for_task(host, &send_empty(host, "DELETE", &resource_path("vps", name))?)?.is_some() {
+    if let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &resource_path("vps", name))?)? {
         println!("deleted {name}");
+        if task.leaves_volume {
+            println!(
+                "its host does not answer: switch that machine off, since {name} may still run there. When it is back, it keeps the data as left behind"
+            );
+        }
     }
     Ok(())
 }

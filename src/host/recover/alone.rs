@@ -103,7 +103,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
     let cluster = ClusterId::new(system::random()?);
     let mark: String = cluster.to_string().chars().take(MARK).collect();
-    let new_text = rewrite::for_another_cluster(&text, cluster, &mark).map_err(anyhow::Error::from)?;
+    let new_text = text_for(&config, &text, cluster, &mark)?;
     let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
     // The data continue, so the incarnation stays the one that the log knows.
     let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
@@ -143,6 +143,19 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         old_configuration,
         ca_key: new.cluster.ca_key,
     })
+}
+
+/// The configuration of the new cluster. The host keeps its engine service and its pools, although
+/// its data directory gets another name.
+fn text_for(old: &Config, text: &str, cluster: ClusterId, mark: &str) -> anyhow::Result<String> {
+    let text = rewrite::for_another_cluster(text, cluster, mark)?;
+    if !old.engines.exists() || config::parse(&old.file, &text)?.engines == old.engines {
+        return Ok(text);
+    }
+    let folder = std::path::absolute(&old.engines)?;
+    let advice =
+        || format!("add `engines = {folder:?}` to `vps` in {}, and run this again", old.file.display());
+    rewrite::with_engines(&text, &folder).with_context(advice)
 }
 
 /// A new data directory that is not finished yet.

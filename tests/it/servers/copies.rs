@@ -85,9 +85,17 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     let run = lab.rows("replication run offsite").remove(0);
     assert!(run["ended_run"]["state"] == "completed" && run["tasks"][0]["sync"] == "incremental", "{run}");
 
+    only_the_data_left_behind_outlasts_the_deletion(&lab);
+}
+
+fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
     lab.run("vps delete pbx1");
     lab.settle();
-    assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [0, 0]);
+    assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [1, 0]);
+    let alert = lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "left-behind").unwrap();
+    let removal = alert["remedy"].as_str().unwrap().split('`').nth(3).unwrap();
+    lab.run(removal.strip_prefix("palisade ").unwrap());
+    wait_until("the data is removed", || lab.subvolumes(Host1).is_empty());
 }
 
 #[test]

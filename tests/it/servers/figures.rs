@@ -52,8 +52,9 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     assert!(!before.is_empty());
     lab.kill(Host1);
     assert_eq!(lab.attempt(Host3, "vps history pbx").0, 1);
+    wait_until("the last load is shown as stale", || load(&lab)["stale_since"].is_string());
     let last = load(&lab);
-    assert!(last["stale_since"].is_string() && last["processes"][0].is_object(), "{last}");
+    assert!(last["processes"][0].is_object(), "{last}");
     lab.revive(Host1);
     wait_until("the history is back", || used(&lab) == before);
 

@@ -60,9 +60,13 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     lab.run("replication pause offsite");
     lab.run("replication run offsite");
     lab.run("vps clone pbx clone --address 10.77.0.21");
+    wait_until("the clone runs", || lab.succeeds_inside("clone", "true"));
+    assert!(!lab.is_answered_as("clone", FLOATING), "only the provider shares an address");
+    lab.run(&format!("vps set clone --allow-address {FLOATING}"));
     lab.assert_is_limited("clone");
     lab.run("vps move clone --to host2");
     lab.assert_is_limited("clone");
+    lab.run(&format!("vps set clone --disallow-address {FLOATING}"));
     lab.run("backup dataset add vault --host host2 --keep-last 1");
     lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
     lab.run("backup job run nightly");

@@ -106,7 +106,7 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let needs = attention(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");
     lab.run("replication run offsite");
-    wait_until("it is protected again", || !attention(&lab).contains("pbx1"));
+    wait_until("it is protected again", || !attention(&lab).contains("recovery point"));
 }
 
 #[test]

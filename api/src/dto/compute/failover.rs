@@ -57,6 +57,9 @@ impl<'a> ComputeView<'a> {
                 words(age),
                 words(limit)
             ),
+            FailoverHold::Outdated => {
+                "its recovery points are from before it got other data, as by a rollback".to_owned()
+            }
             FailoverHold::NoRoom => "no host with its recovery point has enough memory and room".to_owned(),
         };
         match self.failed_failover(vps) {

@@ -39,6 +39,7 @@ impl<'a> ComputeView<'a> {
             drain: progress.map(|(vps, state)| self.drained_vps(host, vps, state)).collect(),
             here: self.compute.servers().filter(|vps| vps.place.host == host && is_seen(vps)).count(),
             moved_away: self.compute.servers().filter(|vps| has_left(vps, host) && is_seen(vps)).count(),
+            ties: if rights.reaches_all() { self.ties(host) } else { Vec::new() },
         }
     }
 
@@ -64,6 +65,7 @@ impl<'a> ComputeView<'a> {
             to: to.map(|host| self.host_name(host)),
             calls: job.and_then(|job| self.idle_wait(job)?.calls),
             overdue: job.is_some_and(is_overdue),
+            awaits_copy: self.compute.replicas(vps).map(|point| point.place.host == host).min() == Some(true),
             problem: self.drain_problem(host, state).as_deref().map(escape_for_display),
         }
     }

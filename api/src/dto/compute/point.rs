@@ -2,11 +2,32 @@
 
 use api_types::compute::{CheckState, Point, PointCheck, VpsBackup, VpsExposure, VpsName};
 use log_format::event::{self, SnapshotPurpose};
+use log_format::ids::VpsId;
 use projections::decide::{CLOCK_TOLERANCE, ProtectionGap, Vps};
 
 use super::{ComputeView, escape_for_display, vps_problem};
 
 impl<'a> ComputeView<'a> {
+    /// The server of a point, or the first of its former selves. A cluster that has found backups in
+    /// a repository does not know which server was restored from which, but a restore keeps the
+    /// name, the customer and the MAC address.
+    fn first_self(self, point: &event::Point) -> VpsId {
+        let mac = |point: &event::Point| point.profile.nics.first().map(|card| card.mac);
+        let is_same = |other: &&event::Point| {
+            mac(other) == mac(point)
+                && (&other.profile.name, &other.profile.partition)
+                    == (&point.profile.name, &point.profile.partition)
+        };
+        if self.compute.vps(point.vps).is_some() || mac(point).is_none() {
+            return point.vps;
+        }
+        self.compute
+            .points()
+            .filter(is_same)
+            .min_by_key(|other| other.taken_at)
+            .map_or(point.vps, |first| first.vps)
+    }
+
     /// A server's backups, the oldest first.
     pub(crate) fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::Point> + use<'a> {
         self.compute
@@ -30,7 +51,7 @@ impl<'a> ComputeView<'a> {
             id: point.id.to_string(),
             vps: VpsName::new(point.vps, &self.compute.subject_of(point).name),
             vps_exists: self.compute.vps(point.vps).is_some(),
-            original_vps_id: self.compute.original_of(point.vps).to_string(),
+            original_vps_id: self.compute.original_of(self.first_self(point)).to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.keeper.name().into(),
             keeper,
@@ -42,6 +63,9 @@ impl<'a> ComputeView<'a> {
             age_unknown: self.is_in_the_future(point),
             size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
             check: self.point_check(point),
+            outdated: self.compute.is_outdated(point)
+                && matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
+            unseen: self.compute.is_unseen(point),
         }
     }
 
@@ -98,6 +122,9 @@ impl<'a> ComputeView<'a> {
             }
             ProtectionGap::NoRecoveryPoint(job) => {
                 format!("it has no recovery point until the job {job} runs")
+            }
+            ProtectionGap::Outdated(job) => {
+                format!("its recovery points are from before it got other data, until the job {job} runs")
             }
             ProtectionGap::NoBackup(job) => format!("it has no backup until the job {job} runs"),
             ProtectionGap::NoBridge(host, bridge) => {

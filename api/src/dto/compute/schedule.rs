@@ -17,6 +17,14 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
     /// A job, with those of its servers that are in the caller's partitions.
+    fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
+        let seen =
+            self.compute.servers().filter(|vps| plan.selects(vps) && rights.reaches(&vps.profile.partition));
+        seen.filter(|vps| self.compute.has_outdated_volume(vps.id))
+            .map(|vps| vps.profile.name.clone())
+            .collect()
+    }
+
     pub(crate) fn schedule(self, plan: &ScheduleState, rights: &Rights) -> Schedule {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
@@ -68,6 +76,7 @@ impl ComputeView<'_> {
             slow_link: plan.is_slow,
             cycle_too_short: plan.is_cycle_too_short(),
             without_servers: self.compute.is_without_servers(plan),
+            at_site: self.left_out_at_site(plan, rights),
             last_run: plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
         }
     }

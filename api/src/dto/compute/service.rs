@@ -1,5 +1,7 @@
 //! API responses about whether a telephone system answers, and about its phones and trunks.
 
+use std::time::Duration;
+
 use api_types::compute::ServerState;
 use projections::alerts::AlertKind;
 use projections::decide::{self, VpsState};
@@ -24,13 +26,21 @@ impl<'a> ComputeView<'a> {
         })
     }
 
+    /// Whether this host has heard no leader for so long that a server's lease may have ended.
+    fn may_be_unplugged(self, vps: &decide::Vps) -> bool {
+        let lease = Duration::from_secs(self.compute.leases_of(vps.place.host).terms.seconds.into());
+        vps.is_on && lease < self.staleness && self.compute.is_leased(vps) && self.compute.has_lease(vps)
+    }
+
     /// The state that users see: that of the log, unless the server's host sees that it does not
     /// serve.
     pub(crate) fn true_state(self, vps: &decide::Vps) -> ServerState {
         let state = self.compute.state_of(vps);
         let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
         // The state is unknown while the host does not answer, unless a running task determines it.
-        if !answers && !matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting) {
+        if (!answers || self.may_be_unplugged(vps))
+            && !matches!(state, VpsState::Creating | VpsState::Moving | VpsState::Deleting)
+        {
             return ServerState::Unknown;
         }
         if self.is_past

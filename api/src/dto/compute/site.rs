@@ -107,6 +107,7 @@ impl<'a> ComputeView<'a> {
 
     fn server_of_source(self, newest: &event::Point) -> SiteServer {
         let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));
+        let told = self.compute.told_of(newest.vps);
         SiteServer {
             id: newest.vps.to_string(),
             name: self.compute.spec_at_source(newest).name,
@@ -115,6 +116,8 @@ impl<'a> ComputeView<'a> {
             taken_over: here.is_some(),
             running_as: here.map(|vps| vps.profile.name.clone()),
             check: points().rev().find_map(|point| self.point_check(point)),
+            at_source: told.map(|told| told.state.name().into()),
+            customer: told.and_then(|told| told.settings.as_ref()).map(|own| own.customer.clone()),
         }
     }
 

@@ -67,6 +67,7 @@ impl<'a> ComputeView<'a> {
             cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(job.id)),
             can_cancel: can_cancel(job),
             automatic: job.is_failover(),
+            leaves_volume: leaves_volume(job),
             vps: self.task_server(job),
             image: job.image_name().map(str::to_owned),
             label: job.label().map(str::to_owned),
@@ -157,6 +158,12 @@ pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) 
         WaitCode::LongLease => format!("Palisade has stopped on host {host}, which has taken a long lease"),
     };
     (TaskWait { code, host, ..TaskWait::default() }, sentence)
+}
+
+fn leaves_volume(job: &Job) -> bool {
+    job.work == JobKind::Delete
+        && matches!(job.end, Some((_, JobOutcome::Completed)))
+        && job.result_of(Step::Stop).is_none()
 }
 
 pub(super) fn is_overdue(job: &Job) -> bool {

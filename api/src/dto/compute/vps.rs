@@ -38,6 +38,7 @@ impl ComputeView<'_> {
             service: seen.map(|seen| seen.service.clone()).unwrap_or_default(),
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
+            trunks: vps.profile.trunks().name().into(),
             priority: profile.priority(),
             iso: VpsOption::iso(options).map(|name| escape_for_display(name)),
             firmware: (!is_container)

@@ -12,7 +12,7 @@ use futures_util::stream::{self, StreamExt};
 use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
 use log_format::ids::JobId;
 use projections::decide::{
-    CommandBody, ComputeCommand, Newcomer, NicRequest, Refused, RemoteCommand, plain_name,
+    CommandBody, ComputeCommand, NewImport, Newcomer, NicRequest, Refused, RemoteCommand, plain_name,
 };
 use projections::plan::manifests::Manifests;
 use serde::Deserialize;
@@ -99,6 +99,8 @@ struct ImportQuery {
     pool: Option<String>,
     partition: Option<String>,
     start: Option<bool>,
+    #[serde(default)]
+    with_trunks: bool,
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
@@ -129,7 +131,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {
-    let ImportQuery { name, network, address, isolated, host, pool, partition, start } = call.query()?;
+    let ImportQuery { name, network, address, isolated, host, pool, partition, start, with_trunks } =
+        call.query()?;
     let wanted = parse_nic_request(network, address.as_deref(), None)?;
     let host = host.map(|typed| find_host(&call.app, "host", &typed)).transpose()?;
     let place = call.stream_place()?;
@@ -144,7 +147,8 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
     let (app, write) = (call.app.clone(), call.write()?);
-    let command = ComputeCommand::Remote(RemoteCommand::Import(Box::new(new), host, pool));
+    let import = NewImport { new, host, pool, original: Some(manifest.id), with_trunks };
+    let command = ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)));
     let started = start_task(&app, &write, command).await?;
     let job = started.task.as_deref().and_then(JobId::parse);
     let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;

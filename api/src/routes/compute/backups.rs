@@ -147,9 +147,9 @@ async fn point_from_path(call: &mut Call) -> Result<PointId, ApiError> {
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    let PostRestore { name, network, address, isolated, replace } = call.json().await?;
+    let PostRestore { name, network, address, isolated, replace, with_trunks } = call.json().await?;
     if replace {
-        if isolated || name.or(network).or(address).is_some() {
+        if isolated || with_trunks || name.or(network).or(address).is_some() {
             return Err(ApiError::invalid_field(
                 "replace",
                 "a replaced server keeps its name and its addresses",
@@ -161,7 +161,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
     let card = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
-    call.submit_task(ComputeCommand::Restore { point, name, card }).await
+    call.submit_task(ComputeCommand::Restore { point, name, card, with_trunks }).await
 }
 
 async fn check_point(mut call: Call) -> Result<Response, ApiError> {

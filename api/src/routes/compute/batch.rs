@@ -19,7 +19,8 @@ pub(super) enum Next {
     Submit(Box<ComputeCommand>),
     /// This task does the work already.
     Follow(JobId),
-    SwitchedOff,
+    /// It is not meant to run, for this reason.
+    LeftOut(String),
 }
 
 /// The tasks that a request has started so far, and the servers that got none.
@@ -40,7 +41,7 @@ impl Batch {
     pub(super) async fn start(&mut self, id: VpsId, name: &str, next: Next) -> Result<(), ApiError> {
         match next {
             Next::Follow(job) => self.jobs.push(job),
-            Next::SwitchedOff => self.skip(id, name, SkippedVps::SWITCHED_OFF, "it is switched off"),
+            Next::LeftOut(reason) => self.skip(id, name, SkippedVps::SWITCHED_OFF, &reason),
             Next::Submit(command) => {
                 let write = self.write.part_named(&id.get());
                 write.submit(&self.app.ports, CommandBody::compute(*command)).await?;

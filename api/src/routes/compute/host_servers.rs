@@ -35,6 +35,16 @@ fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
     found.map_err(|error| ApiError::new(Code::NotFound, error.detail().trim_start_matches("host: ")))
 }
 
+/// A forced new cluster removes hosts that still have servers.
+fn removed_host_with_servers(call: &Call) -> Option<HostId> {
+    let (views, typed) = (call.app.ports.reads.views(), call.path_value("host"));
+    let named = views
+        .hosts
+        .rows()
+        .filter(|row| row.name.as_bytes() == typed.as_bytes() || row.host.to_string() == typed);
+    named.map(|row| row.host).find(|host| views.compute.servers().any(|vps| vps.place.host == *host))
+}
+
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (host, rights) = (host_from_path(&call)?, call.rights()?);
@@ -59,7 +69,7 @@ async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
-    let host = host_from_path(&call)?;
+    let host = host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
     let PostHostTakeover { to: typed, force, reason } = call.optional_json().await?;
     let to = typed.as_deref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
     if let Some(typed) = typed.filter(|_| to == Some(host)) {
@@ -79,7 +89,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
             return Ok(Next::Follow(job.id));
         }
         if !vps.is_on {
-            return Ok(Next::SwitchedOff);
+            return Ok(Next::LeftOut("it is switched off".to_owned()));
         }
         let to = to.map_or_else(|| takeover_target(shown.compute, vps, None), Ok)?;
         let (vps, reason) = (vps.id, reason.clone());

@@ -2,7 +2,7 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, ServiceCheck, Swap, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, Cpus, ServiceCheck, Swap, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
@@ -23,6 +23,7 @@ pub(super) struct TypedOptions {
     pub(super) check: Option<String>,
     pub(super) restart_when_silent: Option<bool>,
     pub(super) priority: Option<u32>,
+    pub(super) trunks: Option<dto::Trunks>,
     pub(super) firmware: Option<Firmware>,
 }
 
@@ -42,6 +43,7 @@ impl TypedOptions {
                     if is_uefi { "uefi" } else { "bios" }
                 })
             };
+        let trunks = |typed: dto::Trunks| parse_choice("trunks", typed.as_str(), &Trunks::ALL, Trunks::name);
         let options = [
             self.cpus.map(parse_cpus).transpose()?.map(VpsOption::Cpus),
             self.time_zone.map(VpsOption::TimeZone),
@@ -55,6 +57,7 @@ impl TypedOptions {
             self.check.as_deref().map(parse_check).transpose()?.map(VpsOption::Check),
             self.restart_when_silent.map(VpsOption::RestartWhenSilent),
             self.priority.map(VpsOption::Priority),
+            self.trunks.map(trunks).transpose()?.map(VpsOption::Trunks),
             self.firmware.map(firmware).transpose()?.map(VpsOption::Uefi),
         ];
         Ok(options.into_iter().flatten().collect())

@@ -235,16 +235,26 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::CREATED, command).await
 }
 
+fn fixed_field(field: &str) -> ApiError {
+    ApiError::invalid_field(field, "a job keeps its name, its site and its kind of target; add another job")
+}
+
 async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     let PatchSchedule(form) = call.json().await?;
     call.catch_up_with_log().await;
-    let (before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
+    let (mut before, policy) = find_schedule(&call.app.ports.reads.views(), &call)
         .map(|plan| (plan.schedule.clone(), plan.failover))?;
     let failover = changed_failover(&form, &before.destination, policy)?;
-    let fixed =
-        [("name", &form.name), ("to", &form.to), ("to_site", &form.to_site), ("dataset", &form.dataset)];
-    if let Some((field, _)) = fixed.into_iter().find(|(_, given)| given.is_some()) {
-        return Err(ApiError::invalid_field(field, "a job keeps its name and its target; add another job"));
+    match (&mut before.destination, &form.to, &form.dataset) {
+        (_, None, None) => {}
+        (Destination::Host(host, _), Some(typed), None) => *host = find_host(&call.app, "to", typed)?,
+        (Destination::Dataset(name), None, Some(typed)) => name.clone_from(typed),
+        (_, to, _) => return Err(fixed_field(if to.is_some() { "to" } else { "dataset" })),
+    }
+    if let Some((field, _)) =
+        [("name", &form.name), ("to_site", &form.to_site)].iter().find(|(_, given)| given.is_some())
+    {
+        return Err(fixed_field(field));
     }
     // The console sends the start time with every change. An unchanged time must not postpone the
     // next run.

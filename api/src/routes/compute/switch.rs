@@ -1,7 +1,7 @@
 //! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
 use api_types::compute::{PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle};
-use log_format::event::Privilege;
+use log_format::event::{Point, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Vps};
 use warp::reply::Response;
@@ -30,7 +30,20 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let (shown, vps) =
             (ComputeView::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
-        let points = views.compute.points_of(vps).iter().rev().collect();
+        // What a deleted server has left behind is looked for under the name of its restored self.
+        let own = views.compute.vps(vps);
+        let is_inherited = |point: &&Point| {
+            point.vps != vps
+                && point.keeper == SnapshotPurpose::Diverged
+                && own.is_some_and(|own| views.compute.belongs_to(point, own))
+        };
+        let points = views
+            .compute
+            .points_of(vps)
+            .iter()
+            .rev()
+            .chain(views.compute.points().filter(is_inherited))
+            .collect();
         Ok::<_, ApiError>(paginate(shown, points, page, |point| shown.point(point)))
     })?)
 }

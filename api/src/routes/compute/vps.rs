@@ -56,8 +56,9 @@ async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
     });
     let (now, health) =
         (context.now(), context.live(fetch_health(&call.app, |host| hosts.contains(host))).await);
+    let staleness = context.live(async { call.app.ports.reads.cluster().staleness }).await;
     context.json(&context.view(|views| {
-        let shown = ComputeView { health: &health, ..context.compute(views, now) };
+        let shown = ComputeView { health: &health, staleness, ..context.compute(views, now) };
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
@@ -89,9 +90,12 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
     };
     let health = fetch_health(&app, |other| Some(*other) == host).await;
     let may_read_output = call.rights()?.has(Privilege::VpsEnter);
+    let staleness = context.live(async { app.ports.reads.cluster().staleness }).await;
     let shown = context.view(|views| {
-        let (view, vps) =
-            (ComputeView { health: &health, ..context.compute(views, now) }, views.compute.vps(id)?);
+        let (view, vps) = (
+            ComputeView { health: &health, staleness, ..context.compute(views, now) },
+            views.compute.vps(id)?,
+        );
         let mut shown = view.vps_with_usage(vps, usage.as_ref());
         if may_read_output && shown.vps.endings.is_some() {
             shown.vps.endings = view.health_of(vps).and_then(|seen| seen.endings.clone());
@@ -168,6 +172,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
+        trunks: None,
         firmware: form.firmware,
     }
     .parse()?;
@@ -236,6 +241,7 @@ async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
         check: form.check,
         restart_when_silent: form.restart_when_silent,
         priority: form.priority,
+        trunks: form.trunks,
         firmware: form.firmware,
     }
     .parse()?;
@@ -292,11 +298,12 @@ async fn stop_vps(mut call: Call) -> Result<Response, ApiError> {
 
 async fn clone_vps(mut call: Call) -> Result<Response, ApiError> {
     let original = call.vps().await?;
-    let PostVpsClone { name, network, address, mac, replicate, exclude_from_backup, start } =
+    let PostVpsClone { name, network, address, mac, replicate, exclude_from_backup, start, with_trunks } =
         call.json().await?;
     let card = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
-    let clone = NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true) };
+    let clone =
+        NewClone { original, name, card, replicate, exclusion, is_on: start.unwrap_or(true), with_trunks };
     call.submit_task(ComputeCommand::Clone(clone)).await
 }
 

@@ -31,6 +31,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         sites(),
         customers(),
         machines(),
+        sequences(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events
@@ -538,4 +539,28 @@ fn machines() -> Vec<Event> {
         JobStepDone { job: JOB, step: Step::Migrate, output: Output::Cancelled(Actor::System) }.into(),
         JobStepDone { job: JOB, step: Step::CheckArrival, output: Output::Arrived(31) }.into(),
     ]
+}
+
+/// The kinds and variants of level 16.
+fn sequences() -> Vec<Event> {
+    let (before, site) = (profile(BackupExclusion::Never), || "offsite".to_owned());
+    let after = VpsSpec { options: vec![VpsOption::Trunks(Trunks::Off)], ..before.clone() };
+    let settings = SettingsAtSource {
+        name: before.name.clone(),
+        customer: "acme".to_owned(),
+        nics: before.nics.clone(),
+        trunks: Trunks::On,
+        ancestor: VpsId::new([0xe5; 16]),
+    };
+    let told = SourceState::ALL.map(|state| {
+        let settings = (state != SourceState::Deleted).then(|| settings.clone());
+        let is_stopped_here = state == SourceState::Suspended;
+        SourceServerSet { site: site(), vps: VPS, state, settings, is_stopped_here }.into()
+    });
+    let others = [
+        VpsChanged { vps: VPS, after, before, is_live: false }.into(),
+        PowerAtSiteSet { site: site(), subject: subject(), is_on: false }.into(),
+        VpsImported { subject: subject(), original: settings.ancestor }.into(),
+    ];
+    [&told[..], &others].concat()
 }

@@ -516,8 +516,13 @@ pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<V
     let host = removed.host;
     if let Some(vps) = model.compute.servers().find(|vps| vps.place.host == host) {
         let name = &vps.profile.name;
-        let detail =
-            format!("the virtual server {name} lives on this host; move it, take it over or delete it first");
+        let advice = match model.compute.taken_over_by(vps.id).map(|away| &away.site) {
+            Some(site) => {
+                format!("fetch it to another one with `palisade site failback {site} {name} --to HOST`")
+            }
+            None => "move it, take it over or delete it".to_owned(),
+        };
+        let detail = format!("the virtual server {name} lives on this host; {advice} first");
         return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
     }
     match model.hosts.state(host) {

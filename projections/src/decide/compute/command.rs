@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
-    FoundCopy, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
+    FoundCopy, NewImport, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
+    ToldServer,
 };
 use self::wire::WireCommand;
 
@@ -113,7 +114,7 @@ pub struct SealedSetup {
 }
 
 /// A virtual server to be made as a copy of another one, on the same host.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewClone {
     /// The server that is copied.
     pub original: VpsId,
@@ -127,6 +128,8 @@ pub struct NewClone {
     pub exclusion: BackupExclusion,
     /// Whether the clone starts once it is made.
     pub is_on: bool,
+    /// Whether the clone may use the trunks of its original.
+    pub with_trunks: bool,
 }
 
 /// An image to be added to the cluster.
@@ -297,6 +300,8 @@ pub enum ComputeCommand {
         name: Option<String>,
         /// The restored server's primary network card; `None`: it gets no network.
         card: Option<NicRequest>,
+        /// Whether the restored server may use its trunks although its original exists.
+        with_trunks: bool,
     },
     /// Change a virtual server, and set these options.
     Change(VpsId, VpsChange, Vec<VpsOption>),
@@ -422,6 +427,11 @@ impl ComputeCommand {
     /// Whether the command adds a server. Such commands can wait while the leader's disk is nearly
     /// full.
     pub(crate) const fn makes_a_server(&self) -> bool {
-        matches!(self, Self::Create(..) | Self::Clone(_) | Self::Remote(RemoteCommand::Import(..)))
+        matches!(
+            self,
+            Self::Create(..)
+                | Self::Clone(_)
+                | Self::Remote(RemoteCommand::Import(..) | RemoteCommand::ImportCopy(_))
+        )
     }
 }

@@ -2,7 +2,9 @@
 
 use log_format::event::{Event, PoolRef};
 
-use super::command::{ComputeCommand, NetworkOffer, PartitionCommand, RemoteCommand, RemoteReport};
+use super::command::{
+    ComputeCommand, NetworkOffer, NewImport, PartitionCommand, RemoteCommand, RemoteReport,
+};
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
@@ -70,7 +72,9 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::OfferImage(name, offer) => rules.offer_image(&name, offer),
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
         ComputeCommand::Clone(new) => rules.clone_vps(new),
-        ComputeCommand::Restore { point, name, card } => rules.restore(point, name, card),
+        ComputeCommand::Restore { point, name, card, with_trunks } => {
+            rules.restore(point, name, card, with_trunks)
+        }
         ComputeCommand::Change(vps, change, options) => rules.change(vps, change, options),
         ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
         ComputeCommand::RemoveAddress(vps, address) => rules.remove_address(vps, address),
@@ -100,7 +104,10 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
 
 fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
     match asked {
-        RemoteCommand::Import(new, host, pool) => rules.import(*new, host, pool.as_deref()),
+        RemoteCommand::Import(new, host, pool) => {
+            rules.import(NewImport { new: *new, host, pool, original: None, with_trunks: false })
+        }
+        RemoteCommand::ImportCopy(new) => rules.import(*new),
         RemoteCommand::AdoptPool(place, path) => rules.adopt_pool(place, path),
         RemoteCommand::AdoptServer(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
         RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),
@@ -112,7 +119,8 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
         RemoteCommand::RemoveSite(name, with_points) => rules.remove_site(&name, with_points),
         RemoteCommand::MapNetwork(site, theirs, own) => rules.map_network(&site, &theirs, own.as_deref()),
         RemoteCommand::TakeOver(vps, point) => rules.take_over_from_source(vps, point),
-        RemoteCommand::FailBack(vps) => rules.fail_back_from_site(vps),
+        RemoteCommand::FailBack(vps) => rules.fail_back_from_site(vps, None),
+        RemoteCommand::FailBackTo(vps, to) => rules.fail_back_from_site(vps, Some(to)),
     }
 }
 
@@ -133,6 +141,8 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
             rules.snapshot_for_source(&site, (vps, point), is_last)
         }
         RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
+        RemoteReport::ServersTold(site, servers) => rules.record_told_servers(&site, servers),
+        RemoteReport::PowerAtSite(site, servers) => Ok(rules.record_power_at_site(&site, &servers)),
         RemoteReport::SiteAnswered { site, told, taken_over } => {
             rules.record_site_answer(&site, &told, taken_over)
         }

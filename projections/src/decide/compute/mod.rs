@@ -19,9 +19,9 @@ mod state;
 mod values;
 
 pub use command::{
-    ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewInvitation, NewVps, Newcomer,
-    NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition, SealedSetup,
-    SourceChange, VpsChange,
+    ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
+    Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
+    SealedSetup, SourceChange, ToldServer, VpsChange,
 };
 pub use command::{NetworkOffer, PartitionCommand, UsageReport};
 pub use copies::protection::ProtectionGap;
@@ -35,6 +35,7 @@ pub use customers::quotas::{amount_in_words, default_quota};
 pub(in crate::decide) use dispatch::decide;
 pub use failover::automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use failover::drain::DrainState;
+pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use sites::pairing::INVITATION_LASTS;
@@ -47,7 +48,7 @@ pub use state::failover::HostLeases;
 pub use state::job::{Job, Run, RunState, StepResult, Tally};
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
 pub use state::servers::AddedImage;
-pub use state::sites::{ServerAtSite, SiteState, SourceServer};
+pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
 pub use state::usage::{Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};

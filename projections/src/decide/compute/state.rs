@@ -17,9 +17,9 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    BackupExclusion, Condition, Dataset, Destination, FailoverPolicy, Filtered, HostCapabilities, JobKind,
-    Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool, PoolRef, Resource, Schedule,
-    Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    AllowedAddress, BackupExclusion, Condition, Dataset, Destination, FailoverPolicy, Feature, Filtered,
+    HostCapabilities, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool,
+    PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -95,6 +95,8 @@ pub struct Vps {
     /// When the cluster began a failover of the server, and to which host, since a person last
     /// moved it.
     pub(super) failovers: Vec<(Timestamp, HostId)>,
+    /// The addresses that were taken from the server, and that it may still run with.
+    pub(super) former_addresses: Vec<AllowedAddress>,
 }
 
 impl Vps {
@@ -171,6 +173,8 @@ pub struct ScheduleState {
     pub failover: FailoverPolicy,
     /// The host to which the schedule last tried to copy each server since that server last moved.
     pub(super) copied_to: BTreeMap<VpsId, HostId>,
+    /// The servers that have got another volume since the schedule last tried to copy them.
+    pub(super) replaced: BTreeSet<VpsId>,
 }
 
 impl ScheduleState {
@@ -221,6 +225,8 @@ impl ScheduleState {
 pub struct Compute {
     pub(super) hosts: BTreeMap<HostId, EngineHost>,
     pub(super) leases: BTreeMap<HostId, HostLeases>,
+    /// The hosts that were removed from the cluster.
+    pub(super) removed: BTreeSet<HostId>,
     /// The hosts that do not answer, each with the time at which it was last heard.
     pub(super) silent: BTreeMap<HostId, Timestamp>,
     /// The hosts that are emptied, or that get their servers back.
@@ -249,6 +255,9 @@ pub struct Compute {
     pub(super) ended: VecDeque<JobId>,
     /// The volumes and snapshots that hosts must remove, each with the job that left it.
     pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
+    /// The settings for each volume that a host has yet to keep as data left behind, under the id
+    /// that its snapshot gets. They outlast the server.
+    pub(super) abandoned: BTreeMap<PointId, (VpsId, VpsSpec)>,
     /// The snapshots of each server, including deleted servers, the oldest first.
     pub(super) points: BTreeMap<VpsId, Vec<Point>>,
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
@@ -276,6 +285,11 @@ pub struct Compute {
 }
 
 impl Compute {
+    /// Whether the log's level has a feature.
+    pub(super) fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.level)
+    }
+
     /// A counter that rises with every change of this state.
     pub const fn revision(&self) -> u64 {
         self.revision
@@ -343,6 +357,7 @@ impl Compute {
         self.servers().filter(|vps| Some(vps.id) != own).find(|vps| {
             vps.profile.nics.iter().any(|card| card.mac == mac)
                 || vps.condition.0 == Condition::Running(Some(mac))
+                || self.further_addresses(vps).any(|own| own == AllowedAddress::Mac(mac))
         })
     }
 
@@ -391,6 +406,7 @@ impl Compute {
     pub fn host_with_blocking_leftover(&self, job: &Job) -> Option<HostId> {
         let other = match (&job.work, job.step()) {
             (JobKind::Rollback { from, .. }, Some(Step::Send)) => from,
+            _ if job.is_failback_to_another_host() => &job.at,
             _ => job.work.target()?,
         };
         let (vps, host) = (job.vps()?, other.host);

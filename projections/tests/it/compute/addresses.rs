@@ -68,6 +68,7 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
     cluster.run("nightly");
     let point = cluster.job().point();
     let restore = |name: &str| ComputeCommand::Restore {
+        with_trunks: false,
         point,
         name: Some(name.to_owned()),
         card: Some(NicRequest::default()),
@@ -76,7 +77,10 @@ fn a_server_keeps_two_cards_through_clone_move_takeover_and_restore() {
     cluster.complete(restore("beside"));
     assert_eq!(cluster.cards("clone"), "eth0 10.1.0.3 2001:db8::3, eth1 10.2.0.3");
     assert_eq!(cluster.cards("beside"), "eth0 10.1.0.4 2001:db8::4, eth1 10.2.0.4");
-    assert_eq!(cluster.vps("clone").profile.options, before.options);
+    assert_eq!(
+        cluster.vps("clone").profile.options,
+        [before.options.clone(), vec![VpsOption::Trunks(Trunks::Off)]].concat()
+    );
     let cards = cluster.state().servers().flat_map(|vps| &vps.profile.nics);
     assert_eq!(cards.map(|card| card.mac.0).collect::<std::collections::BTreeSet<_>>().len(), 6);
 
@@ -94,6 +98,7 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
     cluster.grant(ComputeCommand::add_plain_network(lab));
     let (original, name, exclusion) = (cluster.pbx, "trial".to_owned(), BackupExclusion::Never);
     cluster.complete(ComputeCommand::Clone(NewClone {
+        with_trunks: false,
         original,
         name,
         card: within("lab"),

@@ -68,7 +68,8 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     cluster.see(&[Other, Missing, Other]);
     cluster.replicate();
     let point = cluster.job().point();
-    let restore = |card| ComputeCommand::Restore { point, name: Some("copy".to_owned()), card };
+    let restore =
+        |card| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), card };
     for command in [
         ComputeCommand::Move(cluster.pbx, Some(TWO)),
         cluster.takeover(false),

@@ -76,6 +76,11 @@ fn new_vps() -> NewVps {
     }
 }
 
+fn new_clone() -> NewClone {
+    let (name, replicate, exclusion) = (text("copy"), Some(text("geo")), BackupExclusion::Next);
+    NewClone { original: VPS, name, card: card(), replicate, exclusion, is_on: true, with_trunks: false }
+}
+
 fn commands_up_to_level_7() -> Vec<ComputeCommand> {
     let new = new_vps();
     let rules =
@@ -102,15 +107,8 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         set_decoys_in_lan(),
         ComputeCommand::RemoveNetwork(text("lan")),
         create(new.clone()),
-        ComputeCommand::Clone(NewClone {
-            original: VPS,
-            name: text("copy"),
-            card: card(),
-            replicate: Some(text("geo")),
-            exclusion,
-            is_on: true,
-        }),
-        ComputeCommand::Restore { point: POINT, name, card: Some(card()) },
+        ComputeCommand::Clone(new_clone()),
+        ComputeCommand::Restore { with_trunks: false, point: POINT, name, card: Some(card()) },
         ComputeCommand::Change(VPS, change.clone(), Vec::new()),
         ComputeCommand::Start(VPS),
         ComputeCommand::Stop(VPS, Some(5)),
@@ -158,6 +156,7 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
     vec![
         ComputeCommand::Create(new_vps(), vec![VpsOption::TimeZone(text("UTC"))], Some(setup)),
         ComputeCommand::Clone(NewClone {
+            with_trunks: false,
             original: VPS,
             name,
             card: card(),
@@ -254,6 +253,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
         partition: None,
         terms: terms.clone(),
     };
+    let import =
+        NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(VPS), with_trunks: true };
     vec![
         RemoteCommand::Import(new.clone(), Some(TWO), Some(text("main"))),
         RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
@@ -268,6 +269,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::MapNetwork(site(), text("lan"), Some(text("spare"))),
         RemoteCommand::TakeOver(VPS, Some(POINT)),
         RemoteCommand::FailBack(VPS),
+        RemoteCommand::FailBackTo(VPS, TWO),
+        RemoteCommand::ImportCopy(Box::new(import)),
     ]
 }
 
@@ -275,6 +278,14 @@ fn remote_commands() -> Vec<RemoteCommand> {
 fn remote_reports() -> Vec<RemoteReport> {
     let (copy, site) = (Box::new(found(1, 2, &foreign_spec())), || text("offsite"));
     let allowed = vec!["192.0.2.0/24".parse().unwrap()];
+    let settings = SettingsAtSource {
+        name: text("a"),
+        customer: text("acme"),
+        nics: foreign_spec().nics,
+        trunks: Trunks::Off,
+        ancestor: VPS,
+    };
+    let told = ToldServer { vps: VPS, state: SourceState::Stopped, settings: Some(settings) };
     vec![
         RemoteReport::Found(text("vault"), vec![*copy.clone()]),
         RemoteReport::Missing(text("vault"), vec![POINT]),
@@ -286,6 +297,8 @@ fn remote_reports() -> Vec<RemoteReport> {
         RemoteReport::SnapshotWanted { site: site(), vps: VPS, point: POINT, is_last: true },
         RemoteReport::Failbacks { site: site(), open: vec![VPS], done: vec![(VPS, POINT)] },
         RemoteReport::SiteAnswered { site: site(), told: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
+        RemoteReport::ServersTold(site(), vec![told]),
+        RemoteReport::PowerAtSite(site(), vec![(VPS, false)]),
     ]
 }
 
@@ -323,6 +336,16 @@ fn commands() -> Vec<ComputeCommand> {
             partition_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
             ComputeCommand::MoveLive(VPS, HostId::new(2)),
+            ComputeCommand::Clone(NewClone {
+                original: VPS,
+                name: text("b"),
+                card: NicRequest::default(),
+                replicate: None,
+                exclusion: BackupExclusion::Never,
+                is_on: true,
+                with_trunks: true,
+            }),
+            ComputeCommand::Restore { point: POINT, name: None, card: None, with_trunks: true },
         ],
     ]
     .concat()

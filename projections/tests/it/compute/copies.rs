@@ -99,7 +99,9 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     cluster.grant(ComputeCommand::add_schedule(geo(2)));
     cluster.refuse(ComputeCommand::add_schedule(geo(2)), "already_exists", "'geo'");
     let elsewhere = Schedule { destination: Destination::Host(THREE, 2), ..geo(2) };
-    cluster.refuse(ComputeCommand::change_schedule(elsewhere), "target_fixed", "add another job");
+    cluster.grant(ComputeCommand::change_schedule(elsewhere));
+    let site = Schedule { destination: Destination::Site("other".to_owned(), 2), ..geo(2) };
+    cluster.refuse(ComputeCommand::change_schedule(site), "target_fixed", "add another job");
 }
 
 #[test]
@@ -290,6 +292,7 @@ fn a_clone_joins_the_replication_job_that_it_names() {
     let clone = |job: &str| {
         let (name, replicate) = ("copy".to_owned(), Some(job.to_owned()));
         ComputeCommand::Clone(NewClone {
+            with_trunks: false,
             original,
             name,
             card: NicRequest::default(),

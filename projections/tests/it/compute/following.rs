@@ -64,12 +64,12 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
     cluster.fail_over();
     cluster.revive(ONE);
     cluster.finish_runs();
-    let common = cluster.job().point();
     cluster.complete(ComputeCommand::Move(cluster.pbx, None));
+    let common = cluster.job().last_point();
     cluster.clean(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
     cluster.work_until(None);
-    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, base_for(TWO)]);
+    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, base_for(TWO), base_for(TWO)]);
     assert_eq!(cluster.keepers(TWO), [replica(), replica()]);
 }
 
@@ -126,7 +126,15 @@ fn a_paused_job_follows_only_when_it_is_run() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
-    assert_eq!((cluster.due(), cluster.exposure("pbx")), (vec![], Some("no_recovery_point")));
+    assert_eq!(
+        (cluster.due(), cluster.exposure("pbx")),
+        (vec![], None),
+        "the move has left a recovery point"
+    );
     cluster.run("geo");
+    assert_eq!(
+        cluster.state().takeover_point(cluster.vps("pbx")).map(|point| point.id),
+        Some(cluster.job().point())
+    );
     assert_eq!(cluster.targets(), [ONE]);
 }

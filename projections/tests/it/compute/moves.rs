@@ -64,7 +64,14 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     assert!(start.epoch < stop.epoch, "a start that is still on its way is fenced");
     cluster.answer(Ok(Output::Done));
     assert_eq!(cluster.why_failed(), "pbx does not start on host2, so it goes on at host1: it broke");
-    assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, false)]));
+    assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
+    let sent = [Job::point, Job::second_point, Job::last_point].map(|id| id(&cluster.job()));
+    let is_reused =
+        |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
+    assert!(
+        !cluster.state().leftovers().any(|(left, _)| is_reused(left)),
+        "the target's data needs a new snapshot"
+    );
     assert!(matches!(cluster.actions(ONE)[0], Action::Request(EngineRequest::Start(..), _)));
 }
 

@@ -36,6 +36,7 @@ fn address(text: &str) -> IpAddr {
 
 fn clone_with(original: VpsId, card: NicRequest) -> ComputeCommand {
     ComputeCommand::Clone(NewClone {
+        with_trunks: false,
         original,
         name: "b".to_owned(),
         card,
@@ -87,14 +88,20 @@ fn limits_and_filter_are_kept_through_clone_move_takeover_and_restore() {
     let options = cluster.vps("pbx").profile.options.clone();
     cluster.replicate();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
-    cluster.complete(ComputeCommand::Restore { point, name: Some("restored".to_owned()), card: None });
+    cluster.complete(ComputeCommand::Restore {
+        with_trunks: false,
+        point,
+        name: Some("restored".to_owned()),
+        card: None,
+    });
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.complete(cluster.takeover(false));
     cluster.complete(ComputeCommand::Move(cluster.vps("clone").id, Some(THREE)));
     assert_eq!(options.len(), limits.len() + 1);
-    for name in ["pbx", "clone", "restored"] {
-        assert_eq!(cluster.vps(name).profile.options, options, "{name}");
-    }
+    assert_eq!(cluster.vps("pbx").profile.options, options);
+    let unshared = &options[..limits.len()];
+    assert_eq!(cluster.vps("restored").profile.options, unshared);
+    assert_eq!(cluster.vps("clone").profile.options, [unshared, &[VpsOption::Trunks(Trunks::Off)]].concat());
 }
 
 #[test]
@@ -105,7 +112,12 @@ fn a_customer_does_not_get_a_switched_off_filter_back_by_a_restore() {
     cluster.grant(set_option(vps, VpsOption::AddressFilter(AddressFilter::On)));
     let point = cluster.state().points_of(vps)[0].id;
     cluster.act_as("partition-admin", &["acme"]);
-    cluster.complete(ComputeCommand::Restore { point, name: Some("b".to_owned()), card: None });
+    cluster.complete(ComputeCommand::Restore {
+        with_trunks: false,
+        point,
+        name: Some("b".to_owned()),
+        card: None,
+    });
     assert_eq!(cluster.vps("b").profile.address_filter(), AddressFilter::On);
 }
 

@@ -54,7 +54,12 @@ impl Cluster {
     }
 
     fn restore_as(&mut self, point: PointId, name: &str, card: Option<NicRequest>) {
-        self.complete(ComputeCommand::Restore { point, name: Some(name.to_owned()), card });
+        self.complete(ComputeCommand::Restore {
+            with_trunks: false,
+            point,
+            name: Some(name.to_owned()),
+            card,
+        });
     }
 
     fn jobs_of(&self, name: &str) -> usize {

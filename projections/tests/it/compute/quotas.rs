@@ -20,7 +20,8 @@ fn no_way_to_a_further_server_passes_the_quota() {
     cluster.replicate();
     cluster.grant(quota(Resource::Servers, 1));
     let point = cluster.state().points_of(vps)[0].id;
-    let restore = ComputeCommand::Restore { point, name: Some("b".to_owned()), card: None };
+    let restore =
+        ComputeCommand::Restore { with_trunks: false, point, name: Some("b".to_owned()), card: None };
     for command in [create(new_in("acme", "b")), clone_of(vps, "b"), restore] {
         cluster.refuse(command, "quota_exceeded", "for servers is 1; it uses 1, and this needs 1 more");
     }

@@ -313,7 +313,7 @@ fn each_command_needs_its_privilege() {
     for (privilege, commands) in [
         ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop(pbx, None)]),
         ("vps.edit", edits.into()),
-        ("vps.edit", vec![ComputeCommand::Restore { point, name: None, card: None }]),
+        ("vps.edit", vec![ComputeCommand::Restore { with_trunks: false, point, name: None, card: None }]),
         (
             "vps.takeover",
             vec![
@@ -346,7 +346,12 @@ fn a_partition_sees_and_names_only_its_own() {
         (cluster.vps("own").profile.partition.as_str(), cluster.nic("own").addresses[0].network.as_str()),
         ("acme", "acme")
     );
-    let restore = ComputeCommand::Restore { point: foreign.point(), name: Some("a".to_owned()), card: None };
+    let restore = ComputeCommand::Restore {
+        with_trunks: false,
+        point: foreign.point(),
+        name: Some("a".to_owned()),
+        card: None,
+    };
     for command in [
         ComputeCommand::Stop(pbx, None),
         clone_of(pbx, "a"),
@@ -375,6 +380,7 @@ fn a_restored_server_gets_its_former_card_but_no_network_of_another_partition() 
     backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
     cluster.run("nightly");
     let restore = ComputeCommand::Restore {
+        with_trunks: false,
         point: cluster.job().point(),
         name: None,
         card: Some(NicRequest::default()),

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use api_types::access::ProblemCode;
 use api_types::compute::{
-    PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange, TaskStep, VpsTask,
+    PostSiteServers, PostSiteTakeover, SiteTasksStarted, SkippedVps, TakeoverChange, TaskStep, VpsTask,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -25,8 +25,9 @@ pub enum Command {
     Drill(Chosen),
     /// At the site: run the servers of a source from their recovery points, without the source
     ///
-    /// `palisade site takeover main --all --i-know-the-source-is-off` starts all of them, with the
-    /// source's blocks and allowlist. What they have written since their last copy is left behind.
+    /// `palisade site takeover main --all --i-know-the-source-is-off` starts those that ran, with the
+    /// source's blocks and allowlist. What they have written since their last copy is left behind. A
+    /// stopped, suspended or deleted server starts only when it is named.
     Takeover {
         #[command(flatten)]
         chosen: Chosen,
@@ -42,7 +43,13 @@ pub enum Command {
     ///
     /// `palisade site failback offsite --all` copies only the changes. Each server is stopped only
     /// while its last changes are copied.
-    Failback(Chosen),
+    Failback {
+        #[command(flatten)]
+        chosen: Chosen,
+        /// The host that gets the servers [default: their own, or one with room if that is down]
+        #[arg(long, value_name = "HOST")]
+        to: Option<String>,
+    },
 }
 
 #[derive(Args)]
@@ -73,14 +80,18 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             plain(&chosen.site.name)
         ))),
         Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
-        Command::Failback(chosen) => {
-            let started = chosen.start("failback", &chosen.form())?;
+        Command::Failback { chosen, to } => {
+            let started = chosen.start("failback", &PostSiteServers { to: to.clone(), ..chosen.form() })?;
             chosen.follow("failback", &started, |task| {
                 shown::wait_and_print_location(&chosen.site.host, task)?;
                 if let Some(label) =
                     task.label.as_ref().filter(|_| task.steps.contains(&TaskStep::LastSnapshot))
                 {
                     println!("the data that {} had here is the snapshot {}", server_name(task), plain(label));
+                } else if !task.steps.contains(&TaskStep::Stop) {
+                    println!(
+                        "its former host keeps its data as left behind; if it is cut off, switch it off"
+                    );
                 }
                 Ok(())
             })
@@ -89,7 +100,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
-    let PostSiteServers { vps, all } = chosen.form();
+    let PostSiteServers { vps, all, .. } = chosen.form();
     let form = PostSiteTakeover { vps, all, source_is_off: true, point: point.map(str::to_owned) };
     let started = chosen.start("takeover", &form)?;
     let (name, mut runs_any) = (plain(&chosen.site.name), false);
@@ -125,7 +136,7 @@ fn print_change(TakeoverChange { vps, former_name, former_mac, former_addresses 
 
 impl Chosen {
     fn form(&self) -> PostSiteServers {
-        PostSiteServers { vps: self.vps.clone(), all: self.all }
+        PostSiteServers { vps: self.vps.clone(), all: self.all, to: None }
     }
 
     fn start(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
@@ -150,10 +161,10 @@ impl Chosen {
             println!("{} is left out: {}", plain(&vps.name), plain(&vps.detail));
         }
         // A repeated takeover finds the servers that the first one has started.
-        let refused = started
-            .skipped
-            .iter()
-            .filter(|vps| verb != "takeover" || vps.code != ProblemCode::TakenOver.as_str());
+        let refused = started.skipped.iter().filter(|vps| {
+            verb != "takeover"
+                || ![ProblemCode::TakenOver.as_str(), SkippedVps::SWITCHED_OFF].contains(&vps.code.as_str())
+        });
         let mut failed = Vec::from_iter(refused.map(|vps| plain(&vps.name)));
         for task in &started.tasks {
             if self.wait.no_wait {

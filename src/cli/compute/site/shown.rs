@@ -30,8 +30,8 @@ const SITE_TABLE: Table<Site, 8> = Table {
     empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the copies",
 };
 
-const SERVER_TABLE: Table<SiteServer, 5> = Table {
-    headings: ["SERVER", "NEWEST POINT", "POINTS", "DRILL", "TAKEN OVER"],
+const SERVER_TABLE: Table<SiteServer, 7> = Table {
+    headings: ["SERVER", "NEWEST POINT", "POINTS", "DRILL", "TAKEN OVER", "AT SOURCE", "CUSTOMER"],
     row: |vps| {
         let taken_over = match &vps.running_as {
             Some(name) if *name != vps.name => format!("yes, as {}", plain(name)),
@@ -43,6 +43,8 @@ const SERVER_TABLE: Table<SiteServer, 5> = Table {
             vps.points.map(|count| count.to_string()).unwrap_or_default(),
             text_or_empty(vps.check.as_ref().map(|check| &check.state)),
             taken_over,
+            text_or_empty(vps.at_source.as_ref()),
+            text_or_empty(vps.customer.as_ref()),
         ]
     },
     empty: "no servers yet",

@@ -1,6 +1,7 @@
 //! Writes the nftables commands for ports, from `port.nft`. It does no IO.
 
 mod fast_path;
+mod trunks;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -10,7 +11,7 @@ use std::path::Path;
 use data_encoding::HEXLOWER;
 use engine_protocol::{FORGED_MARK, Isolation};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered};
+use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered, Trunks};
 
 use self::fast_path::{Family, number};
 use super::access::Access;
@@ -123,7 +124,10 @@ impl PortRules {
         ];
         words.extend(source_words(card, settings));
         words.extend(access_words(settings.mode, access));
-        let text = fill(TEMPLATE, &table.name, &id, words);
+        let is_cut_off = settings.trunks == Trunks::Off;
+        words.push(("$TO_TRUNKS", if is_cut_off { "jump $ID_trunks" } else { "" }.to_owned()));
+        let chains = if is_cut_off { trunks::declarations() } else { String::new() };
+        let text = fill(&TEMPLATE.replace("$TRUNK_CHAINS", &chains), &table.name, &id, words);
         let (stamp, is_needed) = (digest(&text), settings.needs_rules());
         let (table, card, mbps) = (table.name.clone(), card.clone(), settings.mbps);
         Self { table, id, card, mbps, is_needed, hooked, stamp, text }
@@ -142,7 +146,8 @@ impl PortRules {
 
     /// The commands that replace the rules after [`Self::detach`]. The sets keep their elements.
     pub(super) fn load(&self, port: &str) -> String {
-        let called = parts("chain").filter(|part| *part != "sent").map(|part| self.id.name(part));
+        let chains = parts("chain").filter(|part| *part != "sent").map(|part| self.id.name(part));
+        let called = chains.filter(|name| self.text.contains(&format!("chain {name} ")));
         let emptied = for_each(&["add", "flush"], &self.table, &Vec::from_iter(called));
         let text = self.text.replace("$STAMP", &self.stamp).replace("$PORT", port);
         format!("add table netdev {}\n{emptied}{text}", self.table)
@@ -151,7 +156,7 @@ impl PortRules {
 
 /// The commands that remove a card's chains, which the kernel has listed, and its sets.
 pub(super) fn removal(table: &str, id: &CardId, chains: &[String]) -> String {
-    let sets = TEMPLATE.lines().filter_map(|line| line.trim().strip_prefix("set "));
+    let sets = template_lines().filter_map(|line| line.trim().strip_prefix("set "));
     // Adding a set first lets its deletion succeed if there is none.
     let added: Vec<_> = sets.map(|set| format!("add set netdev $TABLE {set}")).collect();
     let deleted: Vec<_> = parts("set").map(|part| format!("delete set netdev $TABLE $ID_{part}")).collect();
@@ -247,7 +252,11 @@ fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, 
 fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
     let part =
         move |line: &'static str| line.trim().strip_prefix(kind)?.strip_prefix(" $ID_")?.split(' ').next();
-    TEMPLATE.lines().filter_map(part)
+    template_lines().filter_map(part)
+}
+
+fn template_lines() -> impl Iterator<Item = &'static str> {
+    TEMPLATE.lines().chain(trunks::TEMPLATE.lines())
 }
 
 /// Applies each verb to all of these chains.

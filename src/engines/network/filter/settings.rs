@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, AllowedAddress, EngineKind, Mac, VpsOption};
+use log_format::event::{AddressFilter, AllowedAddress, EngineKind, Mac, Trunks, VpsOption};
 use serde::{Deserialize, Serialize};
 
 /// The most former MAC addresses of a card that are kept for their link-local addresses.
@@ -19,6 +19,8 @@ const AUTOCONFIGURED_PREFIX_LEN: u8 = 64;
 pub(crate) struct Settings {
     pub(super) mode: AddressFilter,
     allowed: Vec<AllowedAddress>,
+    #[serde(default)]
+    pub(super) trunks: Trunks,
     /// The limit of each card and direction, in Mbit/s.
     pub(super) mbps: Option<u32>,
     /// The cards that have a bridge, in order.
@@ -63,6 +65,7 @@ impl Settings {
             mode: VpsOption::address_filter(options).copied().unwrap_or_default(),
             allowed: VpsOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
             mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
+            trunks: VpsOption::trunks(options).copied().unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
             is_adopted: false,
@@ -109,7 +112,8 @@ impl Settings {
 
     /// Whether the server must not run without its rules.
     pub(crate) fn needs_rules(&self) -> bool {
-        !self.cards.is_empty() && (self.mode == AddressFilter::On || self.mbps.is_some())
+        !self.cards.is_empty()
+            && (self.mode == AddressFilter::On || self.mbps.is_some() || self.trunks == Trunks::Off)
     }
 
     /// The addresses of all cards, with the prefixes of their networks.

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
-use log_format::event::Problem;
-use log_format::ids::LogIndex;
+use log_format::event::{Problem, ProblemCode};
+use log_format::ids::{LogIndex, VpsId};
 use projections::plan::leases::Situation;
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
@@ -23,6 +23,9 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The longest rest of the task.
 const LONGEST_REST: Duration = Duration::from_secs(2);
+/// How long a host that boots keeps its servers waiting for a site that does not answer.
+const SITE_TIMEOUT: Duration = Duration::from_secs(10);
+const SITE_PAUSE: Duration = Duration::from_millis(250);
 
 impl EngineHost {
     /// Hands the reconciler the present state and time. Its effects wait for the task.
@@ -62,6 +65,17 @@ impl EngineHost {
         }
     }
 
+    /// Asks a site until it answers or refuses. In its first moments a host cannot open the key of
+    /// a pairing, and its link may still be down.
+    async fn servers_at_site(&self, site: &str) -> Vec<VpsId> {
+        loop {
+            match self.tell_site(site, Vec::new()).await {
+                Err(problem) if problem.code == ProblemCode::TargetUnreachable => sleep(SITE_PAUSE).await,
+                answer => return answer.into_iter().flatten().map(|(vps, _)| vps).collect(),
+            }
+        }
+    }
+
     /// Sends a request about leases. An engine service that was not restarted after an upgrade gets
     /// it in the older form.
     async fn grant(&self, request: EngineRequest) -> Result<EngineResponse, Problem> {
@@ -91,7 +105,11 @@ impl BackgroundTask for ReconcilerTask {
     async fn run_once(&mut self) -> TaskOutcome {
         self.applied.mark_unchanged();
         self.results.mark_unchanged();
+        let is_removed = self.engines.host.picture().as_ref().is_some_and(|picture| picture.is_removed);
         let (effects, rest) = self.engines.reconcile(|reconciler, at, effects| {
+            if is_removed {
+                reconciler.removed();
+            }
             reconciler.advance(at, effects);
             let rest = reconciler.next_time().map_or(LONGEST_REST, |next| next.saturating_sub(at.now));
             (std::mem::take(effects), rest.min(LONGEST_REST))
@@ -148,6 +166,11 @@ impl ReconcilerTask {
             Effect::Lease(request) => drop(tokio::spawn(async move {
                 let answer = engines.grant(request).await;
                 engines.tell(|reconciler, at, effects| reconciler.leases.granted(at, answer, effects));
+            })),
+            Effect::AskSite(site) => drop(tokio::spawn(async move {
+                let answer = tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
+                let taken_over = answer.unwrap_or_default();
+                engines.tell(|reconciler, at, _| reconciler.site_answered(at, &site, taken_over));
             })),
             // A report that is lost is made again after the next renewal.
             Effect::Report(report) => drop(tokio::spawn(async move { engines.report(report).await })),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, JobKind, Point, Privilege, Text};
+use log_format::event::{AddressList, JobKind, Point, Privilege, SourceState, Text};
 use log_format::ids::VpsId;
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
@@ -18,7 +18,7 @@ use crate::dto::compute::{ComputeView, takeover_change};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::compute::batch::{Batch, Next};
-use crate::routes::compute::find_by_prefix;
+use crate::routes::compute::{find_by_prefix, find_host};
 use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::write::IdempotentWrite;
@@ -68,7 +68,8 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<C
     // A server that was deleted and made again at the source has its name twice.
     let mut newest =
         Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
-    newest.sort_by_key(|point| point.taken_at);
+    let is_deleted = |id| views.compute.reason_to_leave_out(id) == Some(SourceState::Deleted);
+    newest.sort_by_key(|point| (!is_deleted(point.vps), point.taken_at));
     let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.vps));
     choose(form, known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
 }
@@ -98,6 +99,9 @@ fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: R
 
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
+    if form.to.is_some() {
+        return Err(ApiError::invalid_field("to", "a drill runs on the host that has the recovery point"));
+    }
     call.catch_up_with_log().await;
     let (chosen, sender) = (choose_of_source(&form, &call, "drill")?, (call.app.clone(), call.write()?));
     let started = start_for_each(sender, &chosen, |compute, id| {
@@ -112,7 +116,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let PostSiteTakeover { vps, all, source_is_off, point } = call.json().await?;
     call.catch_up_with_log().await;
     call.rights()?.need(Privilege::VpsTakeoverForce)?;
-    let chosen = choose_of_source(&PostSiteServers { vps, all }, &call, "takeover")?;
+    let chosen = choose_of_source(&PostSiteServers { vps, all, to: None }, &call, "takeover")?;
     if !source_is_off {
         let advice = "confirm that the servers do not run at the source, or else each runs twice";
         return Err(ApiError::invalid_field("source_is_off", advice));
@@ -125,6 +129,12 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     }
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
+        if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.vps(id).is_none()) {
+            return Ok(Next::LeftOut(format!(
+                "it is {} at {site}; name it to start it all the same",
+                state.name()
+            )));
+        }
         let ids = || compute.points_from_site(id).map(|point| point.id);
         let point = point.as_ref().map(|typed| find_by_prefix("recovery point", ids(), typed)).transpose()?;
         let is_takeover = |job: &Job| matches!(job.work, JobKind::Restore { .. });
@@ -186,6 +196,7 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
     call.catch_up_with_log().await;
+    let to = form.to.as_ref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
     if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.terms().is_some() {
         let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
@@ -206,7 +217,12 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         )?
     };
     let started = start_for_each((app, write), &chosen, |compute, id| {
-        Ok(follow_or(compute, id, Job::is_failback, RemoteCommand::FailBack(id)))
+        let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to));
+        // A failback whose host has fallen silent gives way to another one.
+        let is_stuck = compute
+            .open_jobs()
+            .any(|job| job.vps() == Some(id) && job.is_replacing_volume() && compute.is_away(job.at.host));
+        Ok(follow_or(compute, id, if is_stuck { |_| false } else { Job::is_failback }, command))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }

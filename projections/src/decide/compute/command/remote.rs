@@ -3,7 +3,8 @@
 
 use ipnet::IpNet;
 use log_format::event::{
-    Dataset, Point, PoolRef, Problem, Repository, Sealed, SharedFile, StoreKind, VpsSpec,
+    Dataset, Point, PoolRef, Problem, Repository, Sealed, SettingsAtSource, SharedFile, SourceState,
+    StoreKind, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -24,6 +25,32 @@ pub struct Newcomer {
     pub card: Option<NicRequest>,
     /// Whether it is started.
     pub is_on: bool,
+}
+
+/// A server to be made from an archive that the caller sends next.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewImport {
+    /// Its settings.
+    pub new: Newcomer,
+    /// Its host; `None`: the cluster chooses one.
+    pub host: Option<HostId>,
+    /// Its pool; `None`: the cluster chooses one.
+    pub pool: Option<String>,
+    /// The server that was exported, by the id in its manifest.
+    pub original: Option<VpsId>,
+    /// Whether it may use its trunks although that server exists.
+    pub with_trunks: bool,
+}
+
+/// What a source tells its site of one server. It is also a part of their protocol, in JSON.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ToldServer {
+    /// The server.
+    pub vps: VpsId,
+    /// Its state at the source.
+    pub state: SourceState,
+    /// Its settings there, unchecked; `None` for a deleted one.
+    pub settings: Option<SettingsAtSource>,
 }
 
 /// A snapshot that lies in an adopted pool, or a backup that lies in a repository.
@@ -94,7 +121,7 @@ pub struct Pairing {
 /// A user's command about archives, adopted pools, repositories or sites.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteCommand {
-    /// Make a server from an archive that the caller sends next, on this host and in this pool.
+    /// The form of [`Self::ImportCopy`] that names only a host and a pool.
     Import(Box<Newcomer>, Option<HostId>, Option<String>),
     /// Make the pool at this path one of the cluster, under this name.
     AdoptPool(PoolRef, String),
@@ -119,8 +146,12 @@ pub enum RemoteCommand {
     MapNetwork(String, String, Option<String>),
     /// Run a source's server here, from this recovery point or else its newest one.
     TakeOver(VpsId, Option<PointId>),
-    /// Fetch a server back from the site that has taken it over.
+    /// Fetch a server back from the site that has taken it over: to its own host if that answers.
     FailBack(VpsId),
+    /// The same, to this host.
+    FailBackTo(VpsId, HostId),
+    /// Make a server from an archive that the caller sends next.
+    ImportCopy(Box<NewImport>),
 }
 
 /// What a host has learnt from a repository or from another cluster. Ids are this cluster's.
@@ -204,6 +235,10 @@ pub enum RemoteReport {
         /// The servers that the site has taken over, or why that is not known.
         taken_over: Result<Vec<VpsId>, Problem>,
     },
+    /// The source with this name tells the states of servers.
+    ServersTold(String, Vec<ToldServer>),
+    /// The site with this name runs these servers, each with whether it is switched on there.
+    PowerAtSite(String, Vec<(VpsId, bool)>),
 }
 
 impl FoundCopy {

@@ -75,7 +75,7 @@ pub(super) enum WireCommand {
     RemoveAddress(VpsId, IpAddr),
     ChangeAddress(VpsId, IpAddr, NicRequest),
     CreateWithSetup(NewVps, Vec<VpsOption>, SealedSetup),
-    CloneWith(NewClone),
+    CloneWith(WireClone),
     Enter(VpsId, GuestAccess),
     Restart(VpsId),
     Snapshot(VpsId, String),
@@ -105,6 +105,40 @@ pub(super) enum WireCommand {
     Partition(String, PartitionCommand),
     OfferNetwork(NetworkOffer),
     MoveLive(VpsId, HostId),
+    CloneWithTrunks(WireClone),
+    RestoreWithTrunks {
+        point: PointId,
+        name: Option<String>,
+        card: Option<NicRequest>,
+    },
+}
+
+/// A [`NewClone`] without the choice of its trunks.
+#[derive(Serialize, Deserialize)]
+pub(super) struct WireClone {
+    original: VpsId,
+    name: String,
+    card: NicRequest,
+    replicate: Option<String>,
+    exclusion: BackupExclusion,
+    is_on: bool,
+}
+
+impl WireClone {
+    fn into_command(self, with_trunks: bool) -> ComputeCommand {
+        let Self { original, name, card, replicate, exclusion, is_on } = self;
+        ComputeCommand::Clone(NewClone { original, name, card, replicate, exclusion, is_on, with_trunks })
+    }
+}
+
+impl From<NewClone> for WireCommand {
+    fn from(NewClone { original, name, card, replicate, exclusion, is_on, with_trunks }: NewClone) -> Self {
+        if is_on && !with_trunks {
+            return Self::Clone { original, name, card, replicate, exclusion };
+        }
+        let new = WireClone { original, name, card, replicate, exclusion, is_on };
+        if with_trunks { Self::CloneWithTrunks(new) } else { Self::CloneWith(new) }
+    }
 }
 
 /// A `match` from one enum to the other: these arms, and one for each variant that both have alike.
@@ -112,7 +146,7 @@ macro_rules! convert {
     ($value:ident: $from:ident { $($arms:tt)* }) => {
         convert!($value: $from { $($arms)* } alike:
             Report(a), MakePool { host, name, kind, site }, RemoveNetwork(a),
-            Restore { point, name, card }, Start(a), Stop(a, b), Delete(a), Move(a, b),
+            Start(a), Stop(a, b), Delete(a), Move(a, b),
             Takeover { vps, to, point, is_forced, reason }, Drill(a, b), Check(a), RemovePoint(a),
             Cancel(a), RemoveSchedule(a), Run(a), AddDataset(a), RemoveDataset(a, b), AddAddress(a, b),
             RemoveAddress(a, b), ChangeAddress(a, b, c), Enter(a, b), Restart(a), Snapshot(a, b),
@@ -137,9 +171,14 @@ impl From<WireCommand> for ComputeCommand {
             Wire::CreateWith(new, options) => Self::Create(new, options, None),
             Wire::CreateWithSetup(new, options, setup) => Self::Create(new, options, Some(setup)),
             Wire::Clone { original, name, card, replicate, exclusion } => {
-                Self::Clone(NewClone { original, name, card, replicate, exclusion, is_on: true })
+                WireClone { original, name, card, replicate, exclusion, is_on: true }.into_command(false)
             }
-            Wire::CloneWith(new) => Self::Clone(new),
+            Wire::CloneWith(new) => new.into_command(false),
+            Wire::CloneWithTrunks(new) => new.into_command(true),
+            Wire::Restore { point, name, card } => Self::Restore { point, name, card, with_trunks: false },
+            Wire::RestoreWithTrunks { point, name, card } => {
+                Self::Restore { point, name, card, with_trunks: true }
+            }
             Wire::Change(vps, change) => Self::Change(vps, change, Vec::new()),
             Wire::ChangeWith(vps, change, options) => Self::Change(vps, change, options),
             Wire::AddNetwork(network) => Self::add_plain_network(network),
@@ -176,10 +215,11 @@ impl From<ComputeCommand> for WireCommand {
             Asked::Create(new, options, Some(setup)) => Self::CreateWithSetup(new, options, setup),
             Asked::Create(new, options, None) if options.is_empty() => Self::Create(new),
             Asked::Create(new, options, None) => Self::CreateWith(new, options),
-            Asked::Clone(NewClone { original, name, card, replicate, exclusion, is_on: true }) => {
-                Self::Clone { original, name, card, replicate, exclusion }
+            Asked::Clone(new) => new.into(),
+            Asked::Restore { point, name, card, with_trunks: false } => Self::Restore { point, name, card },
+            Asked::Restore { point, name, card, with_trunks: true } => {
+                Self::RestoreWithTrunks { point, name, card }
             }
-            Asked::Clone(stopped) => Self::CloneWith(stopped),
             Asked::Change(vps, change, options) if options.is_empty() => Self::Change(vps, change),
             Asked::Change(vps, change, options) => Self::ChangeWith(vps, change, options),
             Asked::AddNetwork(network, services, policy) if policy != NetworkPolicy::default() => {

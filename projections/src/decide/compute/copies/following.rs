@@ -2,7 +2,7 @@
 //! own host, or the host that has just failed; the server must not be left without a copy then.
 
 use log_format::event::{Destination, JobKind, Leftover, Point, PoolRef, SnapshotPurpose};
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::Rules;
@@ -10,20 +10,31 @@ use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 
 impl Compute {
-    /// Whether a schedule's next run copies this server.
+    /// Whether a schedule's next run copies this server. While a site runs it, its volume here is
+    /// outdated.
     pub fn copies(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        if let Destination::Site(site, _) = &plan.schedule.destination {
+        if self.has_outdated_volume(vps.id) {
+            return false;
+        }
+        if let Destination::Site(..) = &plan.schedule.destination {
             // A server that this cluster runs for another one goes back to that one alone.
-            return plan.selects(vps)
-                && !self.is_at_site(vps.id, site)
-                && self.source_server(vps.id).is_none();
+            return plan.selects(vps) && self.source_server(vps.id).is_none();
         }
         plan.copies_to_destination(vps) || (plan.selects(vps) && self.copy_host(plan, vps).is_some())
     }
 
+    /// Whether a site runs a server, so that a copy of its volume here would only look new.
+    pub fn has_outdated_volume(&self, vps: VpsId) -> bool {
+        #[cfg(bug = "copied_while_at_site")]
+        if log_format::planted::is_on("copied_while_at_site") {
+            return false;
+        }
+        self.taken_over_by(vps).is_some()
+    }
+
     /// The host to which a replication job copies a server: its target, or the server's former host
     /// while the server runs on that target. If the server has come from that host, and it cannot
-    /// take a copy, another one stands in.
+    /// take a copy, another one stands in. One does so for a removed target, too.
     pub fn copy_host(&self, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
         let (Destination::Host(target, _), own) = (&plan.schedule.destination, vps.place.host) else {
             return None;
@@ -31,39 +42,49 @@ impl Compute {
         let former = vps.former_place.as_ref().map(|place| place.host);
         #[cfg(bug = "protection_stays_behind")]
         let former = former.filter(|_| !log_format::planted::is_on("protection_stays_behind"));
-        let Some(former) = former.filter(|former| *target == own || target == former) else {
+        let former = former.filter(|former| *target == own || target == former);
+        if former.is_none() && !self.removed.contains(target) {
             return (*target != own).then_some(*target);
-        };
+        }
         let takes = |host: &HostId| *host != own && self.takes_copy(*host, vps) && !self.is_draining(*host);
         // A host that has the server's copies keeps them through a restart or a drain.
-        let last = plan.copied_to.get(&vps.id).copied().filter(|last| *last != own);
+        let last = plan.copied_to.get(&vps.id).filter(|last| **last != own && !self.removed.contains(last));
         let other = || self.hosts.keys().copied().find(takes);
-        Some(former).filter(takes).or(last).or_else(other).or((*target != own).then_some(*target))
+        former.filter(takes).or(last.copied()).or_else(other).or((*target != own).then_some(*target))
     }
 
     fn takes_copy(&self, host: HostId, vps: &Vps) -> bool {
         !self.is_away(host) && self.pool(&vps.place).is_some_and(|pool| self.pool_of(host, pool.kind).is_ok())
     }
 
-    /// The servers of a replication job that have moved, and that it has not yet tried to copy to
-    /// their present target. They do not wait for the job's next time.
+    /// The servers that do not wait for a job's next time: it has not tried to copy them since they
+    /// got another host or another volume, or since it got another target.
     pub(super) fn awaiting_first_copy<'a>(
         &'a self,
         plan: &'a ScheduleState,
     ) -> impl Iterator<Item = &'a Vps> {
-        let is_ready = plan.schedule.is_enabled && plan.is_replication();
-        self.servers().take_while(move |_| is_ready).filter(|vps| {
-            let is_new = |host| plan.copied_to.get(&vps.id) != Some(&host) && self.takes_copy(host, vps);
-            vps.former_place.is_some()
-                && vps.history.had_replica
-                && plan.selects(vps)
+        self.servers().take_while(|_| plan.schedule.is_enabled).filter(|vps| {
+            (self.awaits_copy_to_new_host(plan, vps) || self.awaits_copy_of_new_volume(plan, vps))
                 && !self.is_away(vps.place.host)
                 && !self.awaits_move(vps)
-                && self.copy_host(plan, vps).is_some_and(is_new)
         })
     }
 
+    fn awaits_copy_to_new_host(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        let last = plan.copied_to.get(&vps.id);
+        let is_new = |host| last != Some(&host) && self.takes_copy(host, vps);
+        (vps.former_place.is_some() || last.is_some())
+            && vps.history.had_replica
+            && plan.selects(vps)
+            && self.copy_host(plan, vps).is_some_and(is_new)
+            && !self.has_outdated_volume(vps.id)
+    }
+
     pub(in crate::decide::compute) fn note_copy_target(&mut self, job: &Job) {
+        let name = job.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
+        if let Some((plan, vps)) = name.and_then(|name| self.plans.get_mut(&name)).zip(job.vps()) {
+            plan.replaced.remove(&vps);
+        }
         if let (JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. }, Some(vps)) =
             (&job.work, job.vps())
             && let Some(plan) = self.plans.get_mut(name)
@@ -93,7 +114,8 @@ impl Rules<'_> {
             SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
             SnapshotPurpose::Base(of) => {
                 let mut there = points.iter().filter(|other| other.place == *of).peekable();
-                point.place == vps.place && there.peek().is_some() && there.all(is_stand_in)
+                let has_twin = there.clone().any(|other| other.id == point.id && is_stand_in(other));
+                point.place == vps.place && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
             }
             SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_job(point),
             SnapshotPurpose::Backup(_)

@@ -2,6 +2,8 @@
 
 mod checks;
 mod following;
+mod left_behind;
+mod outdated;
 mod points;
 pub(super) mod protection;
 pub(super) mod rate;

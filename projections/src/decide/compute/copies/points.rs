@@ -2,8 +2,8 @@
 //! in line with the pools' contents.
 
 use log_format::event::{
-    Dataset, Event, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured, PoolRef,
-    Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
+    Dataset, Event, Feature, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured,
+    PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -89,9 +89,24 @@ impl Compute {
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point) {
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
-        self.facts.entry(point.id).or_insert(PointFacts { order, answered_sip, ..PointFacts::default() });
-        self.points.entry(point.vps).or_default().push(point.clone());
-        if self.vps(point.vps).is_none() && matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+        let is_unseen = point.keeper == SnapshotPurpose::Diverged
+            || self.job_that_created(point.id).is_some_and(Job::is_failback);
+        let is_outdated =
+            matches!(point.keeper, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.vps).is_some();
+        let facts = PointFacts { order, answered_sip, is_unseen, is_outdated, ..PointFacts::default() };
+        self.facts.entry(point.id).or_insert(facts);
+        let (gives_new_purpose, points) =
+            (self.has(Feature::PointAfterMove), self.points.entry(point.vps).or_default());
+        match points
+            .iter_mut()
+            .find(|own| gives_new_purpose && own.id == point.id && own.place == point.place)
+        {
+            Some(own) => *own = point.clone(),
+            None => points.push(point.clone()),
+        }
+        if self.vps(point.vps).is_none()
+            && matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
+        {
             self.remember_found(point);
         }
         if let Some(vps) = self.servers.get_mut(&point.vps) {

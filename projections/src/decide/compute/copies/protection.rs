@@ -17,6 +17,8 @@ pub enum ProtectionGap<'a> {
     OnTarget(&'a str),
     /// The server has no recovery point any more, until the named job runs.
     NoRecoveryPoint(&'a str),
+    /// The server has got other data since its recovery points, until the named job runs.
+    Outdated(&'a str),
     /// The server has no backup any more, until the named job runs.
     NoBackup(&'a str),
     /// The host with the server's recovery points lacks this bridge, and no other host could take
@@ -33,6 +35,7 @@ impl ProtectionGap<'_> {
             Self::NoJob => "no_job",
             Self::OnTarget(_) => "on_target",
             Self::NoRecoveryPoint(_) => "no_recovery_point",
+            Self::Outdated(_) => "outdated",
             Self::NoBackup(_) => "no_backup",
             Self::NoBridge(..) => "no_bridge",
             Self::CheckFailed(..) => "check_failed",
@@ -59,7 +62,10 @@ impl Compute {
                 let is_sent = |point: &Point| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
                 let has_point =
                     self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
-                (!has_point).then_some(ProtectionGap::NoRecoveryPoint(job))
+                let is_outdated = self.replicas(vps).map(|point| self.is_outdated(point)).min() == Some(true);
+                (!has_point)
+                    .then_some(ProtectionGap::NoRecoveryPoint(job))
+                    .or(is_outdated.then_some(ProtectionGap::Outdated(job)))
             }
             None => job(&|plan| plan.is_replication() && plan.selects(vps)).map(ProtectionGap::OnTarget),
         };
@@ -116,7 +122,7 @@ impl Compute {
         self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
 
-    fn history_of(&self, id: VpsId) -> Option<History> {
+    pub(in crate::decide::compute) fn history_of(&self, id: VpsId) -> Option<History> {
         self.vps(id).map(|vps| vps.history).or(self.deleted.get(&id).map(|gone| gone.history))
     }
 
@@ -154,7 +160,8 @@ impl Compute {
 
     /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
     pub(super) fn remember_found(&mut self, point: &Point) {
-        let new = || Deleted { name: String::new(), jobs: Vec::new(), history: History::new(point.vps) };
+        let history = History::new(point.vps);
+        let new = || Deleted { name: String::new(), jobs: Vec::new(), history, is_at_site: false };
         self.deleted.entry(point.vps).or_insert_with(new).name.clone_from(&point.profile.name);
     }
 
@@ -171,7 +178,8 @@ impl Compute {
             jobs.clear();
         }
         if self.points.contains_key(&id) && self.source_server(id).is_none() {
-            self.deleted.insert(id, Deleted { name, jobs, history });
+            let is_at_site = self.taken_over_by(id).is_some();
+            self.deleted.insert(id, Deleted { name, jobs, history, is_at_site });
         }
     }
 }

@@ -114,7 +114,12 @@ impl Compute {
             state_due_at: None,
         });
         state.repository = repository.clone();
-        let keeper = SnapshotPurpose::Backup(dataset.clone());
+        self.list_backups_at_dataset(dataset);
+    }
+
+    /// Gives the backups in a repository the present place of its dataset.
+    pub(in crate::decide::compute) fn list_backups_at_dataset(&mut self, dataset: &str) {
+        let keeper = SnapshotPurpose::Backup(dataset.to_owned());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
             let own = self.points.values_mut().flatten().filter(|point| point.keeper == keeper);
             own.for_each(|point| point.place = place.clone());

@@ -81,6 +81,10 @@ impl Rules<'_> {
         if plan.open_run().is_some() {
             return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
+        let mut selected = self.compute.servers().filter(|vps| plan.selects(vps));
+        if self.compute.is_without_servers(plan) {
+            selected.try_for_each(|vps| self.refuse_if_at_site(vps))?;
+        }
         Ok(self.run_claimed_events(plan, None, 0, None))
     }
 
@@ -94,13 +98,13 @@ impl Rules<'_> {
             self.compute.plans().find_map(|plan| {
                 self.claim_slot(plan).or_else(|| match plan.open_run() {
                     Some(run) => self.next_copy(plan, run),
-                    None => self.claim_run_for_moved_servers(plan),
+                    None => self.claim_run_for_first_copies(plan),
                 })
             })
         })
     }
 
-    fn claim_run_for_moved_servers(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
+    fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let servers = Vec::from_iter(self.compute.awaiting_first_copy(plan).map(|vps| vps.id));
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         (!servers.is_empty())
@@ -157,7 +161,7 @@ impl Rules<'_> {
     }
 
     /// Starts the copy of the first waiting server that no other job changes or copies. The copy of
-    /// a server that awaits its move is cancelled at once.
+    /// a server that awaits its move, or that a site has taken over, is cancelled at once.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
             |job: &Job| job.run().is_some() || job.controls_start_and_stop() || job.has_own_epoch();
@@ -185,7 +189,8 @@ impl Rules<'_> {
         let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
-        let cancelled = self.compute.awaits_move(vps).then(|| JobOutcome::Cancelled(self.actor()));
+        let is_left_out = self.compute.awaits_move(vps) || self.compute.has_outdated_volume(vps.id);
+        let cancelled = is_left_out.then(|| JobOutcome::Cancelled(self.actor()));
         let end = cancelled.or(problem.map(JobOutcome::Failed)).map(|outcome| self.end(&job, outcome));
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
@@ -230,10 +235,7 @@ impl Rules<'_> {
             (Destination::Host(..), None) => {
                 (vps.place.clone(), missing("the server has left its pool".to_owned()))
             }
-            (Destination::Site(site, _), _) => {
-                let is_away = self.compute.is_at_site(vps.id, site);
-                (vps.place.clone(), missing(format!("the site {site} has taken it over")).filter(|_| is_away))
-            }
+            (Destination::Site(..), _) => (vps.place.clone(), None),
             (Destination::Dataset(name), _) if self.compute.repository(name).is_some() => {
                 (vps.place.clone(), None)
             }
@@ -268,7 +270,7 @@ impl Rules<'_> {
     }
 }
 
-fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
+pub(super) fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {
     match destination {
         Destination::Host(..) => SnapshotPurpose::Replica(plan.schedule.name.clone()),
         Destination::Dataset(name) => SnapshotPurpose::Backup(name.clone()),

@@ -135,7 +135,10 @@ impl<'a> Rules<'a> {
         before: Option<&Destination>,
     ) -> Result<(), Refused> {
         match (destination, before) {
-            (Destination::Host(host, keep), None) => {
+            (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
+                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
+            }
+            (Destination::Host(host, keep), None | Some(Destination::Host(..))) => {
                 check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS)?;
                 self.model
                     .host_is_active(*host)
@@ -145,9 +148,7 @@ impl<'a> Rules<'a> {
                     .map(drop)
                     .map_err(|lack| self.host_not_ready_error(*host, &lack))
             }
-            (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
-                check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
-            }
+
             (Destination::Site(site, keep), _)
                 if before.is_none_or(
                     |before| matches!(before, Destination::Site(former, _) if former == site),
@@ -165,7 +166,10 @@ impl<'a> Rules<'a> {
                     .map(drop)
                     .ok_or_else(|| Refused::invalid("dataset", name, advice))
             }
-            _ => Err(Refused::Conflict("target_fixed", "a job keeps its target; add another job".to_owned())),
+            _ => Err(Refused::Conflict(
+                "target_fixed",
+                "a job keeps its site, and its kind of target; add another job".to_owned(),
+            )),
         }
     }
 

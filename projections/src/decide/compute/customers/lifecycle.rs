@@ -104,12 +104,15 @@ impl Compute {
     ) {
         let copies = self.points.get_mut(vps).filter(|_| before.partition != after.partition);
         copies.into_iter().flatten().for_each(|point| point.profile.partition.clone_from(&after.partition));
+        let abandoned = self.abandoned.values_mut().filter(|(id, _)| id == vps);
+        abandoned.for_each(|(_, spec)| spec.partition.clone_from(&after.partition));
     }
 
     pub(in crate::decide::compute) fn evolve_partition(&mut self, event: &AccountEvent) {
         if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
+            self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
             self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(partition.clone())));
             self.lists.take(partition);
@@ -177,9 +180,9 @@ impl Rules<'_> {
         {
             return Ok(Vec::new());
         }
-        let on = Vec::from_iter(
-            self.compute.servers().filter(|vps| vps.is_on && vps.profile.partition == partition),
-        );
+        let runs_at_site = |vps: &Vps| self.compute.taken_over_by(vps.id).is_some_and(|away| !away.is_off);
+        let own = self.compute.servers().filter(|vps| vps.profile.partition == partition);
+        let on = Vec::from_iter(own.filter(|vps| vps.is_on || runs_at_site(vps)));
         if MAX_STOPPED < on.len() {
             let detail = format!("{partition} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::Conflict("list_full", detail));
@@ -191,7 +194,7 @@ impl Rules<'_> {
             PartitionSuspended { partition, reason: reason.unwrap_or_default(), running, is_removed };
         Ok([suspended.into()]
             .into_iter()
-            .chain(on.into_iter().map(|vps| power(vps, false)))
+            .chain(on.into_iter().filter(|vps| vps.is_on).map(|vps| power(vps, false)))
             .chain(ended)
             .collect())
     }

@@ -46,6 +46,8 @@ pub enum FailoverHold {
         /// The age that the job allows.
         limit: Duration,
     },
+    /// The server has got other data since its recovery points, as by a rollback.
+    Outdated,
     /// The hosts with a fresh recovery point lack the memory or the room.
     NoRoom,
 }
@@ -59,6 +61,7 @@ impl FailoverHold {
             Self::Repeated => "repeated",
             Self::NoTarget => "no_target",
             Self::TooOld { .. } => "too_old",
+            Self::Outdated => "outdated",
             Self::NoRoom => "no_room",
         }
     }
@@ -153,7 +156,13 @@ impl Compute {
         since: Timestamp,
     ) -> Result<&'a Point, FailoverHold> {
         points.retain(|(point, _)| self.could_take_over(vps, point));
-        let (newest, limit) = *points.last().ok_or(FailoverHold::NoTarget)?;
+        points.last().ok_or(FailoverHold::NoTarget)?;
+        let is_outdated = |point| self.is_outdated(point);
+        #[cfg(bug = "failover_undoes_rollback")]
+        let is_outdated =
+            |point| is_outdated(point) && !log_format::planted::is_on("failover_undoes_rollback");
+        points.retain(|(point, _)| !is_outdated(point));
+        let (newest, limit) = *points.last().ok_or(FailoverHold::Outdated)?;
         // The server may have written until its host fell silent, or until its long lease ended.
         let leases = self.leases_of(vps.place.host);
         let end = if leases.long_lease().is_zero() { since } else { leases.since.after(leases.long_lease()) };
@@ -176,11 +185,11 @@ impl Compute {
         self.usable_pool(point.place.host, needs).is_some()
     }
 
-    /// The newest recovery point from which a person could take a server over now. One on a host
-    /// with room comes first.
+    /// The newest recovery point from which a person could take a server over now. An outdated one
+    /// comes last, and then one on a host without room.
     pub fn takeover_point<'a>(&'a self, vps: &'a Vps) -> Option<&'a Point> {
         let usable = self.replicas(vps).rev().filter(|point| self.could_take_over(vps, point));
-        usable.min_by_key(|point| !self.has_room(&point.place, &vps.profile))
+        usable.min_by_key(|point| (self.is_outdated(point), !self.has_room(&point.place, &vps.profile)))
     }
 
     /// The servers of a host in the order of a failover: the highest priority first.

@@ -53,7 +53,9 @@ impl Compute {
             if let JobKind::Copy { to, keeper, .. } = &job.work { Some((to.host, keeper)) } else { None }
         });
         let points = self.replicas(vps).map(|point| (point.place.host, &point.keeper));
-        points.chain(copies).filter_map(|(host, keeper)| {
+        let moves = self.open_jobs().filter(|job| job.vps() == Some(vps.id) && job.at.host != vps.place.host);
+        let left = moves.filter_map(|job| Some((job.at.host, self.purpose_at_former_host(job)?)));
+        points.chain(copies).chain(left).filter_map(|(host, keeper)| {
             if let SnapshotPurpose::Replica(job) = keeper { Some((host, job.as_str())) } else { None }
         })
     }

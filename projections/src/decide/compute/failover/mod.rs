@@ -3,4 +3,5 @@
 pub(super) mod automatic;
 pub(super) mod drain;
 mod leases;
+pub(super) mod removal;
 mod switch;

@@ -99,7 +99,6 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let points = self.compute.points_of(vps.id).iter();
         match &job.work {
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)
@@ -125,33 +124,39 @@ impl Rules<'_> {
                 events.push(VpsRemoved { subject: vps.subject() }.into());
                 events.extend(self.pass_schedules_to_successor(vps));
                 events.extend(self.unname_endpoints(vps.profile.addresses().map(|own| own.address)));
-                let stays = |point: &Point| {
-                    matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_))
-                };
-                leftovers.extend(points.filter(|point| !stays(point)).map(snapshot));
-                if job.step().is_some() {
-                    leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)));
-                }
+                leftovers.extend(self.left_by_deletion(job, vps));
             }
             JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
-            JobKind::Move { to } => {
-                events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
-                leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
-                // The former host keeps only the base snapshots that it shares with the new host.
-                let is_spent =
-                    |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
-                leftovers.extend(points.filter(|point| point.place == job.at).filter(is_spent).map(snapshot));
-            }
+            JobKind::Move { to } => self.complete_move(job, (vps, to), events, leftovers),
             JobKind::Takeover { to, point, .. } => {
                 events.extend(self.takeover_events(vps, to, *point));
-                // Administrators stop a server to prepare its takeover, so a stopped one is started
-                // again.
+                // Administrators stop a server to prepare its takeover, so one that was stopped
+                // before is started again.
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
-                let is_started = !vps.is_on && self.compute.taken_over_by(vps.id).is_none();
+                let is_started =
+                    !vps.is_on && !job.is_switched_off && self.compute.taken_over_by(vps.id).is_none();
                 events.extend(is_started.then(|| VpsPowerSet { subject, is_on: true, grace_seconds }.into()));
                 leftovers.push(leftover_in(&job.at, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
             }
         }
+    }
+
+    /// What goes with a deleted server. If its host has not answered, the deletion only frees the
+    /// name and the addresses for a restore, so the newer data on that host stays.
+    fn left_by_deletion(&self, job: &Job, vps: &Vps) -> Vec<Leftover> {
+        let stays = |point: &Point| {
+            matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_))
+                || self.compute.is_unseen(point)
+        };
+        let is_abandoned = job.step() == Some(Step::Stop);
+        #[cfg(bug = "dead_host_wipes")]
+        let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
+        let volume = job.step().map(|_| match is_abandoned {
+            true => LeftoverKind::Diverged(job.epoch, job.point()),
+            false => LeftoverKind::Volume(job.epoch),
+        });
+        let points = self.compute.points_of(vps.id).iter().filter(|point| !stays(point)).map(snapshot);
+        points.chain(volume.map(|remains| leftover_in(&job.at, vps.id, remains))).collect()
     }
 
     /// Records the points of a finished copy: at its target, and the base at its source.
@@ -238,9 +243,17 @@ impl Rules<'_> {
                 // While the target still has an older volume to remove, this job has created no
                 // volume there.
                 if self.compute.host_with_blocking_leftover(job).is_none() {
-                    // The machine may have run on a target that was outwaited.
-                    let remains = match job.output_of(Step::CheckArrival) == Some(&Output::Lapsed) {
-                        true => LeftoverKind::Diverged(job.epoch, job.point()),
+                    // The server may have run on a target that has tried to start it, or that
+                    // was outwaited.
+                    let may_have_run = job.has_switched();
+                    #[cfg(bug = "turned_back_move_wipes")]
+                    let may_have_run = may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
+                    let remains = match may_have_run
+                        || job.output_of(Step::CheckArrival) == Some(&Output::Lapsed)
+                    {
+                        true => {
+                            LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
+                        }
                         false => LeftoverKind::Volume(job.epoch),
                     };
                     leftovers.push(leftover_in(to, vps.id, remains));

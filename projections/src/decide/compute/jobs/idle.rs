@@ -74,6 +74,8 @@ impl Rules<'_> {
         let is_overdue = job.awaits_idle() && job.deadline.is_some_and(|deadline| deadline <= self.now.log);
         #[cfg(bug = "idle_not_awaited")]
         let is_overdue = is_overdue || (job.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
-        is_overdue.then(|| self.step_done_events(job, Step::AwaitIdle, Output::Overdue))
+        let may_have_calls = job.vps().and_then(|id| self.compute.vps(id)).is_some_and(|vps| vps.is_on);
+        let output = if may_have_calls { Output::Overdue } else { Output::Done };
+        is_overdue.then(|| self.step_done_events(job, Step::AwaitIdle, output))
     }
 }

@@ -3,6 +3,6 @@
 mod endings;
 pub(super) mod idle;
 mod live;
-mod moves;
+pub(super) mod moves;
 mod reports;
 mod steps;

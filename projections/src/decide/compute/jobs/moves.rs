@@ -8,19 +8,38 @@
 //! ```
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, LeftoverKind, Output, PoolRef, Problem, ProblemCode, Step,
-    VpsMoved,
+    Event, FailoverMode, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Output, Point,
+    PointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, VpsMoved,
 };
 use log_format::ids::PointId;
 
 use super::reports::is_transient;
-use crate::decide::compute::leftovers::leftover_in;
+use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::Vps;
 use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps};
 
-pub(super) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Event {
+pub(in crate::decide::compute) fn vps_moved_event(vps: &Vps, to: &PoolRef) -> Event {
     VpsMoved { subject: vps.subject(), to: to.clone(), mac_held_by: None }.into()
+}
+
+impl Compute {
+    /// The purpose of the recovery point that a move leaves on the former host: that of the points
+    /// on the new host, which are of no use once the server runs there.
+    pub(in crate::decide::compute) fn purpose_at_former_host(&self, job: &Job) -> Option<&SnapshotPurpose> {
+        #[cfg(bug = "move_leaves_no_point")]
+        if log_format::planted::is_on("move_leaves_no_point") {
+            return None;
+        }
+        let JobKind::Move { to } = &job.work else { return None };
+        let there = self.points_of(job.vps()?).iter().filter(|point| point.place.host == to.host);
+        let of_jobs = there.filter_map(|point| {
+            let SnapshotPurpose::Replica(name) = &point.keeper else { return None };
+            Some((&point.keeper, self.plan(name)?.failover.mode == FailoverMode::Automatic))
+        });
+        let (purpose, _) = of_jobs.max_by_key(|(_, is_automatic)| *is_automatic)?;
+        (self.has(Feature::PointAfterMove) && !self.is_removed(job.at.host)).then_some(purpose)
+    }
 }
 
 impl Rules<'_> {
@@ -73,9 +92,47 @@ impl Rules<'_> {
         vec![JobPlanned { job: job.id, steps, cause: Some(problem) }.into()]
     }
 
+    /// Adds what follows from a completed move.
+    pub(super) fn complete_move(
+        &self,
+        job: &Job,
+        (vps, to): (&Vps, &PoolRef),
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        events.extend((!job.has_switched()).then(|| vps_moved_event(vps, to)));
+        leftovers.push(leftover_in(&job.at, vps.id, self.remains_at_source(job)));
+        // The former host keeps only the base snapshots that it shares with the new host.
+        let is_spent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to);
+        let there = self.compute.points_of(vps.id).iter().filter(|point| point.place == job.at);
+        leftovers.extend(there.filter(is_spent).map(snapshot));
+        for point in self.points_left_by_move(job, vps, to) {
+            leftovers.retain(|own| *own != snapshot(&point));
+            events.push(PointKept { point }.into());
+        }
+    }
+
+    /// The recovery point that a move leaves on the former host, and its base on the new one. A live
+    /// move takes no snapshot, so there the newest base becomes the recovery point.
+    fn points_left_by_move(&self, job: &Job, vps: &Vps, to: &PoolRef) -> Vec<Point> {
+        let Some(keeper) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
+        let points = self.compute.points_of(vps.id);
+        let Some(taken) = job.result_of(Step::LastSnapshot) else {
+            let is_base =
+                |point: &&Point| point.place == job.at && point.keeper == SnapshotPurpose::Base(to.clone());
+            return Vec::from_iter(points.iter().rfind(is_base).map(|base| Point { keeper, ..base.clone() }));
+        };
+        let stopped_at = self.compute.taken_over_by(vps.id).map_or(taken.at, |away| away.since);
+        let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), vps.profile.clone());
+        let point = Point { vps: vps.id, id, place: job.at.clone(), keeper, taken_at, profile };
+        let base =
+            Point { place: to.clone(), keeper: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
+        vec![point, base]
+    }
+
     /// The data that a completed move leaves on its source host. Until the target has confirmed the
     /// start, the source's volume may be the only one that works, so it stays as a snapshot.
-    pub(super) fn remains_at_source(&self, job: &Job) -> LeftoverKind {
+    fn remains_at_source(&self, job: &Job) -> LeftoverKind {
         if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
             LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
         } else {

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Condition, Event, HostCapabilities, HostSurveyed, JobHandedOver, JobKind, JobOutcome, JobStepDone,
-    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Point, PointKept, Problem, ProblemCode,
-    SnapshotPurpose, Step, VpsObserved,
+    JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, VpsObserved,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -50,7 +49,11 @@ impl Rules<'_> {
             Report::Due => self
                 .compute
                 .open_jobs()
-                .find_map(|job| self.hand_over_or_end_stuck_job(job).or_else(|| self.end_overdue_wait(job)))
+                .find_map(|job| {
+                    self.cancel_outdated_copy(job)
+                        .or_else(|| self.hand_over_or_end_stuck_job(job))
+                        .or_else(|| self.end_overdue_wait(job))
+                })
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
                 .or_else(|| self.advance_runs())
@@ -91,6 +94,9 @@ impl Rules<'_> {
         result: Result<Output, Problem>,
     ) -> Option<Vec<Event>> {
         let reporter = self.command.origin.host;
+        if let Some(cancelled) = self.cancel_outdated_copy(job) {
+            return Some(cancelled);
+        }
         if job.may_have_arrived() {
             return self.record_live_step(job, step, result);
         }
@@ -121,6 +127,12 @@ impl Rules<'_> {
                 }
             }
         })
+    }
+
+    /// Cancels the copy of a server that a site has turned out to run.
+    fn cancel_outdated_copy(&self, job: &Job) -> Option<Vec<Event>> {
+        (job.run().is_some() && self.compute.has_outdated_volume(job.vps()?))
+            .then(|| self.end(job, JobOutcome::Cancelled(self.actor())))
     }
 
     fn record_lapse(&self, job: &Job) -> Option<Vec<Event>> {
@@ -168,14 +180,8 @@ impl Rules<'_> {
         let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
         if let LeftoverKind::Diverged(epoch, id) = leftover.remains {
             let mut rest = vec![LeftoverKind::Volume(epoch)];
-            match self.compute.vps(leftover.vps).filter(|_| is_kept) {
-                Some(vps) => {
-                    let (place, keeper, profile) =
-                        (leftover.place.clone(), SnapshotPurpose::Diverged, vps.profile.clone());
-                    let taken_at = self.to_clock_time(self.now.log);
-                    let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
-                    events.push(PointKept { point }.into());
-                }
+            match self.keep_left_behind(&leftover, id, job).filter(|_| is_kept) {
+                Some(kept) => events.push(kept),
                 None => rest.push(LeftoverKind::Snapshot(id)),
             }
             events.extend(self.mark_for_removal(

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, VpsChanged, VpsNetwork, VpsSpec,
+    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, Trunks, VpsChanged, VpsNetwork, VpsOption,
+    VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -20,6 +21,9 @@ impl<'a> Rules<'a> {
         self.check_choice(network, &request)?;
         let mut after = vps.profile.clone();
         self.give_address(&mut after, network, &request, 0)?;
+        if vps.profile.nics.is_empty() && self.compute.has_twin(vps.id, Some(vps.id)) {
+            after.set(VpsOption::Trunks(Trunks::Off));
+        }
         Ok(self.address_change_events(vps, after))
     }
 

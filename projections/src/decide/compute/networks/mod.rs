@@ -2,6 +2,7 @@
 
 pub(super) mod addresses;
 mod bridges;
+mod claims;
 mod definition;
 mod isolation;
 pub(super) mod nics;

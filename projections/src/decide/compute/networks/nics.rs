@@ -1,10 +1,10 @@
 //! Assigns IP and MAC addresses to virtual servers, so that no address is used twice.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use ipnet::{IpNet, Ipv4AddrRange, Ipv6AddrRange};
-use log_format::event::{Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
+use ipnet::IpNet;
+use log_format::event::{AllowedAddress, Mac, Nic, NicAddress, VpsNetwork, VpsSpec};
 use log_format::ids::VpsId;
 
 use super::definition::is_assignable_address;
@@ -15,7 +15,7 @@ use crate::decide::{Endpoints, Refused, SYSTEM};
 
 impl Compute {
     /// The lowest address that a network gives, and that no server, gateway, host or named system
-    /// has.
+    /// has. A server of a source has the address that it would get in a takeover.
     pub fn free_address(
         &self,
         network: &VpsNetwork,
@@ -23,18 +23,37 @@ impl Compute {
         endpoints: &Endpoints,
     ) -> Option<IpAddr> {
         let others = hosts.chain(named_addresses(endpoints, network.range)).chain([network.gateway]);
-        let taken: BTreeSet<IpAddr> = self.addresses().chain(others).collect();
-        let given = match self.policy_of(network).give.map(|give| (give.first, give.last)) {
-            Some((IpAddr::V4(first), IpAddr::V4(last))) => Ipv4AddrRange::new(first, last).into(),
-            Some((IpAddr::V6(first), IpAddr::V6(last))) => Ipv6AddrRange::new(first, last).into(),
-            _ => network.range.hosts(),
-        };
-        let mut free = given
-            .filter(|address| is_assignable_address(network.range, *address) && !taken.contains(address));
-        // Phones keep contacting a deleted server's address, so such addresses are assigned last.
+        let of_sources = self.addresses_for_takeovers().map(|(_, address)| address);
+        let taken: BTreeSet<IpAddr> = self.addresses().chain(others).chain(of_sources).collect();
+        let (whole, ranges) =
+            ((network.range.network(), network.range.broadcast()), self.further_ranges_in(network.range));
+        let (first, last) = self.policy_of(network).give.map_or(whole, |give| (give.first, give.last));
+        let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
+        // A range of IPv6 is too long to be walked through.
+        let next = |address: &IpAddr| address_after(range_of(address).map_or(*address, IpNet::broadcast));
+        let mut free = std::iter::successors(Some(first), next)
+            .take_while(|address| *address <= last)
+            .filter(|address| {
+                is_assignable_address(network.range, *address)
+                    && !taken.contains(address)
+                    && range_of(address).is_none()
+            });
+        // Phones keep contacting the address of a deleted server, or of one that has yet to be
+        // restored, so such addresses are assigned last.
+        let of_absent = self.points().filter(|point| self.vps(point.vps).is_none());
+        let awaited =
+            BTreeSet::from_iter(of_absent.flat_map(|point| point.profile.addresses()).map(|own| own.address));
+        let is_unknown = |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
         let first = free.next()?;
-        [first].into_iter().chain(free).find(|address| !self.retired.contains(address)).or(Some(first))
+        [first].into_iter().chain(free).find(is_unknown).or(Some(first))
     }
+}
+
+fn address_after(address: IpAddr) -> Option<IpAddr> {
+    Some(match address {
+        IpAddr::V4(address) => Ipv4Addr::from_bits(address.to_bits().checked_add(1)?).into(),
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits().checked_add(1)?).into(),
+    })
 }
 
 /// The single addresses of a range that have a name. A named network takes no address.
@@ -48,6 +67,8 @@ fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = 
 pub(in crate::decide::compute) enum OldAddresses {
     Replaced,
     KeptIfFree,
+    /// The same for the takeover of this server of a source.
+    KeptForTakeover(VpsId),
 }
 
 impl Rules<'_> {
@@ -92,7 +113,7 @@ impl Rules<'_> {
     ) -> Result<NicAddress, Refused> {
         let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
         let address = match wanted {
-            Some(address) => self.check_address(network, address)?,
+            Some(address) => self.check_address(spec, network, address)?,
             None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
                 let detail = format!("the network {} has no free address; add another one", network.name);
                 Refused::Conflict("network_full", detail)
@@ -147,7 +168,7 @@ impl Rules<'_> {
     }
 
     /// The settings of a clone or a restored server: cards with the old numbers, and an address in
-    /// each of the old networks. `request` applies to the primary address.
+    /// each of the old networks. `old` has the new name, and `request` is for the primary address.
     pub(in crate::decide::compute) fn spec_with_copied_cards(
         &self,
         old: &VpsSpec,
@@ -161,8 +182,11 @@ impl Rules<'_> {
         };
         let reuse = |spec: &VpsSpec, card: &Nic, own: &NicAddress, network: &VpsNetwork| {
             let is_wanted =
-                addresses == OldAddresses::KeptIfFree && network.name.eq_ignore_ascii_case(&own.network);
-            let address = self.check_address(network, own.address).ok().filter(|old| !spec.has_address(*old));
+                addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&own.network);
+            let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses { Some(id) } else { None };
+            let is_free =
+                |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
+            let address = self.check_address(spec, network, own.address).ok().filter(is_free);
             let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
             let mac = self.check_mac(card.mac, None).ok().filter(|_| !has_card);
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
@@ -252,7 +276,12 @@ impl Rules<'_> {
         }
     }
 
-    fn check_address(&self, network: &VpsNetwork, address: IpAddr) -> Result<IpAddr, Refused> {
+    fn check_address(
+        &self,
+        spec: &VpsSpec,
+        network: &VpsNetwork,
+        address: IpAddr,
+    ) -> Result<IpAddr, Refused> {
         let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
         if !is_assignable_address(network.range, address) {
             return invalid(format!("is no address of a host in {}", network.range));
@@ -262,6 +291,14 @@ impl Rules<'_> {
         }
         let holder = match self.compute.servers().find(|vps| vps.profile.has_address(address)) {
             Some(holder) => self.describe_server_for_caller(holder),
+            None if let Some(holder) =
+                self.compute.other_holder(AllowedAddress::Range(address.into()), &spec.name) =>
+            {
+                format!(
+                    "{}, as an allowed address or one that it still runs with",
+                    self.describe_server_for_caller(holder)
+                )
+            }
             None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
                 "a named telephone system; `palisade settings endpoints` lists them".to_owned()
             }
@@ -304,7 +341,7 @@ impl Rules<'_> {
     }
 
     /// Describes a server for an error message, by name only if the caller may see it.
-    fn describe_server_for_caller(&self, vps: &Vps) -> String {
+    pub(super) fn describe_server_for_caller(&self, vps: &Vps) -> String {
         match self.rights.reaches(&vps.profile.partition) {
             true => format!("the virtual server {}", vps.profile.name),
             false => "a virtual server of another partition".to_owned(),

@@ -56,6 +56,7 @@ impl<'a> Rules<'a> {
         profile.set(VpsOption::AddressFilter(AddressFilter::On));
         let iso = self.iso_option(&new.source, &profile, &options)?;
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
+        self.check_allowed_addresses(None, &profile)?;
         let needs =
             Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::with_capacity(&profile) };
         // An image file exists on one host only, so only a server from a template may go to
@@ -98,15 +99,14 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn clone_vps(&self, new: NewClone) -> Decided {
-        let NewClone { original, name, card, replicate, exclusion, is_on } = new;
+        let NewClone { original, name, card, replicate, exclusion, is_on, with_trunks } = new;
         let original = self.vps(original, Privilege::VpsEdit)?;
         self.check_new_name(&name)?;
         self.refuse_if_busy(original, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        let profile = VpsSpec {
-            name,
-            exclusion,
-            ..self.spec_with_copied_cards(&original.profile, &card, OldAddresses::Replaced)?
-        };
+        let renamed = VpsSpec { name, exclusion, ..original.profile.clone() };
+        let mut profile = self.spec_with_copied_cards(&renamed, &card, OldAddresses::Replaced)?;
+        self.compute.set_apart(&mut profile, original.id, with_trunks);
+
         self.place_on(
             original.place.host,
             Needs { pool: Some(&original.place.pool), ..Needs::with_capacity(&profile) },
@@ -150,24 +150,24 @@ impl<'a> Rules<'a> {
         point: PointId,
         name: Option<String>,
         card: Option<NicRequest>,
+        with_trunks: bool,
     ) -> Decided {
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
+        let old = VpsSpec { name, ..point.profile.clone() };
         let mut profile = match card {
-            Some(card) => VpsSpec {
-                name,
-                ..self.spec_with_copied_cards(
-                    &self.compute.with_own_networks(point.profile.clone()),
-                    &card,
-                    OldAddresses::KeptIfFree,
-                )?
-            },
-            None => VpsSpec { name, nics: Vec::new(), ..point.profile.clone() },
+            Some(card) => self.spec_with_copied_cards(
+                &self.compute.with_own_networks(old),
+                &card,
+                OldAddresses::KeptIfFree,
+            )?,
+            None => VpsSpec { nics: Vec::new(), ..old },
         };
         let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
         profile.options = self.restored_options(&point.profile, present);
+        self.compute.set_apart(&mut profile, point.vps, with_trunks);
         let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
         self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })
     }
@@ -218,7 +218,7 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
-    fn new_id(&self) -> VpsId {
+    pub(in crate::decide::compute) fn new_id(&self) -> VpsId {
         VpsId::new(self.unique_bytes(b"vps"))
     }
 
@@ -262,6 +262,7 @@ impl<'a> Rules<'a> {
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
         self.set_options(&mut after, options)?;
+        self.check_allowed_addresses(Some(&before), &after)?;
         let new = after.options.iter().filter(|option| !before.options.contains(option));
         self.check_limits_in_pool(&vps.place, &Vec::from_iter(new.cloned()))?;
         after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
@@ -314,6 +315,9 @@ impl<'a> Rules<'a> {
         let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
         if is_on {
             self.refuse_if_at_site(vps)?;
+        } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {
+            let detail = format!("the site {} runs {}; stop it there", away.site, vps.profile.name);
+            return Err(Refused::Conflict("taken_over", detail));
         }
         let state = self.compute.state_of(vps);
         if state == VpsState::Deleting {
@@ -340,9 +344,15 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn delete(&self, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
-        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
+        let mut events =
+            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
         Ok(events)
+    }
+
+    /// Whether a job ends only when its silent host comes back.
+    pub(in crate::decide::compute) fn waits_for_ever(&self, job: &Job) -> bool {
+        job.is_replacing_volume() && self.silent_since(job.at.host).is_some()
     }
 
     /// The open jobs that use a server's volume.

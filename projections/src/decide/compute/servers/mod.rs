@@ -8,3 +8,4 @@ mod options;
 pub(super) mod placement;
 mod pools;
 pub(super) mod service;
+mod trunks;

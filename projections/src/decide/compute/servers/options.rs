@@ -99,6 +99,7 @@ impl Rules<'_> {
             VpsOption::Check(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
+            | VpsOption::Trunks(_)
             | VpsOption::Iso(_) => false,
             VpsOption::Priority(priority) => spec.priority() < *priority,
             VpsOption::Processes(count) => {
@@ -135,6 +136,7 @@ const fn is_providers(option: &VpsOption) -> bool {
             | VpsOption::Check(_)
             | VpsOption::RestartWhenSilent(_)
             | VpsOption::Uefi(_)
+            | VpsOption::Trunks(_)
             | VpsOption::Iso(_)
     )
 }
@@ -190,7 +192,13 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::Check(check), _) => {
             (!check.is_valid()).then_some("is no check; use one such as sip:5060")
         }
-        (VpsOption::AddressFilter(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Uefi(_), _) => None,
+        (
+            VpsOption::AddressFilter(_)
+            | VpsOption::RestartWhenSilent(_)
+            | VpsOption::Uefi(_)
+            | VpsOption::Trunks(_),
+            _,
+        ) => None,
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }

@@ -5,20 +5,25 @@
 //!                                             └─> kept as left-behind-…
 //! ```
 //! A failback is a rollback to a snapshot that is fetched first, so it fails and recovers like one.
+//! On another host than the server's there is nothing to stop or to keep. That host gets the server
+//! only when the failback completes, and the former one keeps its volume as data left behind.
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege, Problem,
-    SiteJudged, SnapshotPurpose, Step, VpsPowerSet, Whereabouts, WhereaboutsSet,
+    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef,
+    Privilege, Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, Whereabouts, WhereaboutsSet,
 };
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{HostId, PointId, VpsId};
 
 use crate::decide::Refused;
+use crate::decide::compute::jobs::moves::vps_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
 const STEPS: [Step; 5] = [Step::Fetch, Step::LastFetch, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume];
+const STEPS_ON_ANOTHER_HOST: [Step; 3] = [Step::Fetch, Step::LastFetch, Step::ReplaceVolume];
 /// The most servers whose takeover one log entry records; the next answer brings the rest.
 const MAX_TAKEOVERS_PER_ENTRY: usize = 256;
 /// How many snapshots of a server stay as bases for the next copy to one site.
@@ -28,6 +33,11 @@ impl Job {
     /// Whether the job fetches its server back from a site.
     pub fn is_failback(&self) -> bool {
         matches!(self.work, JobKind::Rollback { .. }) && self.steps().contains(&Step::Fetch)
+    }
+
+    /// Whether the job fetches its server back to another host than the server's own.
+    pub fn is_failback_to_another_host(&self) -> bool {
+        self.is_failback() && !self.steps().contains(&Step::Stop)
     }
 }
 
@@ -53,9 +63,12 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn refuse_if_at_site(&self, vps: &Vps) -> Result<(), Refused> {
         let Some(away) = self.compute.taken_over_by(vps.id) else { return Ok(()) };
         let (name, site) = (&vps.profile.name, &away.site);
-        let detail = format!(
+        let mut detail = format!(
             "the site {site} has taken {name} over; fetch it back with `palisade site failback {site} {name}`"
         );
+        if self.compute.site(site).is_some_and(|state| state.problem.is_some()) {
+            detail += &format!(", or if that site is gone for good, run `palisade site remove {site}`");
+        }
         Err(Refused::Conflict("taken_over", detail))
     }
 
@@ -93,7 +106,7 @@ impl Rules<'_> {
             Some(away) => {
                 away.site == site && away.returned.is_none_or(|last| told.contains(&(vps.id, last)))
             }
-            None => self.compute.last_sent_to(site, vps.id).is_some() || self.is_sent_to(site, vps),
+            None => self.compute.sent_to(site).contains(&vps.id) || self.is_sent_to(site, vps),
         };
         if !is_concerned || self.compute.failbacks_from(site).contains(&vps.id) {
             return Vec::new();
@@ -117,21 +130,52 @@ impl Rules<'_> {
         })
     }
 
-    pub(in crate::decide::compute) fn fail_back_from_site(&self, id: VpsId) -> Decided {
+    pub(in crate::decide::compute) fn fail_back_from_site(&self, id: VpsId, to: Option<HostId>) -> Decided {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
         self.need_all_partitions()?;
         if self.compute.taken_over_by(id).is_none() {
             let detail = format!("no site has taken {} over; see `palisade site list`", vps.profile.name);
             return Err(Refused::Conflict("not_taken_over", detail));
         }
-        self.survey_of_active_host(vps.place.host)?;
+        let place = self.place_for_failback(vps, to)?;
+        let steps = if place == vps.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
         let (job, label) = (self.new_job_id(), self.label_for_replaced_data(vps, "left-behind-")?);
         let point = PointId::new(self.unique_bytes(b"failback"));
-        let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
-        let work = JobKind::Rollback { point, from: vps.place.clone(), label };
-        events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
-        events.push(JobPlanned { job, steps: STEPS.to_vec(), cause: None }.into());
+        let mut events =
+            self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
+        let work = JobKind::Rollback { point, from: place.clone(), label };
+        events.extend(self.start(Some(vps.subject()), place, work)?);
+        events.push(JobPlanned { job, steps, cause: None }.into());
         Ok(events)
+    }
+
+    /// The pool to which a server comes back: its own, unless another host is named or its own does
+    /// not answer. A host that has recovery points of the server then comes first.
+    fn place_for_failback(&self, vps: &Vps, to: Option<HostId>) -> Result<PoolRef, Refused> {
+        let own = self.survey_of_active_host(vps.place.host).map(|_| vps.place.clone());
+        let is_bound = to.map_or(own.is_ok(), |to| to == vps.place.host);
+        #[cfg(bug = "failback_needs_its_host")]
+        let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
+        if is_bound {
+            return own;
+        }
+        if !self.compute.has(Feature::FailbackToAnyHost) {
+            let detail =
+                "a failback to another host than the server's needs version 0.2.0; upgrade all hosts";
+            return Err(Refused::Conflict("older_host", detail.to_owned()));
+        }
+        let store = self.compute.pool(&vps.place).map(|pool| pool.kind);
+        let (with_room, any) = (
+            Needs { store, ..Needs::with_capacity(&vps.profile) },
+            Needs { store, ..Needs::of(&vps.profile) },
+        );
+        if let Some(to) = to {
+            return self.place_on(to, with_room);
+        }
+        let has_points = |host| self.compute.replicas(vps).any(|point| point.place.host == host);
+        let other =
+            self.place_anywhere(with_room, has_points).or_else(|| self.place_anywhere(with_room, |_| true));
+        other.or_else(|| self.place_anywhere(any, |_| true)).map_or(own, Ok)
     }
 
     /// Adds what follows from the end of a failback. Its last snapshot is the base of the next copy.
@@ -147,7 +191,16 @@ impl Rules<'_> {
         let fetched = |point| leftover_in(&job.at, vps.id, LeftoverKind::Snapshot(point));
         leftovers.push(fetched(job.second_point()));
         if *ending != JobOutcome::Completed {
+            let may_have_volume =
+                job.is_failback_to_another_host() && self.compute.host_with_blocking_leftover(job).is_none();
+            leftovers.extend(
+                may_have_volume.then(|| leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch))),
+            );
             return leftovers.push(fetched(last));
+        }
+        if job.is_failback_to_another_host() {
+            events.push(vps_moved_event(vps, &job.at));
+            leftovers.push(leftover_in(&vps.place, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
         }
         let (subject, keeper) = (vps.subject(), SnapshotPurpose::SentToSite(site.clone()));
         let taken_at = self.to_clock_time(self.now.log);
@@ -165,7 +218,10 @@ impl Rules<'_> {
             WhereaboutsSet { site, subject: subject.clone(), whereabouts: Whereabouts::Returning(last) }
                 .into(),
         );
-        events.push(VpsPowerSet { subject, is_on: true, grace_seconds: vps.profile.grace_seconds }.into());
+        if self.compute.taken_over_by(vps.id).is_none_or(|away| !away.is_off) {
+            events
+                .push(VpsPowerSet { subject, is_on: true, grace_seconds: vps.profile.grace_seconds }.into());
+        }
     }
 
     /// The bases for a site that a new one makes needless, also on the server's former hosts.

@@ -4,4 +4,5 @@ mod failback;
 mod newcomers;
 pub(super) mod pairing;
 pub(super) mod points;
+mod states;
 pub(super) mod takeover;

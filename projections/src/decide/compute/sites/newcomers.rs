@@ -2,12 +2,12 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    AddressFilter, AllowedAddresses, Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef,
-    Privilege, Retention, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsOption, VpsSpec,
+    AddressFilter, AllowedAddresses, Dataset, DatasetDefined, Feature, JobKind, OwnRules, PointKept, PoolRef,
+    Privilege, Retention, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
 };
-use log_format::ids::{Epoch, HostId, VpsId};
+use log_format::ids::{Epoch, VpsId};
 
-use crate::decide::compute::command::{FoundCopy, Newcomer, NicRequest};
+use crate::decide::compute::command::{FoundCopy, NewImport, Newcomer, NicRequest};
 use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -31,6 +31,12 @@ impl Compute {
         let is_taken = self.dataset(&usual).is_some_and(|other| other.place != *place)
             || self.repository(&usual).is_some();
         if is_taken { format!("{usual}-{:.6}", place.host.to_string()) } else { usual }
+    }
+
+    /// The id in this cluster of the server that a manifest names. A paired cluster has other ids.
+    fn own_id_of(&self, id: VpsId) -> VpsId {
+        let is_known = |own: &VpsId| self.history_of(*own).is_some() || self.source_server(*own).is_some();
+        self.sites().map(|state| state.site.other_id(id)).find(is_known).unwrap_or(id)
     }
 
     /// Gives each address of another cluster's server the network that holds it here, if any does.
@@ -140,22 +146,32 @@ impl Rules<'_> {
         self.spec_with_copied_cards(&old, &card, addresses)
     }
 
-    pub(in crate::decide::compute) fn import(
-        &self,
-        new: Newcomer,
-        host: Option<HostId>,
-        pool: Option<&str>,
-    ) -> Decided {
+    pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {
+        let NewImport { new, host, pool, original, with_trunks } = import;
         self.rights.need(Privilege::VpsEdit)?;
-        let is_on = new.is_on;
-        let spec = self.spec_of(new)?;
-        let needs = Needs { pool, ..Needs::with_capacity(&spec) };
-        let place = match (host, pool) {
+        let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
+        let mut spec = self.spec_of(new)?;
+        self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
+        let needs = Needs { pool: pool.as_deref(), ..Needs::with_capacity(&spec) };
+        let place = match (host, &pool) {
             (None, None) => self.place_near(self.command.origin.host, needs),
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
         }?;
         self.check_limits_in_pool(&place, &spec.options)?;
-        self.add_server(spec, place, is_on, JobKind::Import)
+        // A customer's manifest must not make his server the twin of somebody else's.
+        let is_own = |original: &VpsId| {
+            let ancestor = self.compute.ancestor_of(*original);
+            let mut related = self.compute.servers().filter(|vps| vps.history.ancestor == ancestor);
+            let mut copies = self.compute.points_of(*original).iter();
+            related.all(|vps| self.rights.reaches(&vps.profile.partition))
+                && copies.all(|point| self.rights.reaches(&point.profile.partition))
+        };
+        let subject =
+            Subject { id: self.new_id(), name: spec.name.clone(), partition: spec.partition.clone() };
+        let original = original.filter(is_own).filter(|_| self.compute.has(Feature::ImportOrigin));
+        let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
+        events.extend(original.map(|original| VpsImported { subject, original }.into()));
+        Ok(events)
     }
 
     pub(in crate::decide::compute) fn adopt_pool(&self, place: PoolRef, path: String) -> Decided {
@@ -188,6 +204,7 @@ impl Rules<'_> {
         }
         let is_on = new.is_on;
         let mut profile = self.spec_of(new)?;
+        self.compute.set_apart(&mut profile, id, false);
         self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
         self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);

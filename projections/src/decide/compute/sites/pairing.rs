@@ -69,11 +69,6 @@ impl Compute {
         self.sites.away.get(&vps).filter(|away| away.returned.is_none())
     }
 
-    /// Whether a site may still have a server of this cluster, and so takes no copy of it.
-    pub(in crate::decide::compute) fn is_at_site(&self, vps: VpsId, site: &str) -> bool {
-        self.sites.away.get(&vps).is_some_and(|away| away.site == site && away.returned.is_none())
-    }
-
     /// The finished failbacks of which a site has yet to hear.
     pub fn returned_from(&self, site: &str) -> Vec<(VpsId, PointId)> {
         let own = self.sites.away.iter().filter(|(_, away)| away.site == site);
@@ -97,6 +92,11 @@ impl Compute {
         self.sites.by_name.remove(name);
         self.sites.servers.retain(|_, own| own.site != name);
         self.sites.away.retain(|_, away| away.site != name);
+        self.sites.told.retain(|_, told| told.site != name);
+        if 2 * MAX_SITES < self.sites.sent.len() {
+            let paired = Vec::from_iter(self.sites().map(|state| state.site.id));
+            self.sites.sent.retain(|id, _| paired.contains(id));
+        }
     }
 
     pub(in crate::decide::compute) fn apply_point_expected(
@@ -110,6 +110,7 @@ impl Compute {
             expected: None,
             offered_at: at,
             returning: None,
+            was_off: false,
         };
         let own = self.sites.servers.entry(*vps).or_insert_with(new);
         (own.expected, own.offered_at) = (Some((*point, place.clone())), at);
@@ -127,11 +128,12 @@ impl Compute {
         let (id, site) = (set.subject.id, set.site.clone());
         let returning = if let Whereabouts::Returning(point) = set.whereabouts { Some(point) } else { None };
         if self.site(&site).is_some_and(|state| state.site.terms().is_some()) {
-            self.change_source_server(id, |own| own.returning = returning);
+            let was_off = self.is_off_here(id);
+            self.change_source_server(id, |own| (own.returning, own.was_off) = (returning, was_off));
         } else if set.whereabouts == Whereabouts::AtSource {
             self.sites.away.remove(&id);
         } else {
-            self.sites.away.insert(id, ServerAtSite { site, since: at, returned: returning });
+            self.sites.away.insert(id, ServerAtSite { site, since: at, returned: returning, is_off: false });
         }
     }
 
@@ -139,6 +141,7 @@ impl Compute {
     pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: VpsId, epoch: Epoch) {
         self.sites.away.remove(&id);
         self.change_source_server(id, |own| (own.epoch, own.returning) = (epoch.next(), None));
+        self.sites.told.entry(id).and_modify(|told| told.is_stopped_here = false);
     }
 }
 

@@ -4,9 +4,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobStarted, Point,
-    Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceTerms, Subject, Text, VpsAdded,
-    VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
+    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
+    JobStarted, Nic, Point, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
+    SourceTerms, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
 };
 use log_format::ids::{JobId, PointId, RunId, VpsId};
 
@@ -62,12 +62,60 @@ impl Compute {
         self.network(own).map(|network| (&network.name, network.range))
     }
 
-    /// The settings that the source has last sent for a server. A snapshot for a failback has the
-    /// settings of this cluster instead.
+    /// The settings that the source has last sent for a server, with the name, the addresses and the
+    /// trunks that it has told since. A card keeps the MAC address of the recovery point. A snapshot
+    /// for a failback has the settings of this cluster, so these do not count.
     pub fn spec_at_source(&self, point: &Point) -> VpsSpec {
         let is_sent = |point: &&Point| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
         let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.vps).rfind(is_sent));
-        sent.unwrap_or(point).profile.clone()
+        let mut spec = sent.unwrap_or(point).profile.clone();
+        if let Some(told) = self.told_of(point.vps).and_then(|told| told.settings.as_ref()) {
+            let card = |now: &Nic| {
+                let then = spec.nics.iter().find(|then| then.number == now.number);
+                Nic { mac: then.map_or(now.mac, |then| then.mac), ..now.clone() }
+            };
+            spec.nics = told.nics.iter().filter(|card| !card.addresses.is_empty()).map(card).collect();
+            spec.nics.sort_by_key(|card| card.number);
+            spec.nics.dedup_by_key(|card| card.number);
+            spec.name.clone_from(&told.name);
+            spec.set(VpsOption::Trunks(told.trunks));
+        }
+        spec
+    }
+
+    /// The addresses that the living servers of all sources would get here, each with its server.
+    pub(in crate::decide::compute) fn addresses_for_takeovers(
+        &self,
+    ) -> impl Iterator<Item = (VpsId, IpAddr)> {
+        let told = self.sites.told.iter().filter(|(_, told)| told.state != SourceState::Deleted);
+        let told = told.filter_map(|(id, told)| Some((*id, &told.site, &told.settings.as_ref()?.nics)));
+        let untold = self.sites.servers.iter().filter(|(id, _)| self.told_of(**id).is_none());
+        let untold = untold.filter_map(|(id, own)| {
+            Some((*id, &own.site, &self.points_from_site(*id).next_back()?.profile.nics))
+        });
+        told.chain(untold).flat_map(move |(id, site, nics)| {
+            let terms = self.site(site).and_then(|state| state.site.terms());
+            nics.iter().flat_map(|card| &card.addresses).filter_map(move |own| {
+                let (_, range) = self.mapped_range(&own.network, terms?)?;
+                Some((id, in_range(own.address, range)?))
+            })
+        })
+    }
+
+    /// Whether an address waits for the takeover of a server other than `own`. A deleted server may
+    /// have the address of one that was restored from it.
+    pub(in crate::decide::compute) fn is_kept_for_another(
+        &self,
+        address: IpAddr,
+        own: Option<VpsId>,
+    ) -> bool {
+        let is_own = |id| {
+            own.is_some_and(|own| {
+                own == id || (self.ancestor_of(own) == self.ancestor_of(id) && self.points_of(id).is_empty())
+            })
+        };
+        let servers = self.addresses_for_takeovers().filter(|(_, kept)| *kept == address);
+        servers.map(|(id, _)| is_own(id)).max() == Some(false)
     }
 }
 
@@ -90,7 +138,10 @@ impl<'a> Rules<'a> {
             let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
             return Err(Refused::Conflict("taken_over", detail));
         }
-        let mut profile = self.spec_at_site(site, terms, &self.compute.spec_at_source(from))?;
+        let mut profile = self.spec_at_site((site, terms), id, &self.compute.spec_at_source(from))?;
+        if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
+            self.compute.set_apart(&mut profile, id, false);
+        }
         let place =
             self.place_on(from.place.host, Needs { pool: Some(&from.place.pool), ..Needs::of(&profile) })?;
         self.need_room_for_server()?;
@@ -108,7 +159,12 @@ impl<'a> Rules<'a> {
 
     /// The settings of a source's server here. An address keeps its host part if that is free, and
     /// a card its MAC address. A name that is taken gets the source's name behind it.
-    fn spec_at_site(&self, site: &str, terms: &SourceTerms, theirs: &VpsSpec) -> Result<VpsSpec, Refused> {
+    fn spec_at_site(
+        &self,
+        (site, terms): (&str, &SourceTerms),
+        id: VpsId,
+        theirs: &VpsSpec,
+    ) -> Result<VpsSpec, Refused> {
         if let Some(network) = self.compute.unmapped_networks(theirs, terms).first() {
             let detail = format!(
                 "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
@@ -128,7 +184,9 @@ impl<'a> Rules<'a> {
         }
         match old.nics.is_empty() {
             true => Ok(old),
-            false => self.spec_with_copied_cards(&old, &NicRequest::default(), OldAddresses::KeptIfFree),
+            false => {
+                self.spec_with_copied_cards(&old, &NicRequest::default(), OldAddresses::KeptForTakeover(id))
+            }
         }
     }
 
@@ -206,8 +264,11 @@ impl<'a> Rules<'a> {
         let is_held = self.compute.source_server(id).is_some_and(|own| own.returning == Some(point));
         match self.compute.job(job).map(|job| (job, job.end.as_ref().map(|(_, outcome)| outcome))) {
             Some(_) if is_last && !is_held => refuse(format!("{server} was started again at the site")),
-            Some((_, Some(log_format::event::JobOutcome::Failed(problem)))) => {
+            Some((_, Some(JobOutcome::Failed(problem)))) => {
                 refuse(format!("the site cannot take a snapshot of {server}: {problem}"))
+            }
+            Some((_, Some(JobOutcome::Cancelled(_)))) => {
+                refuse(format!("another task at the site has cancelled the snapshot of {server}"))
             }
             Some(_) => Ok(Vec::new()),
             None if is_last && !is_held => {
@@ -262,7 +323,8 @@ impl<'a> Rules<'a> {
         let started = given_up.flat_map(|(vps, _)| {
             let start =
                 VpsPowerSet { subject: vps.subject(), is_on: true, grace_seconds: vps.profile.grace_seconds };
-            [set(vps, Whereabouts::AtSite).into(), start.into()]
+            let stays_off = self.compute.is_off_here(vps.id) || self.compute.is_stopped_for_source(vps.id);
+            [set(vps, Whereabouts::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
         });
         Ok(started.collect())
     }

@@ -32,7 +32,7 @@ impl Capacities {
             .insert(judged.place.clone(), PoolWarning { is_nearly_full: judged.is_nearly_full, mailed_at });
     }
 
-    pub(super) fn forget_host(&mut self, host: HostId) {
+    pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
         self.hosts.remove(&host);
         self.warnings.retain(|place, _| place.host != host);
     }

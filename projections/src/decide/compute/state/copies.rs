@@ -30,6 +30,10 @@ pub struct PointFacts {
     pub check: Option<Check>,
     /// When a source's recovery point arrived, and the bytes that it counts against the quota.
     pub arrival: Option<(Timestamp, u64)>,
+    /// Whether the server has got other data since, so that the snapshot is no earlier state of it.
+    pub is_outdated: bool,
+    /// Whether the snapshot holds data left behind at which no person has looked.
+    pub is_unseen: bool,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.
@@ -37,6 +41,8 @@ pub struct PointFacts {
 pub(in crate::decide::compute) struct History {
     /// The id that the server had before any restore.
     pub(in crate::decide::compute) original: VpsId,
+    /// The first server that had this one's data, before any restore or import.
+    pub(in crate::decide::compute) ancestor: VpsId,
     /// The server from whose backup this one was restored, if this one can replace it.
     pub(in crate::decide::compute) restored_from: Option<VpsId>,
     pub(in crate::decide::compute) had_job: bool,
@@ -46,7 +52,14 @@ pub(in crate::decide::compute) struct History {
 
 impl History {
     pub(in crate::decide::compute) const fn new(id: VpsId) -> Self {
-        Self { original: id, restored_from: None, had_job: false, had_replica: false, had_backup: false }
+        Self {
+            original: id,
+            ancestor: id,
+            restored_from: None,
+            had_job: false,
+            had_replica: false,
+            had_backup: false,
+        }
     }
 
     pub(in crate::decide::compute) fn inherit_protection_from(&mut self, predecessor: Self) {
@@ -64,6 +77,8 @@ pub(in crate::decide::compute) struct Deleted {
     /// there.
     pub(in crate::decide::compute) jobs: Vec<String>,
     pub(in crate::decide::compute) history: History,
+    /// Whether a site had taken the server over, and so may still have it.
+    pub(in crate::decide::compute) is_at_site: bool,
 }
 
 /// A repository, and what the cluster knows of it.

@@ -7,9 +7,9 @@ use log_format::event::{
     ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature, HostEvent,
     HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind,
     LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection,
-    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsSpec,
+    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
-use log_format::ids::{CommandId, Epoch, HostId, JobId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
@@ -27,8 +27,7 @@ impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         if let Event::Compute(event) = event {
-            // Entering a server changes no state, and must not make every host plan its actions
-            // again.
+            // Entering a server must not make every host plan its actions again.
             self.revision += u64::from(!matches!(**event, ComputeEvent::VpsEntered(_)));
             self.evolve_compute_event(event, command, at);
         } else if let Event::Host(HostEvent::Removed(removed)) = event {
@@ -84,6 +83,11 @@ impl Compute {
             ComputeEvent::SitePointExpected(expected) => self.apply_point_expected(expected, at),
             ComputeEvent::SitePointReceived(received) => self.apply_point_received(received),
             ComputeEvent::WhereaboutsSet(set) => self.apply_whereabouts(set, at),
+            ComputeEvent::SourceServerSet(set) => self.apply_source_server_set(set),
+            ComputeEvent::PowerAtSiteSet(set) => {
+                self.sites.away.entry(set.subject.id).and_modify(|away| away.is_off = !set.is_on);
+            }
+            ComputeEvent::VpsImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
             ComputeEvent::NetworkDefined(defined) => {
                 self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
             }
@@ -111,7 +115,8 @@ impl Compute {
             ComputeEvent::GuestSetupSealed(sealed) => {
                 self.jobs.entry(sealed.job).and_modify(|job| job.setup = Some(sealed.setup.clone()));
             }
-            ComputeEvent::VpsEntered(_) | ComputeEvent::SnapshotRemoved(_) => {}
+            ComputeEvent::VpsEntered(entered) => self.note_access(&entered.access),
+            ComputeEvent::SnapshotRemoved(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
                 self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
             }
@@ -124,15 +129,7 @@ impl Compute {
                 self.hand_over_copies(changed);
                 self.apply_vps_changed(changed);
             }
-            ComputeEvent::VpsPowerSet(set) => {
-                self.change_source_server(set.subject.id, |own| {
-                    own.returning = own.returning.filter(|_| !set.is_on)
-                });
-                self.change_desired_state(set.subject.id, |vps| {
-                    (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
-                    vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
-                });
-            }
+            ComputeEvent::VpsPowerSet(set) => self.apply_power_set(set),
             ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
             ComputeEvent::VpsMoved(moved) => self.apply_vps_moved(moved, at),
             ComputeEvent::VpsRemoved(removed) => self.apply_vps_removed(removed.subject.id, at),
@@ -155,7 +152,7 @@ impl Compute {
             }
             ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
-            ComputeEvent::LeftoverRemoved(removed) => drop(self.leftovers.remove(&removed.leftover)),
+            ComputeEvent::LeftoverRemoved(removed) => self.forget_leftover(&removed.leftover),
             ComputeEvent::PointKept(kept) => self.keep_point(&kept.point),
             ComputeEvent::PointLost(lost) => {
                 self.forget_points(lost.subject.id, |point| {
@@ -196,6 +193,23 @@ impl Compute {
         }
     }
 
+    fn apply_power_set(&mut self, set: &VpsPowerSet) {
+        let id = set.subject.id;
+        if set.is_on {
+            self.change_source_server(id, |own| own.returning = None);
+            self.sites.told.entry(id).and_modify(|told| told.is_stopped_here = false);
+        }
+        for job in &self.open {
+            if let Some(job) = self.jobs.get_mut(job).filter(|job| job.vps() == Some(id)) {
+                job.is_switched_off = !set.is_on;
+            }
+        }
+        self.change_desired_state(id, |vps| {
+            (vps.is_on, vps.stop_grace) = (set.is_on, set.grace_seconds);
+            vps.longest_grace = vps.longest_grace.max(set.grace_seconds);
+        });
+    }
+
     /// Running containers get the new name servers at once. Machines are marked too, since
     /// a host changes its NAT only when it starts or reconfigures a server.
     fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
@@ -222,26 +236,10 @@ impl Compute {
             let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
             self.change_desired_state(vps, |vps| {
                 (vps.condition, vps.last_stop) = ((Condition::Stopped(stop), at), stop.or(vps.last_stop));
+                vps.former_addresses.clear();
             });
         }
         self.enter_epoch(*id);
-    }
-
-    fn forget_host(&mut self, host: HostId) {
-        self.capacities.forget_host(host);
-        self.usage.forget_host(host);
-        self.leases.remove(&host);
-        self.silent.remove(&host);
-        self.drains.remove(&host);
-        self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
-        if let Some(known) = self.hosts.get_mut(&host) {
-            known.is_answering = false;
-        }
-        self.leftovers.retain(|leftover, _| leftover.place.host != host);
-        self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
-        for vps in Vec::from_iter(self.points.keys().copied()) {
-            self.forget_points(vps, |point| point.place.host == host);
-        }
     }
 
     fn apply_host_surveyed(&mut self, surveyed: &HostSurveyed, at: Timestamp) {
@@ -273,9 +271,10 @@ impl Compute {
             condition: (Condition::Stopped(None), at),
             last_stop: None,
             drilled_at: None,
-            history: History::new(*id),
+            history: History { ancestor: self.ancestor_of(*id), ..History::new(*id) },
             waived_at: None,
             failovers: Vec::new(),
+            former_addresses: Vec::new(),
         };
         vps.history.had_job = self.plans().any(|plan| plan.copies_to_destination(&vps));
         self.retired.retain(|address| !profile.has_address(*address));
@@ -288,6 +287,7 @@ impl Compute {
         let applies_at_once = self.applies_while_running(before, after);
         let Some(vps) = self.servers.get_mut(id) else { return };
         let primary_mac = |spec: &VpsSpec| spec.nics.first().map(|card| card.mac);
+        vps.follow_addresses(after);
         vps.profile = after.clone();
         vps.longest_grace = vps.longest_grace.max(after.grace_seconds);
         vps.is_mac_live = *is_live || (vps.is_mac_live && primary_mac(after) == primary_mac(before));
@@ -348,6 +348,11 @@ impl Compute {
         vps.is_mac_live &= vps.is_outdated && !matches!(condition, Condition::Stopped(_));
         vps.is_outdated &= matches!(condition, Condition::Failed(_));
         vps.is_reconciled = true;
+        // A machine keeps its addresses until its next start.
+        let is_applied = matches!(condition, Condition::Running(_)) && vps.profile.engine == EngineKind::Lxc;
+        if is_applied || matches!(condition, Condition::Stopped(_)) {
+            vps.former_addresses.clear();
+        }
         if vps.is_mac_live && !vps.is_outdated {
             (vps.generation, vps.is_reconciled) = (vps.generation + 1, false);
         }
@@ -361,6 +366,7 @@ impl Compute {
             vps.former_place = Some(std::mem::replace(&mut vps.place, to.clone()));
             (vps.condition, vps.is_outdated) = ((Condition::Stopped(None), at), false);
             vps.waived_at = None;
+            vps.former_addresses.clear();
         });
         self.plans.values_mut().for_each(|plan| _ = plan.copied_to.remove(&id));
         // No server is replicated to its own host.
@@ -382,6 +388,7 @@ impl Compute {
                 servers.retain(|listed| *listed != id);
             }
             plan.copied_to.remove(&id);
+            plan.replaced.remove(&id);
             plan.remove_server_from_runs(id, at);
         }
     }
@@ -393,6 +400,10 @@ impl Compute {
         self.note_copy_target(&job);
         self.note_attempt_in_drains(&job);
         self.note_job_in_repository(&job);
+        self.note_copy_to_site(&job);
+        if let (JobKind::Restore { of, .. }, Some(vps)) = (&job.work, job.vps()) {
+            self.note_ancestor(vps, *of);
+        }
         if let Some((_, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.waiting.retain(|waiting| Some(*waiting) != job.vps());
             run.jobs.push(job.id);
@@ -457,6 +468,7 @@ impl Compute {
             deadline: None,
             repository: None,
             site: None,
+            is_switched_off: false,
             end: None,
         };
         let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };
@@ -478,6 +490,9 @@ impl Compute {
             // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(vps, |vps| vps.epoch = job.epoch.next());
+        }
+        if *ending == JobOutcome::Completed {
+            self.note_use_of_point(&job);
         }
         if let (JobKind::Restore { of, .. }, JobOutcome::Completed) = (&job.work, ending)
             && *of != vps
@@ -524,6 +539,7 @@ impl Compute {
                     continue;
                 }
             }
+            self.note_abandoned(leftover, *job);
             self.leftovers.insert(leftover.clone(), *job);
         }
     }
@@ -539,6 +555,7 @@ impl Compute {
             slow_at: Timestamp::ZERO,
             failover: FailoverPolicy::default(),
             copied_to: BTreeMap::new(),
+            replaced: BTreeSet::new(),
         });
         (plan.schedule, plan.claimed_until) = (schedule.clone(), at);
         self.servers

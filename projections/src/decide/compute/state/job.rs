@@ -63,6 +63,8 @@ pub struct Job {
     pub repository: Option<String>,
     /// The site that the job copies to, or that has taken its server over.
     pub site: Option<String>,
+    /// Whether the server was switched off while the job was at work.
+    pub is_switched_off: bool,
     /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }
@@ -231,6 +233,7 @@ impl Job {
     /// be cancelled, since that would leave the server without a volume.
     pub fn is_replacing_volume(&self) -> bool {
         matches!(self.step(), Some(Step::ReplaceVolume | Step::RecoverVolume))
+            && !self.is_failback_to_another_host()
     }
 
     /// The label under which the job keeps its snapshot.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ipnet::IpNet;
-use log_format::event::{PoolRef, Problem, Site};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::event::{PoolRef, Problem, SettingsAtSource, Site, SourceState};
+use log_format::ids::{Epoch, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +32,21 @@ pub struct SourceServer {
     pub offered_at: Timestamp,
     /// The last snapshot for a failback, while the server stays stopped for that.
     pub returning: Option<PointId>,
+    /// Whether a person had switched the server off before that failback.
+    pub was_off: bool,
+}
+
+/// What a source has told of one of its servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ToldState {
+    /// The name of the source.
+    pub site: String,
+    /// The server's state there.
+    pub state: SourceState,
+    /// The server's settings there.
+    pub settings: Option<SettingsAtSource>,
+    /// Whether this cluster has stopped the server because of that state.
+    pub is_stopped_here: bool,
 }
 
 /// A server of this cluster that a site has taken over.
@@ -43,6 +58,8 @@ pub struct ServerAtSite {
     pub since: Timestamp,
     /// The last snapshot of a finished failback. The site has yet to remove its server.
     pub returned: Option<PointId>,
+    /// Whether a person has switched the server off at the site.
+    pub is_off: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -50,4 +67,8 @@ pub(in crate::decide::compute) struct Sites {
     pub(in crate::decide::compute) by_name: BTreeMap<String, SiteState>,
     pub(in crate::decide::compute) servers: BTreeMap<VpsId, SourceServer>,
     pub(in crate::decide::compute) away: BTreeMap<VpsId, ServerAtSite>,
+    pub(in crate::decide::compute) told: BTreeMap<VpsId, ToldState>,
+    /// The servers that each target may have a copy of, deleted ones too, in the order of their
+    /// first copy. They outlast the end of a pairing, since it may be made again.
+    pub(in crate::decide::compute) sent: BTreeMap<PairingId, Vec<VpsId>>,
 }

@@ -117,7 +117,7 @@ impl UsageBook {
         self.hosts.entry(host).or_default();
     }
 
-    pub(super) fn forget_host(&mut self, host: HostId) {
+    pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
         self.hosts.entry(host).and_modify(|progress| progress.is_removed = true);
     }
 

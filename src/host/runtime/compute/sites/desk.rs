@@ -16,7 +16,9 @@ use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
 use log_format::ids::{JobId, PairingId, PointId, VpsId};
-use projections::decide::{FoundCopy, MAX_GRACE, MAX_OFFERS, RemoteReport, quota_in_words, site_feed_name};
+use projections::decide::{
+    FoundCopy, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_in_words, site_feed_name,
+};
 use projections::feeds::{self, Named};
 use projections::plan::manifests::found_copy;
 use sha2::{Digest, Sha256};
@@ -162,6 +164,9 @@ impl SiteDesk {
             SiteRequest::Status { open, done } => {
                 return answer(stream, &self.status(site, &open, &done).await?).await;
             }
+            SiteRequest::Servers(told) => {
+                return answer(stream, &self.hear_of_servers(site, told).await?).await;
+            }
             SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
                 return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
@@ -223,6 +228,21 @@ impl SiteDesk {
                 .await?;
         }
         Ok(host.views().compute.taken_from(&site.name).map(|vps| site.other_id(vps.id)).collect())
+    }
+
+    /// Records what the source tells of its servers, and lists those that it has taken over.
+    async fn hear_of_servers(
+        &self,
+        site: &Site,
+        told: Vec<ToldServer>,
+    ) -> Result<Vec<(VpsId, bool)>, Problem> {
+        let host = &self.engines.host;
+        host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
+        let news = host.views().compute.news_of_source(&site.name, told);
+        for part in news {
+            self.engines.report_remote(RemoteReport::ServersTold(site.name.clone(), part)).await?;
+        }
+        Ok(host.views().compute.power_for_source(&site.name))
     }
 
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {

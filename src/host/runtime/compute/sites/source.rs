@@ -10,7 +10,7 @@ use engine_protocol::TransferRequest;
 use engines::streams::{self, Admission};
 use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
 use log_format::ids::{PairingId, VpsId};
-use projections::decide::RemoteReport;
+use projections::decide::{RemoteReport, ToldServer};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
@@ -123,6 +123,16 @@ impl EngineHost {
             // The site takes no copy of a server until it has heard of its failback.
             self.follow_site(site).await?;
         }
+        // So no recovery point arrives before its server's state. An older site takes the copy only.
+        let told = {
+            let views = self.host.views();
+            views.compute.tell_of(&views.accounts, transfer.fence.vps)
+        };
+        if let Err(problem) = self.tell_site(site, vec![told]).await
+            && problem.code != ProblemCode::Invalid
+        {
+            return Err(problem);
+        }
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
         let sent = streams::ship(&self.client, connect, transfer, report).await;
@@ -142,6 +152,7 @@ impl EngineHost {
         let arrival = streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
         let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        self.follow_power_at_site(site).await;
         // Only a sender can tell what has held a transfer back.
         let rate = Rate { bytes: arrival.bytes, millis, busy_millis: 0, limiter: Limiter::TooLittleData };
         Ok(Transfer { base: arrival.base, fallback: None, resumed_from: 0, rate })
@@ -170,7 +181,35 @@ impl EngineHost {
             self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), told: done, taken_over })
                 .await?;
         }
+        if problem.is_none() {
+            self.follow_power_at_site(site).await;
+        }
         problem.map_or(Ok(()), Err)
+    }
+
+    /// Tells a site the states of these servers. Returns the servers that it has taken over, each with
+    /// whether it is switched on.
+    pub(in crate::runtime::compute) async fn tell_site(
+        &self,
+        site: &str,
+        servers: Vec<ToldServer>,
+    ) -> Result<Vec<(VpsId, bool)>, Problem> {
+        self.target(site).await?.ask(&SiteRequest::Servers(servers)).await
+    }
+
+    /// Records which servers a person has switched off at a site, so that their failback starts none.
+    /// Where either cluster is of an older version, they all count as switched on.
+    async fn follow_power_at_site(&self, site: &str) {
+        let has_any = {
+            let compute = &self.host.views().compute;
+            compute.servers().any(|vps| compute.taken_over_by(vps.id).is_some_and(|away| away.site == site))
+        };
+        let servers =
+            if has_any { self.tell_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
+        let news = self.host.views().compute.news_of_site(site, &servers);
+        if !news.is_empty() {
+            drop(self.report_remote(RemoteReport::PowerAtSite(site.to_owned(), news)).await);
+        }
     }
 
     pub(in crate::runtime::compute) async fn points_at_site(

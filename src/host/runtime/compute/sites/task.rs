@@ -1,13 +1,14 @@
 //! The leader of a source keeps in touch with its sites.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api::ports::RunsOn;
 use futures_util::future::join_all;
 use log_format::event::{Problem, Scope, SiteAllowlistSet};
 use log_format::ids::PairingId;
+use projections::decide::ToldServer;
 use sha2::{Digest, Sha256};
 
 use super::wire::SiteRequest;
@@ -21,6 +22,8 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) const LISTS_INTERVAL: Duration = Duration::from_secs(30);
 /// The time after which unchanged lists are sent again.
 const LISTS_REPEAT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
+/// The time after which unchanged states of servers are told again.
+const STATES_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 /// The most blocked networks that a site gets.
 const MAX_BLOCKS: usize = 300_000;
 
@@ -36,11 +39,13 @@ struct Sent {
 pub(crate) struct SiteTask {
     engines: Arc<EngineHost>,
     sent: BTreeMap<PairingId, Sent>,
+    /// What each site has last accepted about the servers, and when.
+    told: Mutex<BTreeMap<String, (Duration, Vec<ToldServer>)>>,
 }
 
 impl SiteTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, sent: BTreeMap::new() }
+        Self { engines, sent: BTreeMap::new(), told: Mutex::new(BTreeMap::new()) }
     }
 
     /// The blocks of whole addresses and networks, and the allowlist.
@@ -58,10 +63,30 @@ impl SiteTask {
         SiteRequest::Lists { blocked, allowed: allowed.collect() }
     }
 
+    /// Tells a site the states of its servers if one has changed, and else now and then: another leader
+    /// may have told it something else meanwhile. A site of an older version refuses them.
+    async fn tell_states(&self, name: &str, now: Duration) {
+        let servers = {
+            let views = self.engines.host.views();
+            Vec::from_iter(
+                views.compute.sent_to(name).iter().map(|id| views.compute.tell_of(&views.accounts, *id)),
+            )
+        };
+        let told = || self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_known = told()
+            .get(name)
+            .is_some_and(|(at, known)| *known == servers && now < *at + STATES_REPEAT_INTERVAL);
+        if !is_known && !servers.is_empty() && self.engines.tell_site(name, servers.clone()).await.is_ok() {
+            told().insert(name.to_owned(), (now, servers));
+        }
+    }
+
     /// Asks a site, and sends it the lists if they are due. A site that does not answer has an
     /// alert of its own, so only refused lists are a problem here.
     async fn visit(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
+        // First, or the site would start a deleted server again whose failback is no longer open.
+        self.tell_states(name, now).await;
         let answers = self.engines.follow_site(name).await.is_ok();
         if !answers || before.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
             return (before, None);
@@ -91,6 +116,8 @@ impl BackgroundTask for SiteTask {
         let visits = targets.iter().map(|(id, name)| self.visit(name, self.sent.get(id).copied()));
         let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
         self.sent = targets.iter().zip(sent).filter_map(|((id, _), sent)| Some((*id, sent?))).collect();
+        let told = self.told.get_mut().unwrap_or_else(PoisonError::into_inner);
+        told.retain(|site, _| targets.iter().any(|(_, name)| name == site));
         let next = if targets.is_empty() { Next::OnLog } else { Next::After(STATUS_INTERVAL) };
         let problem = problems.into_iter().flatten().next();
         problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))

@@ -13,6 +13,7 @@ use engines::session::{read_frame, write_frame};
 use ipnet::IpNet;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{PointId, VpsId};
+use projections::decide::ToldServer;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -41,6 +42,9 @@ pub(in crate::runtime::compute) enum SiteRequest {
     Return { vps: VpsId, point: PointId, is_last: bool },
     /// Test data follows the answer.
     Measure,
+    /// Tells the states of some servers. The answer lists the servers that the site has taken over,
+    /// each with whether it is switched on. A site of version 0.1.0 refuses it.
+    Servers(Vec<ToldServer>),
 }
 
 pub(super) fn lost(why: impl std::fmt::Display) -> Problem {

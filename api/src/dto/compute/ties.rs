@@ -1,0 +1,75 @@
+//! API responses about what the removal of a host would concern.
+
+use std::collections::BTreeMap;
+
+use api_types::compute::{HostTie, TieKind};
+use log_format::event::SnapshotPurpose;
+use log_format::ids::HostId;
+
+use super::ComputeView;
+
+/// The kinds of copies, each with its name for one and for more. The rarest data comes first.
+const COPIES: [(TieKind, &str, &str); 4] = [
+    (TieKind::LeftBehind, "volume of data left behind", "volumes of data left behind"),
+    (TieKind::Backups, "backup", "backups"),
+    (TieKind::Snapshots, "snapshot", "snapshots"),
+    (TieKind::RecoveryPoints, "recovery point", "recovery points"),
+];
+
+impl ComputeView<'_> {
+    pub(super) fn ties(self, host: HostId) -> Vec<HostTie> {
+        let ties = self.compute.ties_of(host);
+        let copies = ties.copies.iter().map(|point| {
+            let kind = match point.keeper {
+                _ if self.compute.is_unseen(point) => TieKind::LeftBehind,
+                SnapshotPurpose::Diverged => TieKind::LeftBehind,
+                SnapshotPurpose::Backup(_) => TieKind::Backups,
+                SnapshotPurpose::Labelled(_) => TieKind::Snapshots,
+                SnapshotPurpose::Replica(_)
+                | SnapshotPurpose::FromSite(_)
+                | SnapshotPurpose::Base(_)
+                | SnapshotPurpose::SentToSite(_) => TieKind::RecoveryPoints,
+            };
+            (kind, self.compute.subject_of(point).name)
+        });
+        let volumes = ties.abandoned.iter().map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
+        let (copies, mut all) = (Vec::from_iter(copies.chain(volumes)), Vec::new());
+        for (kind, one, many) in COPIES {
+            let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+            copies
+                .iter()
+                .filter(|(own, _)| *own == kind)
+                .for_each(|(_, name)| *counts.entry(name).or_default() += 1);
+            all.extend(counts.into_iter().map(|(name, count)| {
+                let detail = format!("{count} {} of {name}", if count == 1 { one } else { many });
+                HostTie { kind: kind.clone(), name: name.clone(), count, detail }
+            }));
+        }
+        let mut add =
+            |kind, name: &str, detail| all.push(HostTie { kind, name: name.to_owned(), count: 1, detail });
+        for name in ties.datasets.iter().map(|dataset| &dataset.name) {
+            add(
+                TieKind::Dataset,
+                name,
+                format!("the dataset {name}; its jobs need `palisade backup job set JOB --dataset NAME`"),
+            );
+        }
+        for name in ties.jobs.iter().map(|plan| &plan.schedule.name) {
+            let advice = format!("another host stands in until `palisade replication set {name} --to HOST`");
+            add(TieKind::Job, name, format!("the target of the job {name}; {advice}"));
+        }
+        for name in ties.images.iter().map(|added| &added.image.name) {
+            add(TieKind::Image, name, format!("the image {name}, which no other host has"));
+        }
+        for name in ties.sources {
+            add(
+                TieKind::Source,
+                name,
+                format!(
+                    "the copies of the source {name}; `palisade site invite {name}` chooses another host"
+                ),
+            );
+        }
+        all
+    }
+}

@@ -1,0 +1,68 @@
+//! Data that a server has left behind on a former host, until a person has looked at it.
+
+use log_format::event::{
+    Event, GuestAccess, Leftover, LeftoverKind, Point, PointKept, SnapshotPurpose, VpsSpec,
+};
+use log_format::ids::{HostId, JobId, PointId, VpsId};
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::Compute;
+
+impl Compute {
+    /// Whether a snapshot holds data left behind at which no person has looked.
+    pub fn is_unseen(&self, point: &Point) -> bool {
+        self.facts(point).is_some_and(|facts| facts.is_unseen)
+    }
+
+    /// The servers whose volumes a host will keep as data left behind once it answers again.
+    pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (VpsId, &VpsSpec)> {
+        self.leftovers.keys().filter(move |own| own.place.host == host).filter_map(|own| {
+            let LeftoverKind::Diverged(_, point) = own.remains else { return None };
+            Some((own.vps, self.spec_of_abandoned(own.vps, point)?))
+        })
+    }
+
+    fn spec_of_abandoned(&self, vps: VpsId, point: PointId) -> Option<&VpsSpec> {
+        self.vps(vps).map(|vps| &vps.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
+    }
+
+    pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
+        let LeftoverKind::Diverged(_, point) = leftover.remains else { return };
+        let spec = job.and_then(|job| self.job(job)?.profile.clone());
+        self.abandoned.extend(spec.map(|spec| (point, (leftover.vps, spec))));
+    }
+
+    pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
+        self.leftovers.remove(leftover);
+        if let LeftoverKind::Diverged(_, point) = leftover.remains {
+            self.abandoned.remove(&point);
+        }
+    }
+
+    pub(in crate::decide::compute) fn note_access(&mut self, access: &GuestAccess) {
+        if let GuestAccess::Download { point: Some(point), .. } | GuestAccess::Export(Some(point)) = access {
+            self.note_seen(*point);
+        }
+    }
+
+    pub(super) fn note_seen(&mut self, point: PointId) {
+        self.facts.entry(point).and_modify(|facts| facts.is_unseen = false);
+    }
+}
+
+impl Rules<'_> {
+    /// Records the snapshot that a host has taken of an abandoned volume; `None`: the server's
+    /// partition is gone, and its data goes too.
+    pub(in crate::decide::compute) fn keep_left_behind(
+        &self,
+        leftover: &Leftover,
+        id: PointId,
+        job: Option<JobId>,
+    ) -> Option<Event> {
+        let profile = self.compute.spec_of_abandoned(leftover.vps, id)?.clone();
+        let left_at = job.and_then(|job| self.compute.job(job)?.end.as_ref()).map(|(at, _)| *at);
+        let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
+        let (vps, place, keeper) = (leftover.vps, leftover.place.clone(), SnapshotPurpose::Diverged);
+        Some(PointKept { point: Point { vps, id, place, keeper, taken_at, profile } }.into())
+    }
+}

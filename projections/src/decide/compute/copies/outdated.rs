@@ -1,0 +1,62 @@
+//! Copies of data that their server no longer has, since it has got another volume. No failover
+//! goes back to one, and the server's jobs do not wait for their next time.
+
+use log_format::event::{Destination, JobKind, Point};
+
+use super::runs::purpose_of;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, ScheduleState, Vps};
+
+impl Compute {
+    /// Whether a snapshot's server has got other data since, by a rollback, a failback, or a
+    /// takeover from an older recovery point.
+    pub fn is_outdated(&self, point: &Point) -> bool {
+        self.facts(point).is_some_and(|facts| facts.is_outdated)
+    }
+
+    /// Applies a completed job that has made a volume from a snapshot.
+    pub(in crate::decide::compute) fn note_use_of_point(&mut self, job: &Job) {
+        let (Some(vps), Some(used)) = (job.vps(), job.source_point()) else { return };
+        if matches!(job.work, JobKind::Restore { .. } | JobKind::Rollback { .. }) {
+            self.note_seen(used);
+        }
+        if !job.has_own_epoch() {
+            return;
+        }
+        // The points before that of a takeover are still earlier states of the server.
+        let last_good = self.facts.get(&used).filter(|_| job.changes_host()).map(|facts| facts.order);
+        for point in self.points.get(&vps).into_iter().flatten() {
+            self.facts.entry(point.id).and_modify(|facts| {
+                facts.is_outdated = point.id != used && (facts.is_outdated || last_good < Some(facts.order));
+            });
+        }
+        let Some(vps) = self.servers.get(&vps) else { return };
+        for plan in self.plans.values_mut().filter(|plan| plan.selects(vps)) {
+            plan.replaced.insert(vps.id);
+        }
+    }
+
+    /// Whether a schedule's newest copy of a server is outdated, and it could make another now.
+    pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
+        let is_target_there = || match &plan.schedule.destination {
+            Destination::Host(..) => self.copy_host(plan, vps).is_some_and(|host| !self.is_away(host)),
+            Destination::Site(site, _) => self.site(site).is_some_and(|state| state.problem.is_none()),
+            Destination::Dataset(name) => {
+                self.repository(name).is_some()
+                    || self.dataset(name).is_some_and(|dataset| !self.is_away(dataset.place.host))
+            }
+        };
+        let is_newest_outdated = || {
+            let keeper = purpose_of(plan, &plan.schedule.destination);
+            let is_own = |point: &&Point| point.keeper == keeper;
+            let newest = match plan.schedule.destination {
+                Destination::Host(..) => self.replicas(vps).rfind(is_own),
+                Destination::Site(..) | Destination::Dataset(_) => {
+                    self.points_of(vps.id).iter().rfind(is_own)
+                }
+            };
+            newest.is_some_and(|point| self.is_outdated(point))
+        };
+        plan.replaced.contains(&vps.id) && self.copies(plan, vps) && is_newest_outdated() && is_target_there()
+    }
+}

@@ -1,0 +1,100 @@
+//! What the cluster gives up with a host, and what goes to another one.
+
+use log_format::event::{Dataset, Destination, Feature, Point, PoolRef, SnapshotPurpose, VpsSpec};
+use log_format::ids::{HostId, VpsId};
+
+use crate::decide::compute::state::servers::AddedImage;
+use crate::decide::compute::state::{Compute, ScheduleState};
+
+/// What lies on a host or names it, apart from its servers.
+#[derive(Debug, Clone)]
+pub struct HostTies<'a> {
+    /// Its backups, snapshots, recovery points and data left behind. The cluster forgets them.
+    pub copies: Vec<&'a Point>,
+    /// The servers whose data it would keep as left behind if it came back.
+    pub abandoned: Vec<(VpsId, &'a VpsSpec)>,
+    /// The datasets in its pools. Their jobs fail until they get another dataset.
+    pub datasets: Vec<&'a Dataset>,
+    /// The replication jobs whose target it is. Another host stands in until they get a new one.
+    pub jobs: Vec<&'a ScheduleState>,
+    /// The images that no other host has.
+    pub images: Vec<&'a AddedImage>,
+    /// The names of the sources whose copies it receives.
+    pub sources: Vec<&'a str>,
+}
+
+impl Compute {
+    /// Whether a host was removed from the cluster.
+    pub fn is_removed(&self, host: HostId) -> bool {
+        self.removed.contains(&host)
+    }
+
+    /// What the removal of a host would concern.
+    pub fn ties_of(&self, host: HostId) -> HostTies<'_> {
+        let is_copy = |point: &&Point| {
+            !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
+        };
+        let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
+        let is_only_there =
+            |added: &&AddedImage| added.places.iter().map(|place| place.host == host).min() == Some(true);
+        let sources = self.sites().filter(|state| state.site.terms().is_some_and(|own| own.host == host));
+        HostTies {
+            copies: self.points().filter(|point| self.goes_with(point, host)).filter(is_copy).collect(),
+            abandoned: self.abandoned_on(host).collect(),
+            datasets: self
+                .datasets()
+                .filter(|own| own.place.host == host && !self.outlives_host(&own.name))
+                .collect(),
+            jobs: self.plans().filter(is_target).collect(),
+            images: self.images().filter(is_only_there).collect(),
+            sources: sources.map(|state| state.site.name.as_str()).collect(),
+        }
+    }
+
+    fn outlives_host(&self, dataset: &str) -> bool {
+        #[cfg(bug = "repository_goes_with_host")]
+        if log_format::planted::is_on("repository_goes_with_host") {
+            return false;
+        }
+        self.has(Feature::RepositoryOutlivesHost) && self.repository(dataset).is_some()
+    }
+
+    fn goes_with(&self, point: &Point, host: HostId) -> bool {
+        point.place.host == host && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
+    }
+
+    pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
+        self.removed.insert(host);
+        self.capacities.forget_host(host);
+        self.usage.forget_host(host);
+        self.leases.remove(&host);
+        self.silent.remove(&host);
+        self.drains.remove(&host);
+        self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
+        self.hosts.entry(host).and_modify(|known| known.is_answering = false);
+        for leftover in Vec::from_iter(self.leftovers.keys().filter(|own| own.place.host == host).cloned()) {
+            self.forget_leftover(&leftover);
+        }
+        self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
+        let gone = self.points().filter(|point| self.goes_with(point, host));
+        for (vps, id) in Vec::from_iter(gone.map(|point| (point.vps, point.id))) {
+            self.forget_points(vps, |point| point.id == id && point.place.host == host);
+        }
+        let homeless = self.datasets().filter(|own| own.place.host == host && self.outlives_host(&own.name));
+        let new_places =
+            homeless.filter_map(|own| Some((own.name.clone(), self.other_pool_like(&own.place)?)));
+        for (dataset, place) in Vec::from_iter(new_places) {
+            self.datasets.entry(dataset.clone()).and_modify(|own| own.place = place);
+            self.list_backups_at_dataset(&dataset);
+        }
+    }
+
+    /// A pool of a host that is still a member: if possible one of this kind, on a host that answers.
+    fn other_pool_like(&self, former: &PoolRef) -> Option<PoolRef> {
+        let kind = self.pool(former).map(|pool| pool.kind);
+        let members = self.hosts.iter().filter(|(host, _)| !self.is_removed(**host));
+        let pools = members.flat_map(|(host, known)| known.survey.pools.iter().map(|pool| (*host, pool)));
+        let (host, pool) = pools.min_by_key(|(host, pool)| (Some(pool.kind) != kind, self.is_away(*host)))?;
+        Some(PoolRef { host, pool: pool.name.clone() })
+    }
+}

@@ -1,0 +1,108 @@
+//! The addresses that a server holds beside those of its cards: the allowed ones, and those that it
+//! may still run with. No other server gets one, unless the provider shares it.
+
+use ipnet::IpNet;
+use log_format::event::{AllowedAddress, AllowedAddresses, Condition, VpsOption, VpsSpec};
+
+use crate::decide::Refused;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// The most addresses that a server keeps after they were taken from it.
+const MAX_FORMER_ADDRESSES: usize = 256;
+
+fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {
+    match (one, other) {
+        (AllowedAddress::Range(one), AllowedAddress::Range(other)) => {
+            one.contains(&other) || other.contains(&one)
+        }
+        _ => one == other,
+    }
+}
+
+fn ip_addresses(spec: &VpsSpec) -> impl Iterator<Item = AllowedAddress> {
+    spec.addresses().map(|own| AllowedAddress::Range(own.address.into()))
+}
+
+impl Vps {
+    /// Call it before the server gets these settings. It keeps what they lack until its host has
+    /// applied them.
+    pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &VpsSpec) {
+        let all = |spec: &VpsSpec| {
+            Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
+        };
+        let (kept, former) = (all(after), &mut self.former_addresses);
+        if self.is_on || !matches!(self.condition.0, Condition::Stopped(_)) {
+            former.extend(all(&self.profile));
+        }
+        former.retain(|address| !kept.contains(address));
+        former.drain(..former.len().saturating_sub(MAX_FORMER_ADDRESSES));
+    }
+}
+
+impl Compute {
+    /// The allowed addresses of a server, and those that it may still run with. A range that covers
+    /// a whole network is left out: it lets a router forward, and is nobody's address.
+    pub(in crate::decide::compute) fn further_addresses<'a>(
+        &'a self,
+        vps: &'a Vps,
+    ) -> impl Iterator<Item = AllowedAddress> {
+        let all = vps.profile.allowed_addresses().iter().chain(&vps.former_addresses).copied();
+        #[cfg(bug = "allowed_address_given_away")]
+        let all = all.filter(|_| !log_format::planted::is_on("allowed_address_given_away"));
+        all.filter(|address| !self.covers_a_network(*address))
+    }
+
+    fn covers_a_network(&self, address: AllowedAddress) -> bool {
+        matches!(address, AllowedAddress::Range(range) if self.networks().any(|own| range.contains(&own.range)))
+    }
+
+    /// The further addresses of all servers within a network's range.
+    pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
+        let all = self.servers().flat_map(|vps| self.further_addresses(vps));
+        let ranges =
+            all.filter_map(|own| if let AllowedAddress::Range(range) = own { Some(range) } else { None });
+        IpNet::aggregate(&ranges.filter(|range| network.contains(range)).collect())
+    }
+
+    /// A server that holds an address or a part of a range, apart from the one with this name.
+    pub(super) fn other_holder(&self, address: AllowedAddress, name: &str) -> Option<&Vps> {
+        let mut others = self.servers().filter(|vps| vps.profile.name != name);
+        let holder = others.find(|vps| {
+            let macs = vps.profile.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
+            ip_addresses(&vps.profile)
+                .chain(macs)
+                .chain(self.further_addresses(vps))
+                .any(|own| overlap(own, address))
+        });
+        holder.filter(|_| !self.covers_a_network(address))
+    }
+
+    /// Takes the allowed addresses that another server holds from the settings of a copy.
+    pub(in crate::decide::compute) fn drop_held_addresses(&self, spec: &mut VpsSpec) {
+        let mut allowed = spec.allowed_addresses().to_vec();
+        allowed.retain(|address| self.other_holder(*address, &spec.name).is_none());
+        spec.set(VpsOption::AllowedAddresses(AllowedAddresses(allowed)));
+    }
+}
+
+impl Rules<'_> {
+    /// Refuses to let a customer's server share a newly allowed address with another one. `before`
+    /// has the server's settings until now, unless it is new.
+    pub(in crate::decide::compute) fn check_allowed_addresses(
+        &self,
+        before: Option<&VpsSpec>,
+        after: &VpsSpec,
+    ) -> Result<(), Refused> {
+        let is_new =
+            |address: &&AllowedAddress| before.is_none_or(|own| !own.allowed_addresses().contains(address));
+        let mut new = after.allowed_addresses().iter().filter(is_new).filter(|_| !self.is_provider());
+        let name = &before.unwrap_or(after).name;
+        let shared = new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
+        shared.map_or(Ok(()), |(address, holder)| {
+            let holder = self.describe_server_for_caller(holder);
+            let detail = format!("{address} is in use by {holder}; only the provider can share an address");
+            Err(Refused::Conflict("address_in_use", detail))
+        })
+    }
+}

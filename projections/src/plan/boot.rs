@@ -1,0 +1,103 @@
+//! What a host asks before it starts a server for the first time. Its state may be weeks old: the
+//! server may be deleted, stopped or taken over by now.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine_protocol::EngineRequest;
+use log_format::ids::VpsId;
+
+use super::leases::Situation;
+use super::reconciler::Effect;
+use super::servers::{Action, ActionKey, PlannedAction};
+
+/// How long after its start a host waits for a majority. Then it starts the servers that need no
+/// lease from the state that it has.
+const MAJORITY_WAIT: Duration = Duration::from_secs(30);
+/// The pause before a site is asked again for a server that it runs, and of which the log knows
+/// nothing yet.
+const SITE_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone)]
+enum Question {
+    Open,
+    /// Since this time the site is known to run these servers. One that does not answer runs none.
+    Answered(Duration, Vec<VpsId>),
+}
+
+/// What one process of a host has heard since its start.
+#[derive(Debug, Clone)]
+pub(super) struct Boot {
+    started: Duration,
+    /// The question to each site that keeps copies; `None`: the process has not asked yet.
+    sites: Option<BTreeMap<String, Question>>,
+    /// Whether another host has said that this one was removed from the cluster.
+    pub(super) is_removed: bool,
+}
+
+impl Boot {
+    pub(super) const fn new(now: Duration) -> Self {
+        Self { started: now, sites: None, is_removed: false }
+    }
+
+    /// Whether the host has waited long enough for a majority.
+    pub(super) fn is_alone(&self, now: Duration) -> bool {
+        self.started + MAJORITY_WAIT <= now
+    }
+
+    pub(super) fn ask_sites(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+        self.sites.get_or_insert_with(|| {
+            let names = at.compute.sites().map(|state| &state.site.name);
+            let names = Vec::from_iter(names.filter(|name| !at.compute.sent_to(name).is_empty()).cloned());
+            effects.extend(names.iter().cloned().map(Effect::AskSite));
+            names.into_iter().map(|name| (name, Question::Open)).collect()
+        });
+    }
+
+    pub(super) fn answered(&mut self, site: &str, taken_over: Vec<VpsId>, now: Duration) {
+        if let Some(question) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
+            *question = Question::Answered(now, taken_over);
+        }
+    }
+
+    /// Whether an action has to wait. `is_confirmed`: a majority has confirmed the host's state.
+    pub(super) fn holds(
+        &mut self,
+        planned: &PlannedAction,
+        (at, is_confirmed): (Situation<'_>, bool),
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        #[cfg(bug = "boot_starts_at_once")]
+        if log_format::planted::is_on("boot_starts_at_once") {
+            return false;
+        }
+        match (&planned.name, &planned.action) {
+            (ActionKey::Power(vps), _) if planned.is_start => {
+                self.is_removed
+                    || !(is_confirmed || self.is_alone(at.now))
+                    || self.awaits_site(*vps, at, effects)
+            }
+            // The snapshot of a copy would have outdated data and the present time.
+            (_, Action::Probed(EngineRequest::Probe(vps, _), _)) => self.awaits_site(*vps, at, effects),
+            _ => false,
+        }
+    }
+
+    fn awaits_site(&mut self, vps: VpsId, at: Situation<'_>, effects: &mut Vec<Effect>) -> bool {
+        self.sites.iter_mut().flatten().any(|(site, question)| match question {
+            Question::Open => at.compute.sent_to(site).contains(&vps),
+            Question::Answered(_, taken_over) if !taken_over.contains(&vps) => false,
+            // The site names a server until it has heard of its failback.
+            Question::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == vps) => {
+                false
+            }
+            Question::Answered(since, _) => {
+                if *since + SITE_INTERVAL <= at.now {
+                    *question = Question::Open;
+                    effects.push(Effect::AskSite(site.clone()));
+                }
+                true
+            }
+        })
+    }
+}

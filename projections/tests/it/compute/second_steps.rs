@@ -1,0 +1,64 @@
+//! Pairs of operations that the sequence judge has shown to need a rule.
+
+use super::*;
+
+impl Cluster {
+    fn unseen(&self) -> Vec<HostId> {
+        let state = self.state();
+        state.points().filter(|point| state.is_unseen(point)).map(|point| point.place.host).collect()
+    }
+}
+
+#[test]
+fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
+    let mut cluster = Cluster::new();
+    cluster.lose(ONE);
+    cluster.grant(ComputeCommand::Delete(cluster.pbx));
+    cluster.world.pass(31);
+    assert_eq!(cluster.start_due(), []);
+    assert!(cluster.state().named("pbx").is_none());
+    assert_eq!(cluster.state().ties_of(ONE).abandoned.len(), 1);
+
+    cluster.revive(ONE);
+    assert_eq!(cluster.unseen(), [ONE]);
+    let point = cluster.state().points().next().unwrap().id;
+    cluster.complete(ComputeCommand::Restore { point, name: None, card: None, with_trunks: false });
+    assert_eq!(cluster.unseen(), []);
+    assert_eq!(cluster.vps("pbx").profile.trunks(), Trunks::On, "its original is gone");
+}
+
+#[test]
+fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
+    let (mut cluster, floating) = (Cluster::new(), "10.1.0.3/32".parse::<ipnet::IpNet>().unwrap());
+    let allowed = AllowedAddresses(vec![AllowedAddress::Range(floating)]);
+    cluster.grant(set_option(cluster.pbx, VpsOption::AllowedAddresses(allowed)));
+    cluster.complete(clone_of(cluster.pbx, "trial"));
+    let trial = &cluster.vps("trial").profile;
+    assert_eq!((trial.trunks(), trial.allowed_addresses()), (Trunks::Off, &[][..]));
+    assert!(trial.addresses().all(|own| !floating.contains(&own.address)));
+
+    let ComputeCommand::Clone(new) = clone_of(cluster.pbx, "twin") else { unreachable!() };
+    cluster.complete(ComputeCommand::Clone(NewClone { with_trunks: true, ..new }));
+    assert_eq!(cluster.vps("twin").profile.trunks(), Trunks::On);
+}
+
+#[test]
+fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.complete(ComputeCommand::Snapshot(cluster.pbx, "before".to_owned()));
+    let snapshot = cluster.state().labelled(cluster.pbx, "before").unwrap().id;
+    cluster.complete(ComputeCommand::Rollback(snapshot));
+    assert_eq!(cluster.exposure("pbx"), Some("outdated"));
+    cluster.due();
+    cluster.finish_runs();
+    assert_eq!(cluster.exposure("pbx"), None);
+}
+
+#[test]
+fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.clean(ONE);
+    let point = cluster.state().takeover_point(cluster.vps("pbx"));
+    assert_eq!(point.map(|point| point.place.host), Some(ONE));
+}

@@ -1,0 +1,77 @@
+//! The command line of the sequence judge.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+use simulation::bugs;
+use simulation::sequences::{Check, Excuse, draw, judge, shrink};
+
+use crate::{Arguments, commit};
+
+/// How many failed seeds of one check are shortened and printed.
+const MOST_SHOWN: u64 = 8;
+
+/// Results of the seeds so far.
+#[derive(Default)]
+struct Tally {
+    done: u64,
+    failed: u64,
+    steps: usize,
+    findings: BTreeMap<Check, u64>,
+    excuses: BTreeMap<Excuse, u64>,
+    /// The shortened sequences that were printed, without their names and numbers.
+    shown: BTreeSet<(Check, String)>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> ExitCode {
+    let (seeds, tally) = (arguments.all_seeds(), Mutex::new(Tally::default()));
+    let next = AtomicU64::new(seeds.start);
+    let work = || {
+        bugs::switch(arguments.bug); // A switch of this thread.
+        for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)) {
+            if seeds.end <= seed || !(run_seed(seed, arguments.trace, &tally) || arguments.keep_going) {
+                return next.store(seeds.end, Ordering::Relaxed);
+            }
+        }
+    };
+    thread::scope(|scope| (0..arguments.threads()).for_each(|_| drop(scope.spawn(work))));
+    let Tally { done, failed, steps, findings, excuses, .. } =
+        tally.into_inner().unwrap_or_else(PoisonError::into_inner);
+    findings.iter().for_each(|(check, seeds)| println!("rule {}, {check:?}: {seeds} seeds", check.rule()));
+    excuses.iter().for_each(|(excuse, seeds)| println!("excused in {seeds} seeds: {}", excuse.text()));
+    println!("{done} seeds with {steps} steps, {failed} failed; commit {}", commit());
+    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Returns whether the seed passes.
+fn run_seed(seed: u64, is_traced: bool, tally: &Mutex<Tally>) -> bool {
+    let lock = || tally.lock().unwrap_or_else(PoisonError::into_inner);
+    let steps = draw(seed);
+    let verdict = judge(&steps);
+    for check in verdict.findings.keys().copied() {
+        if MOST_SHOWN < *lock().findings.entry(check).and_modify(|seeds| *seeds += 1).or_insert(1) {
+            continue;
+        }
+        let steps = shrink(steps.clone(), check);
+        let short = judge(&steps);
+        // Held while printing, so that the output of two seeds does not mix.
+        let mut tally = lock();
+        if tally.shown.insert((check, steps.iter().map(|step| step.name()).collect())) {
+            let detail = short.findings.get(&check).map_or("", String::as_str);
+            println!("seed {seed} breaks rule {}, {check:?}: {detail}", check.rule());
+            let lines = short.lines.iter().filter(|line| is_traced || !line.starts_with(' '));
+            lines.for_each(|line| println!("    {line}"));
+        }
+    }
+    if is_traced && verdict.findings.is_empty() {
+        verdict.lines.iter().for_each(|line| println!("{line}"));
+    }
+    let mut tally = lock();
+    (tally.done, tally.steps) = (tally.done + 1, tally.steps + steps.len());
+    tally.failed += u64::from(!verdict.findings.is_empty());
+    verdict.excuses.iter().for_each(|excuse| *tally.excuses.entry(*excuse).or_default() += 1);
+    verdict.findings.is_empty()
+}

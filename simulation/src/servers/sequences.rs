@@ -1,0 +1,154 @@
+//! The sequence judge: a seeded order of commands and faults in a source and its site, with the
+//! product's rules. A model of its own knows what people have asked for and what servers have
+//! written. See docs/internals/testing/sequences.md.
+//!
+//! ```text
+//!  seed ──> steps ──> World = source + site + repository ──> six rules, after every half second
+//!             ^                                                  │
+//!             └────────────── leave steps out while it fails ────┘
+//! ```
+
+mod cluster;
+mod commands;
+mod copies;
+mod hosts;
+mod link;
+mod messages;
+mod rescue;
+mod rules;
+mod servers;
+mod steps;
+mod world;
+mod writes;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use self::commands::COMMANDS;
+pub use self::steps::{Step, draw, every_step};
+use self::world::World;
+
+/// A check of one of the six rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Check {
+    /// A server's newest write is on no disk any more.
+    WriteLost,
+    /// A server's newest write is left behind, and no alert says so.
+    WriteUntold,
+    /// Two servers use one IP or MAC address.
+    AddressTwice,
+    /// A site gives a server another address than its own, although that was free.
+    AddressChanged,
+    /// Two servers use one trunk's account.
+    TrunkTwice,
+    /// A server has lost its trunks, although no other one has them.
+    TrunkLost,
+    /// A job copies a server that a site runs.
+    OutdatedCopy,
+    /// A failover brings back data that was replaced.
+    OutdatedFailover,
+    /// A job waits for its next time, although its copies are outdated.
+    NotCopiedAgain,
+    /// A move leaves fewer hosts with a recovery point.
+    FewerCopies,
+    /// The removal of a host forgets something that its question has not named.
+    RemovalUntold,
+    /// The removal of a host forgets backups that are in a repository.
+    RepositoryForgotten,
+    /// A host starts a server that is stopped, suspended or deleted.
+    StartedByItself,
+    /// A host starts a server that a site runs.
+    StartedBesideSite,
+    /// A takeover of all servers starts one that is stopped, suspended or deleted.
+    SiteStartsOff,
+    /// A server runs on although it is stopped, suspended, deleted or elsewhere.
+    RunsOn,
+    /// A server does not run although it should, and all that it needs answers.
+    StaysOff,
+    /// The advised commands lead to no running server.
+    DeadEnd,
+}
+
+impl Check {
+    /// The number of the rule that it checks.
+    pub const fn rule(self) -> u8 {
+        match self {
+            Self::WriteLost | Self::WriteUntold => 1,
+            Self::AddressTwice | Self::AddressChanged | Self::TrunkTwice | Self::TrunkLost => 2,
+            Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
+            Self::FewerCopies | Self::RemovalUntold | Self::RepositoryForgotten => 4,
+            Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
+            Self::StaysOff | Self::DeadEnd => 6,
+        }
+    }
+}
+
+/// A loss that the manual tells its readers. No check excuses another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Excuse {
+    /// A forced takeover from a host that is on.
+    Forced,
+    /// A host that reaches nobody starts its servers.
+    Alone,
+    /// A source and its site do not reach each other.
+    SiteUnheard,
+    /// A disk is gone with the newest writes.
+    DiskGone,
+}
+
+impl Excuse {
+    /// What the manual says, and on which page.
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::Forced => {
+                "after a forced takeover from a host that is on, a server runs twice (takeover.md)"
+            }
+            Self::Alone => "a host that is alone starts its servers 30 s after its boot (takeover.md)",
+            Self::SiteUnheard => "source and site act apart until they reach each other (sites.md)",
+            Self::DiskGone => "what a server wrote after its last copy goes with its disk (takeover.md)",
+        }
+    }
+}
+
+/// What the judge has found in one sequence.
+#[derive(Debug, Clone, Default)]
+pub struct Verdict {
+    /// The first violation of each check.
+    pub findings: BTreeMap<Check, String>,
+    /// The excuses that were needed.
+    pub excuses: BTreeSet<Excuse>,
+    /// The names, as in [`COMMANDS`], of the commands that a cluster has accepted.
+    pub accepted: BTreeSet<&'static str>,
+    /// What people have done. The lines that begin with a space say what the clusters have done.
+    pub lines: Vec<String>,
+}
+
+impl Verdict {
+    /// Whether a check of the rule with this number has failed.
+    pub fn breaks_rule(&self, rule: u8) -> bool {
+        self.findings.keys().any(|check| check.rule() == rule)
+    }
+}
+
+/// Plays a sequence, and checks the six rules.
+pub fn judge(steps: &[Step]) -> Verdict {
+    let mut world = World::new();
+    steps.iter().for_each(|step| world.play(*step));
+    world.judge.verdict
+}
+
+/// Leaves steps out for as long as the check still fails.
+pub fn shrink(mut steps: Vec<Step>, check: Check) -> Vec<Step> {
+    let mut length = steps.len().div_ceil(2);
+    while 0 < length {
+        let before = steps.len();
+        for start in (0..before).step_by(length).rev() {
+            let mut fewer = steps.clone();
+            fewer.drain(start..steps.len().min(start + length));
+            if judge(&fewer).findings.contains_key(&check) {
+                steps = fewer;
+            }
+        }
+        length = if length == 1 && steps.len() < before { 1 } else { length / 2 };
+    }
+    steps
+}

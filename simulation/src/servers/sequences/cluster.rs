@@ -1,0 +1,308 @@
+//! One cluster over a plain log, which decides only while a majority of its hosts is connected.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use log_format::event::{Actor, Event, HostRemoved, LEVEL, LevelRaised, Text};
+use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
+use log_format::time::Timestamp;
+use projections::decide::{
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
+    RemoteReport, Report, decide,
+};
+use projections::plan::lapses::{Lapses, Leader};
+
+use crate::host::address_of;
+use crate::prng::Prng;
+use crate::servers::engine::Engine;
+use crate::servers::plain::{INACTIVE_AFTER, MOST_DECISIONS, START};
+use crate::servers::shell::Shell;
+use crate::servers::{Around, LEASE_SECONDS, Request, Site};
+
+/// How long a host that boots works with its old state, unless it asks a majority.
+const CATCHING_UP: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Power {
+    On,
+    Off,
+    /// The machine and its disks are gone for good.
+    Gone,
+}
+
+pub(super) struct Machine {
+    pub(super) power: Power,
+    /// Whether it reaches only the phones.
+    pub(super) is_cut: bool,
+    pub(super) booted_at: Duration,
+    /// When its cable was last plugged in.
+    pub(super) connected_since: Duration,
+    /// Whether a majority has confirmed its state since its boot.
+    pub(super) is_confirmed: bool,
+    /// Since when it is a member that reaches a majority.
+    pub(super) in_majority_since: Option<Duration>,
+    /// The state that it has, unless that is the newest one.
+    old_state: Option<Rc<Compute>>,
+    heard_at: Duration,
+}
+
+impl Machine {
+    pub(super) fn is_connected(&self) -> bool {
+        self.power == Power::On && !self.is_cut
+    }
+}
+
+pub(super) struct Cluster {
+    pub(super) model: Model,
+    pub(super) site: Site,
+    pub(super) machines: BTreeMap<HostId, Machine>,
+    /// The events that the judge has yet to look at.
+    pub(super) news: Vec<Event>,
+    now: Duration,
+    prng: Prng,
+    in_flight: Vec<(HostId, Request)>,
+    /// What the leader has seen of the hosts, and since when it leads.
+    leader: Option<(Lapses, Duration)>,
+}
+
+impl Cluster {
+    pub(super) fn new(seed: u64, hosts: usize) -> Self {
+        let mut cluster = Self {
+            model: Model::default(),
+            site: Site::new(Prng::new(seed), &[], None),
+            machines: BTreeMap::new(),
+            news: Vec::new(),
+            now: Duration::ZERO,
+            prng: Prng::new(seed),
+            in_flight: Vec::new(),
+            leader: Some(Default::default()),
+        };
+        (0..hosts).for_each(|_| cluster.join());
+        cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        cluster
+    }
+
+    /// The newest state.
+    pub(super) fn state(&self) -> &Compute {
+        self.model.compute()
+    }
+
+    /// The state that a host works with.
+    pub(super) fn state_at(&self, host: HostId) -> &Compute {
+        self.machines.get(&host).and_then(|own| own.old_state.as_deref()).unwrap_or(self.state())
+    }
+
+    pub(super) fn members(&self) -> Vec<HostId> {
+        self.model.members().map(|member| member.host).collect()
+    }
+
+    pub(super) fn is_member(&self, host: HostId) -> bool {
+        self.model.host_is_active(host).is_some()
+    }
+
+    pub(super) fn is(&self, host: HostId, is_so: impl Fn(&Machine) -> bool) -> bool {
+        self.machines.get(&host).is_some_and(is_so)
+    }
+
+    pub(super) const fn has_leader(&self) -> bool {
+        self.leader.is_some()
+    }
+
+    /// Whether a host follows a leader.
+    pub(super) fn follows(&self, host: HostId) -> bool {
+        self.is(host, |own| own.in_majority_since.is_some())
+    }
+
+    pub(super) fn engine(&mut self, host: HostId) -> Option<&mut Engine> {
+        self.site.engines.get_mut(&host)
+    }
+
+    /// Adds a new host.
+    pub(super) fn join(&mut self) {
+        let (host, now) = (HostId::new(self.machines.len() as u64 + 1), self.now);
+        let machine = Machine {
+            power: Power::On,
+            is_cut: false,
+            booted_at: now,
+            connected_since: now,
+            is_confirmed: false,
+            in_majority_since: Some(now),
+            old_state: None,
+            heard_at: now,
+        };
+        self.machines.insert(host, machine);
+        let mut engine = Engine::new(None);
+        (engine.has_machines, engine.is_written_to) = (true, true);
+        self.site.engines.insert(host, engine);
+        self.site.shells.insert(host, Shell::default());
+        let (name, addresses) = (Text::new(format!("h{host}").as_bytes()), vec![address_of(host)]);
+        self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
+    }
+
+    pub(super) fn set_power(&mut self, host: HostId, power: Power) {
+        let Some(own) = self.machines.get_mut(&host).filter(|own| ![Power::Gone, power].contains(&own.power))
+        else {
+            return;
+        };
+        own.power = power;
+        if power == Power::On {
+            (own.booted_at, own.is_confirmed) = (self.now, false);
+            self.site.boot(host);
+        } else {
+            self.site.cut_power(host);
+            self.site.outside.steps.retain(|(asker, _), _| *asker != host);
+        }
+        self.count_votes();
+    }
+
+    pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
+        self.machines.entry(host).and_modify(|own| (own.is_cut, own.connected_since) = (is_cut, self.now));
+        self.count_votes();
+    }
+
+    /// Does what `recover --force-new-cluster` does on this host.
+    pub(super) fn go_on_alone(&mut self, survivor: HostId) {
+        let others = self.members().into_iter().filter(|host| *host != survivor);
+        let removed = others.map(|host| HostRemoved { host, by: Actor::System }.into()).collect();
+        self.append(
+            &self.command(survivor, HOUSEKEEPING, CommandBody::MarkHostActive { host: survivor }),
+            removed,
+        );
+        self.site.kill_process(survivor);
+        self.set_cut(survivor, false);
+    }
+
+    /// Below three hosts only the first one votes, and no host has leases.
+    fn count_votes(&mut self) {
+        let members = self.members();
+        let voters = members.iter().take(if members.len() < 3 { 1 } else { members.len() });
+        let is_connected =
+            |own: &Machine| own.is_connected() || (members.len() == 1 && own.power == Power::On);
+        let (all, here) =
+            (voters.clone().count(), voters.filter(|host| self.is(**host, is_connected)).count());
+        self.leader = (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
+        for (host, own) in &mut self.machines {
+            if self.leader.is_some() && is_connected(own) && members.contains(host) {
+                own.in_majority_since.get_or_insert(self.now);
+                self.site.lease_seconds.insert(*host, if members.len() < 3 { 0 } else { LEASE_SECONDS });
+            } else {
+                own.in_majority_since = None;
+                own.old_state.get_or_insert_with(|| Rc::new(self.model.compute().clone()));
+            }
+            match self.leader.is_some() && own.is_connected() && !members.contains(host) {
+                true => self.site.outside.removed.insert(*host),
+                false => self.site.outside.removed.remove(host),
+            };
+        }
+    }
+
+    pub(super) fn pass(&mut self, now: Duration) {
+        self.now = now;
+        self.count_votes();
+        for (host, request) in std::mem::take(&mut self.in_flight) {
+            match request {
+                _ if !self.follows(host) => {}
+                Request::Submit(command) => {
+                    drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(*command)))
+                }
+                Request::Confirm(asked_at) => {
+                    self.machines
+                        .entry(host)
+                        .and_modify(|own| (own.old_state, own.is_confirmed) = (None, true));
+                    self.site.confirmed(host, asked_at);
+                }
+                Request::End(_) => {}
+            }
+        }
+        self.keep_house();
+        let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
+        for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On) {
+            around.states.insert(*host, own.old_state.as_deref().unwrap_or(self.model.compute()));
+            let others = self.machines.keys().filter(|_| own.in_majority_since.is_none());
+            around.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
+        }
+        self.in_flight = self.site.work_for_a_step(&around);
+    }
+
+    fn keep_house(&mut self) {
+        let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
+        let mut marks = Vec::new();
+        for (host, own) in &mut self.machines {
+            if own.in_majority_since.is_some() {
+                own.heard_at = now;
+                own.old_state.take_if(|_| own.booted_at + CATCHING_UP <= now);
+                lapses.heard(*host, now);
+            }
+            let (host, last_heard) = (*host, START.after(own.heard_at));
+            marks.extend(match self.model.host_is_active(host) {
+                Some(false) if own.heard_at == now => Some(CommandBody::MarkHostActive { host }),
+                Some(true) if own.heard_at.max(*since) + INACTIVE_AFTER <= now => {
+                    Some(CommandBody::MarkHostInactive { host, last_heard })
+                }
+                Some(_) | None => None,
+            });
+        }
+        lapses.follow(self.model.compute(), now);
+        let leader = Leader { host: HostId::new(0), since: *since, now, log_now: START.after(now) };
+        let due = lapses.due(self.model.compute(), leader);
+        let reports = due.into_iter().map(|report| CommandBody::compute(ComputeCommand::Report(report)));
+        marks.into_iter().chain(reports).for_each(|body| self.lead(body));
+        for _ in 0..MOST_DECISIONS {
+            let revision = self.state().revision();
+            if now.subsec_millis() == 0 && self.state().may_be_due(START.after(now)) {
+                self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)));
+            }
+            if revision == self.state().revision() {
+                break;
+            }
+        }
+    }
+
+    fn lead(&mut self, body: CommandBody) {
+        drop(self.decide(self.any_host(), HOUSEKEEPING, body));
+    }
+
+    fn any_host(&self) -> HostId {
+        self.machines.keys().copied().find(|host| self.follows(*host)).unwrap_or(HostId::new(1))
+    }
+
+    /// Submits what a host has learnt from outside the cluster.
+    pub(super) fn report(&mut self, report: RemoteReport) -> Result<(), String> {
+        self.decide(self.any_host(), HOUSEKEEPING, CommandBody::compute(ComputeCommand::RemoteReport(report)))
+    }
+
+    /// Submits a person's command. The error is the text of its refusal.
+    pub(super) fn ask(&mut self, body: CommandBody) -> Result<(), String> {
+        let id = CommandId::new(self.prng.bytes());
+        let result = self.decide(self.any_host(), id, body);
+        self.count_votes();
+        result
+    }
+
+    fn command(&self, host: HostId, id: CommandId, body: CommandBody) -> Command {
+        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
+        Command { id, origin, observed_at: self.clock(), by: Caller::SYSTEM, body }
+    }
+
+    pub(super) fn clock(&self) -> Timestamp {
+        START.after(self.now)
+    }
+
+    fn decide(&mut self, host: HostId, id: CommandId, body: CommandBody) -> Result<(), String> {
+        self.leader.as_ref().ok_or("the cluster has no leader")?;
+        let command = self.command(host, id, body);
+        match decide(&self.model, &command, self.clock()).map_err(|refusal: Rejection| refusal.to_string())? {
+            Decision::Events(events) if !events.is_empty() => self.append(&command, events),
+            Decision::Events(_) | Decision::AlreadyApplied { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, command: &Command, events: Vec<Event>) {
+        self.news.extend(events.iter().cloned());
+        let envelope =
+            command.envelope(events, self.model.next_accepted_at(self.clock()), &mut Salt::default);
+        self.model.evolve(self.model.applied().next(), &envelope);
+    }
+}

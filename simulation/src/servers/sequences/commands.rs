@@ -1,0 +1,92 @@
+//! Every command about servers, and why the judge draws none of some. The compiler asks for the
+//! row of a new command, and a test for a step that draws it.
+
+use projections::decide::{ComputeCommand as Asked, PartitionCommand, RemoteCommand};
+
+const DRAWN: Option<&str> = None;
+const REPORT: Option<&str> = Some("hosts send it, and no person");
+const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no address");
+const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other commands");
+const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
+const OLD_FORM: Option<&str> = Some("only hosts of version 0.1.0 send it; it has the rule of ImportCopy");
+
+macro_rules! commands {
+    ($( $name:literal: $pattern:pat => $excuse:expr; )+) => {
+        /// The name of each command, and the reason why no step draws it, if none does.
+        pub const COMMANDS: &[(&str, Option<&str>)] = &[$( ($name, $excuse), )+];
+
+        pub(super) const fn name_of(command: &Asked) -> &'static str {
+            match command { $( $pattern => $name, )+ }
+        }
+    };
+}
+
+commands! {
+    "Report": Asked::Report(_) => REPORT;
+    "RemoteReport": Asked::RemoteReport(_) => REPORT;
+    "MakePool": Asked::MakePool { .. } => DRAWN;
+    "ChangePool": Asked::ChangePool(..) => DRAWN;
+    "AddNetwork": Asked::AddNetwork(..) => DRAWN;
+    "ChangeNetwork": Asked::ChangeNetwork(..) => NO_SERVER;
+    "RemoveNetwork": Asked::RemoveNetwork(_) => NO_SERVER;
+    "OfferNetwork": Asked::OfferNetwork(_) => ONLY_REFUSES;
+    "Create": Asked::Create(..) => DRAWN;
+    "Clone": Asked::Clone(_) => DRAWN;
+    "Restore": Asked::Restore { .. } => DRAWN;
+    "Change": Asked::Change(..) => DRAWN;
+    "Start": Asked::Start(_) => DRAWN;
+    "Stop": Asked::Stop(..) => DRAWN;
+    "Restart": Asked::Restart(_) => DRAWN;
+    "Delete": Asked::Delete(_) => DRAWN;
+    "Move": Asked::Move(..) => DRAWN;
+    "MoveLive": Asked::MoveLive(..) => DRAWN;
+    "WhenIdle": Asked::WhenIdle(..) => DRAWN;
+    "Takeover": Asked::Takeover { .. } => DRAWN;
+    "Drill": Asked::Drill(..) => DRAWN;
+    "Check": Asked::Check(_) => DRAWN;
+    "RemovePoint": Asked::RemovePoint(_) => DRAWN;
+    "Cancel": Asked::Cancel(_) => DRAWN;
+    "DefineSchedule": Asked::DefineSchedule(_) => DRAWN;
+    "RemoveSchedule": Asked::RemoveSchedule(_) => DRAWN;
+    "Run": Asked::Run(_) => DRAWN;
+    "AddDataset": Asked::AddDataset(_) => DRAWN;
+    "RemoveDataset": Asked::RemoveDataset(..) => DRAWN;
+    "AddAddress": Asked::AddAddress(..) => DRAWN;
+    "RemoveAddress": Asked::RemoveAddress(..) => DRAWN;
+    "ChangeAddress": Asked::ChangeAddress(..) => DRAWN;
+    "Enter": Asked::Enter(..) => DRAWN;
+    "Snapshot": Asked::Snapshot(..) => DRAWN;
+    "RemoveSnapshot": Asked::RemoveSnapshot(..) => DRAWN;
+    "Rollback": Asked::Rollback(_) => DRAWN;
+    "AddImage": Asked::AddImage(_) => DRAWN;
+    "OfferImage": Asked::OfferImage(..) => ONLY_REFUSES;
+    "RemoveImage": Asked::RemoveImage(_) => DRAWN;
+    "SetQuotas": Asked::SetQuotas(..) => ONLY_REFUSES;
+    "SetOverbooking": Asked::SetOverbooking(_) => ONLY_REFUSES;
+    "Drain": Asked::Drain(..) => DRAWN;
+    "Undrain": Asked::Undrain(..) => DRAWN;
+    "Import": Asked::Remote(RemoteCommand::Import(..)) => OLD_FORM;
+    "ImportCopy": Asked::Remote(RemoteCommand::ImportCopy(_)) => DRAWN;
+    "AdoptPool": Asked::Remote(RemoteCommand::AdoptPool(..)) => ADOPTION;
+    "AdoptServer": Asked::Remote(RemoteCommand::AdoptServer(..)) => ADOPTION;
+    "AdoptPoints": Asked::Remote(RemoteCommand::AdoptPoints(..)) => ADOPTION;
+    "AddRepository": Asked::Remote(RemoteCommand::AddRepository(..)) => DRAWN;
+    "ChangeRepository": Asked::Remote(RemoteCommand::ChangeRepository(..)) => DRAWN;
+    "Invite": Asked::Remote(RemoteCommand::Invite(_)) => DRAWN;
+    "AddSite": Asked::Remote(RemoteCommand::AddSite(..)) => DRAWN;
+    "ChangeSource": Asked::Remote(RemoteCommand::ChangeSource(..)) => DRAWN;
+    "RemoveSite": Asked::Remote(RemoteCommand::RemoveSite(..)) => DRAWN;
+    "MapNetwork": Asked::Remote(RemoteCommand::MapNetwork(..)) => DRAWN;
+    "TakeOver": Asked::Remote(RemoteCommand::TakeOver(..)) => DRAWN;
+    "FailBack": Asked::Remote(RemoteCommand::FailBack(_)) => DRAWN;
+    "FailBackTo": Asked::Remote(RemoteCommand::FailBackTo(..)) => DRAWN;
+    "Suspend": Asked::Partition(_, PartitionCommand::Suspend(_)) => DRAWN;
+    "Resume": Asked::Partition(_, PartitionCommand::Resume) => DRAWN;
+    "RemovePartition": Asked::Partition(_, PartitionCommand::Remove) => DRAWN;
+    "TakeServer": Asked::Partition(_, PartitionCommand::TakeServer(_)) => DRAWN;
+    "OfferNetworkTo": Asked::Partition(_, PartitionCommand::OfferNetwork(_)) => ONLY_REFUSES;
+    "Unblock": Asked::Partition(_, PartitionCommand::Unblock(_)) => NO_SERVER;
+    "List": Asked::Partition(_, PartitionCommand::List { .. }) => NO_SERVER;
+    "Delist": Asked::Partition(_, PartitionCommand::Delist(..)) => NO_SERVER;
+    "SetCountries": Asked::Partition(_, PartitionCommand::SetCountries(_)) => NO_SERVER;
+}

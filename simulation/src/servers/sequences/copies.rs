@@ -1,0 +1,241 @@
+//! The steps in which people work with jobs, datasets and the site.
+
+use log_format::event::{
+    Dataset, Destination, FailoverMode, PoolChange, PoolRef, Repository, Retention, Schedule, SnapshotPurpose,
+};
+use log_format::ids::{PointId, VpsId};
+use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
+
+use super::cluster::Power;
+use super::link::{SITE, SOURCE, secret};
+use super::messages;
+use super::servers::describe;
+use super::steps::Choice;
+use super::world::{Side, World};
+use crate::servers::engine::POOL;
+use crate::servers::users;
+
+const REPOSITORY: &str = "cloud";
+
+fn schedule(name: &str, destination: Destination, choice: &mut Choice) -> Schedule {
+    let cycle_minutes = choice.prng.pick(&[5, 15, 60, 60]).copied().unwrap_or(60);
+    Schedule { is_enabled: true, cycle_minutes, ..users::schedule(name, destination) }
+}
+
+impl World {
+    fn any_schedule(&self, choice: &mut Choice, suits: impl Fn(&Destination) -> bool) -> Option<Schedule> {
+        let all =
+            self.source.state().plans().map(|plan| &plan.schedule).filter(|own| suits(&own.destination));
+        choice.among(all, |own| own.name.clone()).cloned()
+    }
+
+    pub(super) fn replicate(&mut self, choice: &mut Choice) -> Option<()> {
+        let (host, keep) = (choice.host(self, |_| true)?, if choice.chance(500) { 1 } else { 2 });
+        let modes =
+            [FailoverMode::Automatic, FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
+        let (name, mode) = (format!("to-h{host}"), *choice.prng.pick(&modes)?);
+        let new = schedule(&name, Destination::Host(host, keep), choice);
+        let line =
+            format!("replication add {name} --every {}m --failover {}", new.cycle_minutes, mode.name());
+        self.ask(Side::Source, &line, users::replication(new, true, mode, None)).ok()
+    }
+
+    pub(super) fn retarget(&mut self, choice: &mut Choice) -> Option<()> {
+        let old = self.any_schedule(choice, |to| matches!(to, Destination::Host(..)))?;
+        let host = choice.host(self, |_| true)?;
+        let line = format!("replication set {} --to h{host}", old.name);
+        let new = Schedule { destination: Destination::Host(host, 1), ..old };
+        self.ask(Side::Source, &line, ComputeCommand::change_schedule(new)).ok()
+    }
+
+    pub(super) fn back_up(&mut self, choice: &mut Choice) -> Option<()> {
+        let dataset = choice.among(self.source.state().datasets(), |own| own.name.clone())?.name.clone();
+        let new = schedule(&format!("into-{dataset}"), Destination::Dataset(dataset), choice);
+        let line = format!("backup job add {} --every {}m", new.name, new.cycle_minutes);
+        self.ask(Side::Source, &line, ComputeCommand::add_schedule(new)).ok()
+    }
+
+    pub(super) fn send_to_site(&mut self, choice: &mut Choice) -> Option<()> {
+        let new = schedule("geo", Destination::Site(SITE.to_owned(), 2), choice);
+        let line = format!("replication add geo --to-site offsite --every {}m", new.cycle_minutes);
+        self.ask(Side::Source, &line, ComputeCommand::add_schedule(new)).ok()
+    }
+
+    pub(super) fn pause_job(&mut self, choice: &mut Choice) -> Option<()> {
+        let old = self.any_schedule(choice, |_| true)?;
+        let line = format!("job {} {}", if old.is_enabled { "pause" } else { "resume" }, old.name);
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::change_schedule(Schedule { is_enabled: !old.is_enabled, ..old }),
+        )
+        .ok()
+    }
+
+    pub(super) fn remove_job(&mut self, choice: &mut Choice) -> Option<()> {
+        let name = self.any_schedule(choice, |_| true)?.name;
+        self.ask(Side::Source, &format!("job remove {name}"), ComputeCommand::RemoveSchedule(name)).ok()?;
+        self.excuse_moves();
+        Some(())
+    }
+
+    pub(super) fn run_jobs(&mut self, choice: &mut Choice) -> Option<()> {
+        let only = self.any_schedule(choice, |_| true).filter(|_| choice.chance(200)).map(|own| own.name);
+        let names = self.source.state().plans().map(|plan| plan.schedule.name.clone());
+        for name in Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name))) {
+            drop(self.ask(Side::Source, &format!("job run {name}"), ComputeCommand::Run(name)));
+        }
+        Some(())
+    }
+
+    pub(super) fn test_boot(&mut self, choice: &mut Choice) -> Option<()> {
+        let point =
+            choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Replica(_)))?;
+        let command = match choice.chance(500) {
+            true => ComputeCommand::Drill(point.vps, point.place.host),
+            false => ComputeCommand::Check(point.id),
+        };
+        self.ask(Side::Source, &format!("vps drill {}", describe(&point)), command).ok()
+    }
+
+    pub(super) fn remove_point(&mut self, choice: &mut Choice) -> Option<()> {
+        let point = choice.point(self, Side::Source, |_| true)?;
+        let (line, data) =
+            (format!("vps points --remove {}", describe(&point)), self.contents(Side::Source, &point));
+        self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
+        self.give_up(data.as_slice(), None);
+        self.excuse_moves();
+        Some(())
+    }
+
+    fn dataset(&self, name: &str, choice: &mut Choice) -> Option<Dataset> {
+        let retention = Retention { last: 2, daily: 0, weekly: 0, monthly: 0 };
+        let usual = users::dataset(choice.host(self, |_| true)?);
+        Some(Dataset { name: name.to_owned(), retention, is_checked: choice.chance(200), ..usual })
+    }
+
+    pub(super) fn add_dataset(&mut self, choice: &mut Choice) -> Option<()> {
+        let new = self.dataset(users::DATASET, choice)?;
+        self.ask(
+            Side::Source,
+            &format!("backup dataset add vault --host h{}", new.place.host),
+            ComputeCommand::AddDataset(new),
+        )
+        .ok()
+    }
+
+    pub(super) fn add_repository(&mut self, choice: &mut Choice) -> Option<()> {
+        let dataset = self.dataset(REPOSITORY, choice)?;
+        let repository = Repository { location: "/cloud".to_owned(), secrets: secret(), keeps_state: false };
+        let (verb, command): (_, fn(_, _) -> _) = match self.source.state().repository(REPOSITORY) {
+            Some(_) => ("set", RemoteCommand::ChangeRepository),
+            None => ("add", RemoteCommand::AddRepository),
+        };
+        let line = format!("backup dataset {verb} cloud --restic /cloud --host h{}", dataset.place.host);
+        self.ask(Side::Source, &line, ComputeCommand::Remote(command(dataset, repository))).ok()
+    }
+
+    pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
+        let name = choice.among(self.source.state().datasets(), |own| own.name.clone())?.name.clone();
+        let command = ComputeCommand::RemoveDataset(name.clone(), name != REPOSITORY);
+        self.ask(Side::Source, &format!("backup dataset remove {name}"), command).ok()
+    }
+
+    pub(super) fn add_pool(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = choice.host(self, |_| true)?;
+        let grow =
+            ComputeCommand::ChangePool(PoolRef { host, pool: POOL.to_owned() }, PoolChange::Grow(1 << 30));
+        let (verb, command) = if choice.chance(500) { ("init", users::pool(host)) } else { ("grow", grow) };
+        self.ask(Side::Source, &format!("storage {verb} --host h{host}"), command).ok()
+    }
+
+    /// The source's servers of which the site has a point and that it does not run. Of several with
+    /// one name, the newest comes first.
+    fn points_at_site(&self) -> Vec<(String, VpsId)> {
+        let state = self.site.state();
+        let waiting = state.servers_of_source(SOURCE).filter(|(id, _)| state.vps(*id).is_none());
+        let mut newest = Vec::from_iter(waiting.filter_map(|(id, _)| state.points_from_site(id).next_back()));
+        newest.sort_by_key(|point| (state.spec_at_source(point).name, std::cmp::Reverse(point.taken_at)));
+        newest.into_iter().map(|point| (state.spec_at_source(point).name, point.vps)).collect()
+    }
+
+    pub(super) fn take_over_all(&mut self, choice: &mut Choice) -> Option<()> {
+        let mut all = self.points_at_site();
+        all.first().filter(|_| self.site.has_leader())?;
+        if choice.chance(750) {
+            self.source.members().into_iter().for_each(|host| self.set_power(Side::Source, host, Power::Off));
+        }
+        all.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
+        all.dedup_by_key(|(name, _)| name.clone());
+        let present = Vec::from_iter(self.site.state().servers().map(|vps| vps.id));
+        for (name, id) in all {
+            if self.take_over_at_site(&format!("--all: {name}"), id, None).is_some() {
+                self.check_takeover_of_all(id, &present);
+            }
+        }
+        Some(())
+    }
+
+    pub(super) fn take_over_one(&mut self, choice: &mut Choice) -> Option<()> {
+        let (name, id) = choice.among(self.points_at_site(), |(name, _)| name.clone())?;
+        let oldest = self.site.state().points_from_site(id).next().filter(|_| choice.chance(300));
+        self.take_over_at_site(&name, id, oldest.map(|point| point.id))
+    }
+
+    pub(super) fn take_over_at_site(&mut self, words: &str, id: VpsId, point: Option<PointId>) -> Option<()> {
+        let command = ComputeCommand::Remote(RemoteCommand::TakeOver(id, point));
+        self.ask(Side::Site, &format!("site takeover main {words}"), command).ok()?;
+        self.note_takeover_at_site(id);
+        Some(())
+    }
+
+    pub(super) fn fail_back(&mut self, choice: &mut Choice) -> Option<()> {
+        self.site.state().taken_from(SOURCE).next()?;
+        if !self.source.has_leader() {
+            self.bring_back_majority(choice);
+        }
+        self.follow_site();
+        let state = self.source.state();
+        let away = state.servers().filter(|vps| state.taken_over_by(vps.id).is_some());
+        let mut away = Vec::from_iter(away.map(|vps| (vps.profile.name.clone(), vps.id)));
+        away.sort();
+        let to = choice.host(self, |_| true).filter(|_| choice.chance(300));
+        for (name, id) in away.into_iter().take(if choice.chance(600) { usize::MAX } else { 1 }) {
+            let line = format!(
+                "site failback offsite {name}{}",
+                to.map(|to| format!(" --to h{to}")).unwrap_or_default()
+            );
+            drop(self.ask(Side::Source, &line, messages::fail_back(id, to)));
+        }
+        Some(())
+    }
+
+    pub(super) fn change_pairing(&mut self, choice: &mut Choice) -> Option<()> {
+        if !self.is_paired() {
+            self.pair();
+            return Some(());
+        }
+        let keep_none = SourceChange { keep_days: Some(0), ..SourceChange::default() };
+        let (line, command) = match choice.prng.below(3) {
+            0 => return self.end_pairing_at_source().ok(),
+            1 => ("site set main --keep-days 0", RemoteCommand::ChangeSource(SOURCE.to_owned(), keep_none)),
+            _ => ("site remove main", RemoteCommand::RemoveSite(SOURCE.to_owned(), choice.chance(300))),
+        };
+        self.ask(Side::Site, line, ComputeCommand::Remote(command)).ok()?;
+        self.note_pairing();
+        Some(())
+    }
+
+    pub(super) fn end_pairing_at_source(&mut self) -> Result<(), String> {
+        if self.source.state().plan("geo").is_some() {
+            self.ask(Side::Source, "job remove geo", ComputeCommand::RemoveSchedule("geo".to_owned()))?;
+        }
+        self.ask(
+            Side::Source,
+            "site remove offsite",
+            ComputeCommand::Remote(RemoteCommand::RemoveSite(SITE.to_owned(), false)),
+        )?;
+        self.note_pairing();
+        Ok(())
+    }
+}

@@ -1,0 +1,183 @@
+//! The steps in which hosts fail, come back, are emptied, leave and join.
+
+use log_format::ids::HostId;
+use projections::decide::{CommandBody, ComputeCommand};
+
+use super::cluster::Power;
+use super::link::SITE_HOST;
+use super::messages::question_for_removal;
+use super::steps::Choice;
+use super::world::{Side, World};
+
+/// The most hosts that the source ever has, removed ones included.
+const MOST_HOSTS: usize = 5;
+
+impl World {
+    fn note_fault(&mut self, line: &str) {
+        self.fault_at = self.now;
+        self.note(line);
+    }
+
+    pub(super) fn set_power(&mut self, side: Side, host: HostId, power: Power) {
+        if self.cluster(side).is(host, |own| ![Power::Gone, power].contains(&own.power)) {
+            let verb = match power {
+                Power::On => "boots",
+                Power::Off => "loses its power",
+                Power::Gone => "is gone for good",
+            };
+            self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
+            if power == Power::Gone {
+                self.note_lost_disk(side, host);
+            }
+            self.cluster_mut(side).set_power(host, power);
+        }
+    }
+
+    fn set_cut(&mut self, host: HostId, is_cut: bool) {
+        if self.source.is(host, |own| own.is_cut != is_cut) {
+            self.note_fault(&format!(
+                "h{host} {}",
+                if is_cut { "reaches only the phones" } else { "is connected again" }
+            ));
+            self.source.set_cut(host, is_cut);
+        }
+    }
+
+    fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
+        choice.host(self, |host| self.source.state().servers().any(|vps| vps.place.host == host))
+    }
+
+    pub(super) fn power_off(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, host) =
+            if choice.chance(80) { (Side::Site, SITE_HOST) } else { (Side::Source, self.busy_host(choice)?) };
+        self.set_power(side, host, Power::Off);
+        Some(())
+    }
+
+    /// Whether a host is gone for good and still a member.
+    pub(super) fn has_lost_a_host(&self) -> bool {
+        let is_gone = |side: Side, host| self.cluster(side).is(host, |own| own.power == Power::Gone);
+        is_gone(Side::Site, SITE_HOST)
+            || self.source.members().into_iter().any(|host| is_gone(Side::Source, host))
+    }
+
+    pub(super) fn destroy(&mut self, choice: &mut Choice) -> Option<()> {
+        let host =
+            self.busy_host(choice).filter(|_| !self.has_lost_a_host() && 1 < self.source.members().len())?;
+        self.set_power(Side::Source, host, Power::Gone);
+        Some(())
+    }
+
+    pub(super) fn cut(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = self.busy_host(choice).filter(|_| 1 < self.source.members().len())?;
+        self.set_cut(host, true);
+        Some(())
+    }
+
+    pub(super) fn cut_link(&mut self, _: &mut Choice) -> Option<()> {
+        self.link.is_cut = !self.link.is_cut;
+        self.note_fault(if self.link.is_cut {
+            "the link to the site is cut"
+        } else {
+            "the link to the site is back"
+        });
+        Some(())
+    }
+
+    pub(super) fn kill_process(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = self.busy_host(choice).filter(|host| self.source.follows(*host))?;
+        self.note_fault(&format!("Palisade restarts on h{host}"));
+        self.source.site.kill_process(host);
+        Some(())
+    }
+
+    pub(super) fn bring_back(&mut self, choice: &mut Choice) -> Option<()> {
+        let away =
+            self.source.machines.iter().filter(|(_, own)| own.power != Power::Gone && !own.is_connected());
+        let host = choice.among(away.map(|(host, _)| *host), |host| host.get())?;
+        if choice.chance(800) {
+            self.set_cut(host, false);
+        }
+        self.set_power(Side::Source, host, Power::On);
+        Some(())
+    }
+
+    /// Brings hosts back until the source has a leader.
+    pub(super) fn bring_back_majority(&mut self, choice: &mut Choice) {
+        for _ in 0..MOST_HOSTS {
+            if !self.source.has_leader() {
+                self.bring_back(choice);
+            }
+        }
+        self.come_to_rest();
+    }
+
+    pub(super) fn heal(&mut self, choice: &mut Choice) -> Option<()> {
+        if self.link.is_cut {
+            self.cut_link(choice);
+        }
+        self.set_power(Side::Site, SITE_HOST, Power::On);
+        for host in Vec::from_iter(self.source.machines.keys().copied()) {
+            self.set_cut(host, false);
+            self.set_power(Side::Source, host, Power::On);
+        }
+        Some(())
+    }
+
+    pub(super) fn drain(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = self.busy_host(choice)?;
+        self.ask(Side::Source, &format!("cluster drain h{host}"), ComputeCommand::Drain(host, 10)).ok()
+    }
+
+    pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = choice.host(self, |host| self.source.state().is_draining(host))?;
+        self.ask(Side::Source, &format!("cluster undrain h{host}"), ComputeCommand::Undrain(host, 10)).ok()
+    }
+
+    pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {
+        let host =
+            choice.host(self, |host| self.source.state().servers().all(|vps| vps.place.host != host))?;
+        // The consensus lets a removal wait while the hosts that stay would have no majority.
+        let staying = Vec::from_iter(self.source.members().into_iter().filter(|own| *own != host));
+        let answering = staying.iter().filter(|own| self.source.is(**own, |own| own.is_connected()));
+        (staying.len() <= 2 * answering.count()).then_some(())?;
+        self.read_news();
+        let (before, question) =
+            (self.source.state().clone(), question_for_removal(self.source.state(), host));
+        let named = self.named_by(&question, host);
+        self.submit(Side::Source, &format!("cluster remove h{host}"), CommandBody::RemoveHost { host })
+            .ok()?;
+        self.fault_at = self.now;
+        self.give_up(&named, None);
+        self.excuse_moves();
+        self.check_removal(host, &before, &question);
+        Some(())
+    }
+
+    pub(super) fn join(&mut self, _: &mut Choice) -> Option<()> {
+        let has_room = self.source.members().len() < 3 && self.source.machines.len() < MOST_HOSTS;
+        (has_room && self.source.has_leader()).then_some(())?;
+        self.source.join();
+        self.note_fault(&format!("h{} joins", self.source.machines.len()));
+        Some(())
+    }
+
+    /// Loses all hosts but one, which goes on alone.
+    pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
+        let is_left = |host| self.source.is(host, |own| own.power != Power::Gone);
+        let survivor = choice
+            .among(self.source.members().into_iter().filter(|host| is_left(*host)), |host| host.get())?;
+        (1 < self.source.members().len()).then_some(())?;
+        for host in Vec::from_iter(self.source.machines.keys().copied().filter(|host| *host != survivor)) {
+            self.set_power(Side::Source, host, Power::Gone);
+        }
+        self.set_power(Side::Source, survivor, Power::On);
+        self.read_news();
+        let before = self.source.state().clone();
+        self.source.go_on_alone(survivor);
+        self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
+        self.excuse_moves();
+        self.check_repository(&before);
+        Some(())
+    }
+}

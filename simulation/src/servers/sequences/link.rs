@@ -1,0 +1,214 @@
+//! What hosts ask of the repository and of the site. It follows the product's `compute/sites`, with
+//! the same reports to the two logs.
+
+use std::time::Duration;
+
+use engine_protocol::{Fence, Manifest, RepositoryRequest, TransferRequest};
+use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
+use log_format::ids::{ClusterId, HostId, JobId, PairingId, SecretId, VpsId};
+use projections::decide::{
+    ComputeCommand, FoundCopy, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
+};
+use projections::plan::manifests::{Manifests, found_copy};
+use projections::plan::remote::{RemoteStep, remote_step};
+
+use super::cluster::Power;
+use super::world::{Side, World};
+use crate::servers::engine::problem;
+
+/// The site's name at the source.
+pub(super) const SITE: &str = "offsite";
+/// The source's name at the site.
+pub(super) const SOURCE: &str = "main";
+pub(super) const SITE_HOST: HostId = HostId::new(1);
+pub(super) const CLUSTER: ClusterId = ClusterId::new([7; 16]);
+const PAIRING: PairingId = PairingId::new([0x5a; 16]);
+/// How often the source's leader asks the site, as in the product.
+const VISIT_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+pub(super) struct Link {
+    pub(super) is_cut: bool,
+    /// Since when the site answers the source's hosts.
+    pub(super) up_since: Option<Duration>,
+    /// When the source's leader last spoke to the site, and when it does so next.
+    pub(super) visits: (Duration, Duration),
+}
+
+/// Turns a server's id at the source into that at the site, and back.
+pub(super) fn other_id(id: VpsId) -> VpsId {
+    VpsId::new((u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes())
+}
+
+pub(super) const fn secret() -> Sealed {
+    Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }
+}
+
+fn refused(why: String) -> Problem {
+    Problem::new(ProblemCode::Invalid, why)
+}
+
+fn sent() -> Output {
+    let rate = Rate { bytes: 1, millis: 1, busy_millis: 1, limiter: Limiter::TooLittleData };
+    Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate })
+}
+
+impl World {
+    pub(super) fn pair(&mut self) {
+        let (name, secret_hash, pin) = (SOURCE.to_owned(), [1; 32], [2; 32]);
+        let (host, terms) = (SITE_HOST, SourceChange::default());
+        let invitation =
+            NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, partition: None, terms };
+        let pairing = Pairing { id: PAIRING, key: secret(), pin, address: "site:7100".to_owned() };
+        let map = RemoteCommand::MapNetwork(SOURCE.to_owned(), "lan".to_owned(), Some("lan".to_owned()));
+        if self
+            .ask(Side::Site, "site invite main", ComputeCommand::Remote(RemoteCommand::Invite(invitation)))
+            .is_ok()
+        {
+            drop(self.site.report(RemoteReport::Paired { site: SOURCE.to_owned(), secret_hash, pin }));
+            let add = RemoteCommand::AddSite(SITE.to_owned(), pairing);
+            drop(self.ask(Side::Source, "site add offsite", ComputeCommand::Remote(add)));
+            drop(self.ask(Side::Site, "site map main lan --to lan", ComputeCommand::Remote(map)));
+        }
+    }
+
+    /// Whether both clusters have the pairing.
+    pub(super) fn is_paired(&self) -> bool {
+        self.source.state().site(SITE).is_some()
+            && self.site.state().site(SOURCE).is_some_and(|state| state.site.pin.is_some())
+    }
+
+    fn reaches_site(&self, host: HostId) -> bool {
+        self.link.up_since.is_some() && self.source.is(host, |own| own.is_connected())
+    }
+
+    pub(super) fn serve_link(&mut self) {
+        let is_up =
+            !self.link.is_cut && self.site.is(SITE_HOST, |own| own.power == Power::On) && self.is_paired();
+        self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
+        for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
+            let taken = self.site.state().taken_from(SOURCE).filter(|_| self.reaches_site(host));
+            let taken = taken.map(|vps| other_id(vps.id)).collect();
+            self.source.site.outside.questions.insert((host, site), Some(taken));
+        }
+        let waiting = self.source.site.outside.steps.iter().filter(|(_, result)| result.is_none());
+        for (host, job) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
+            let result = self.carry_out(host, job).transpose();
+            self.source.site.outside.steps.insert((host, job), result);
+        }
+        if !self.source.has_leader() {
+            // A new leader has decided on its first runs before the site answers it.
+            self.link.visits.1 = self.now + VISIT_INTERVAL / 2;
+        } else if self.link.visits.1 <= self.now && self.source.state().site(SITE).is_some() {
+            self.link.visits.1 = self.now + VISIT_INTERVAL;
+            if self.link.up_since.is_some() {
+                self.tell_site(None);
+                self.link.visits.0 = self.now;
+            }
+            self.follow_site();
+        }
+    }
+
+    /// Tells the site of the failbacks, and records which servers it runs. Returns whether it
+    /// answers.
+    pub(super) fn follow_site(&mut self) -> bool {
+        let (open, told) =
+            (self.source.state().failbacks_from(SITE), self.source.state().returned_from(SITE));
+        let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
+        let open = Vec::from_iter(open.into_iter().map(other_id));
+        let done = Vec::from_iter(told.iter().map(|(id, last)| (other_id(*id), *last)));
+        for _ in (0..=done.len()).filter(|_| is_up) {
+            let (site, open, done) = (SOURCE.to_owned(), open.clone(), done.clone());
+            drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
+        }
+        let taken = self.site.state().taken_from(SOURCE).map(|vps| other_id(vps.id)).collect();
+        let taken_over = is_up.then_some(taken).ok_or_else(|| problem(ProblemCode::TargetUnreachable));
+        drop(self.source.report(RemoteReport::SiteAnswered { site: SITE.to_owned(), told, taken_over }));
+        if is_up {
+            self.hear_of_power_at_site();
+        }
+        is_up
+    }
+
+    /// The result of a step that leaves the cluster; `None`: it has to wait.
+    fn carry_out(&mut self, host: HostId, job: JobId) -> Result<Option<Output>, Problem> {
+        let compute = self.source.state_at(host);
+        let step = compute.job(job).and_then(|job| remote_step(Manifests { compute, cluster: CLUSTER }, job));
+        match step.ok_or_else(|| problem(ProblemCode::Missing))? {
+            RemoteStep::InRepository(_, request) => self.use_repository(host, request).map(Some),
+            _ if !self.reaches_site(host) => Err(problem(ProblemCode::TargetUnreachable)),
+            RemoteStep::Send { transfer, manifest, store, keep, .. } => {
+                self.send(host, &transfer, &manifest, (store, keep)).map(Some)
+            }
+            RemoteStep::Fetch { transfer, is_last, .. } => self.fetch(host, &transfer, is_last),
+        }
+    }
+
+    fn use_repository(&mut self, host: HostId, request: RepositoryRequest) -> Result<Output, Problem> {
+        let missing = || problem(ProblemCode::Missing);
+        let engine = self.source.engine(host).ok_or_else(missing)?;
+        match request {
+            RepositoryRequest::Tidy { expired, .. } => self.repository.retain(|id, _| !expired.contains(id)),
+            RepositoryRequest::Upload { pool, snapshot, manifest, .. } => {
+                let data = *engine.snapshots.get(&(pool, manifest.id, snapshot)).ok_or_else(missing)?;
+                self.repository.insert(manifest.point.ok_or_else(missing)?, data);
+                return Ok(Output::Uploaded(1));
+            }
+            RepositoryRequest::Restore { fence, pool, point } => {
+                engine.fill_volume(fence, pool, *self.repository.get(&point).ok_or_else(missing)?)?;
+            }
+        }
+        Ok(Output::Done)
+    }
+
+    fn send(
+        &mut self,
+        host: HostId,
+        transfer: &TransferRequest,
+        manifest: &Manifest,
+        (store, keep): (StoreKind, u16),
+    ) -> Result<Output, Problem> {
+        let missing = || problem(ProblemCode::Missing);
+        if !self.source.state_at(host).returned_from(SITE).is_empty() {
+            self.follow_site();
+        }
+        if self.source.follows(host) {
+            self.tell_site(Some(manifest.id));
+        }
+        let key = (transfer.from_pool.clone(), transfer.fence.vps, transfer.point);
+        let data = *self.source.engine(host).and_then(|own| own.snapshots.get(&key)).ok_or_else(missing)?;
+        let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
+        let (copy, site) = (Box::new(FoundCopy { vps: other_id(copy.vps), ..copy }), SOURCE.to_owned());
+        self.site
+            .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
+            .map_err(refused)?;
+        let own = self.site.state().source_server(copy.vps).cloned().ok_or_else(missing)?;
+        if let Some((point, place)) = own.expected.filter(|(point, _)| *point == copy.point) {
+            let engine = self.site.engine(place.host).ok_or_else(missing)?;
+            engine.admit(Fence { vps: copy.vps, epoch: own.epoch })?;
+            engine.snapshots.insert((place.pool, copy.vps, point), data);
+        }
+        self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
+        Ok(sent())
+    }
+
+    fn fetch(
+        &mut self,
+        host: HostId,
+        transfer: &TransferRequest,
+        is_last: bool,
+    ) -> Result<Option<Output>, Problem> {
+        let (vps, point) = (other_id(transfer.fence.vps), transfer.point);
+        self.site
+            .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), vps, point, is_last })
+            .map_err(refused)?;
+        let state = self.site.state();
+        let taken = state.vps(vps).and_then(|own| state.point(vps, point, &own.place));
+        let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
+        let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        engine.admit(transfer.fence)?;
+        engine.snapshots.insert((transfer.to_pool.clone(), transfer.fence.vps, point), data);
+        self.hear_of_power_at_site();
+        Ok(Some(sent()))
+    }
+}

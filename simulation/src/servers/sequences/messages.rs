@@ -1,0 +1,109 @@
+//! What the product tells people and its paired cluster, and the commands that choose about trunks
+//! and hosts. The rest of the judge reads only servers, jobs and points from a state.
+
+use std::collections::BTreeSet;
+
+use engine_protocol::RunConfig;
+use log_format::event::{BackupExclusion, Point, Trunks, VpsOption};
+use log_format::ids::{HostId, PointId, VpsId};
+use projections::decide::{
+    Compute, ComputeCommand, NewClone, NewImport, Newcomer, NicRequest, RemoteCommand, RemoteReport,
+    VpsChange,
+};
+
+use super::link::{SITE, SOURCE};
+use super::world::World;
+
+impl World {
+    /// Tells the site the state of one server, or of all.
+    pub(super) fn tell_site(&mut self, only: Option<VpsId>) {
+        let (state, accounts) = (self.source.state(), self.source.model.accounts());
+        let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
+        let told = servers.map(|id| state.tell_of(accounts, *id)).collect();
+        for part in self.site.state().news_of_source(SOURCE, told) {
+            drop(self.site.report(RemoteReport::ServersTold(SOURCE.to_owned(), part)));
+        }
+    }
+
+    pub(super) fn hear_of_power_at_site(&mut self) {
+        let news = self.source.state().news_of_site(SITE, &self.site.state().power_for_source(SOURCE));
+        if !news.is_empty() {
+            drop(self.source.report(RemoteReport::PowerAtSite(SITE.to_owned(), news)));
+        }
+    }
+}
+
+/// Whether an alert names a point as data left behind.
+pub(super) fn is_announced(state: &Compute, point: &Point) -> bool {
+    state.is_unseen(point)
+}
+
+/// Whether `site takeover --all` starts a server.
+pub(super) fn is_among_all(state: &Compute, id: VpsId) -> bool {
+    state.reason_to_leave_out(id).is_none()
+}
+
+/// What the question before the removal of a host names.
+#[derive(Default)]
+pub(super) struct Question {
+    pub(super) points: BTreeSet<PointId>,
+    pub(super) volumes: BTreeSet<VpsId>,
+    /// Datasets, jobs and images.
+    pub(super) names: BTreeSet<String>,
+}
+
+pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
+    let ties = state.ties_of(host);
+    let (datasets, jobs) =
+        (ties.datasets.iter().map(|own| &own.name), ties.jobs.iter().map(|own| &own.schedule.name));
+    Question {
+        points: ties.copies.iter().map(|point| point.id).collect(),
+        volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
+        names: datasets.chain(jobs).chain(ties.images.iter().map(|own| &own.image.name)).cloned().collect(),
+    }
+}
+
+pub(super) fn has_trunks(options: &[VpsOption]) -> bool {
+    VpsOption::trunks(options).is_none_or(|trunks| *trunks == Trunks::On)
+}
+
+/// Whether a running server registers its trunks.
+pub(super) fn registers(definition: &RunConfig) -> bool {
+    definition.card.is_some() && has_trunks(&definition.options)
+}
+
+pub(super) fn set_trunks(id: VpsId, is_on: bool) -> ComputeCommand {
+    let trunks = if is_on { Trunks::On } else { Trunks::Off };
+    ComputeCommand::Change(id, VpsChange::default(), vec![VpsOption::Trunks(trunks)])
+}
+
+pub(super) fn clone(original: VpsId, name: String, with_trunks: bool) -> ComputeCommand {
+    let (card, exclusion) = (NicRequest::default(), BackupExclusion::Never);
+    ComputeCommand::Clone(NewClone {
+        original,
+        name,
+        card,
+        replicate: None,
+        exclusion,
+        is_on: true,
+        with_trunks,
+    })
+}
+
+pub(super) fn restore(
+    point: PointId,
+    name: String,
+    card: Option<NicRequest>,
+    with_trunks: bool,
+) -> ComputeCommand {
+    ComputeCommand::Restore { point, name: Some(name), card, with_trunks }
+}
+
+pub(super) fn import(new: Newcomer, original: VpsId, with_trunks: bool) -> ComputeCommand {
+    let import = NewImport { new, host: None, pool: None, original: Some(original), with_trunks };
+    ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
+}
+
+pub(super) fn fail_back(id: VpsId, to: Option<HostId>) -> ComputeCommand {
+    ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo(id, to)))
+}

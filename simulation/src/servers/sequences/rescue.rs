@@ -1,0 +1,138 @@
+//! Rule 6: the last step loses one host for good, and then follows Palisade's advice until every
+//! server runs at the source again.
+
+use log_format::event::{Point, SnapshotPurpose};
+use log_format::ids::VpsId;
+use projections::decide::{ComputeCommand, Vps};
+
+use super::Check;
+use super::cluster::Power;
+use super::link::{SITE_HOST, SOURCE, other_id};
+use super::messages;
+use super::rules::Wish;
+use super::steps::Choice;
+use super::world::{Side, World};
+
+/// More rounds than the longest way out takes.
+const MOST_ROUNDS: usize = 8;
+
+impl World {
+    pub(super) fn rescue(&mut self, choice: &mut Choice) -> Option<()> {
+        if !self.has_lost_a_host() && choice.chance(150) {
+            self.set_power(Side::Site, SITE_HOST, Power::Gone);
+        }
+        self.destroy(choice);
+        self.heal(choice);
+        self.come_to_rest();
+        if !self.source.has_leader() {
+            self.recover(choice);
+            self.come_to_rest();
+        }
+        let mut wanted =
+            Vec::from_iter(self.source.state().servers().filter(|vps| self.is_wanted(vps)).map(|vps| vps.id));
+        wanted.sort_by_key(|id| self.name((Side::Source, *id)));
+        for _ in 0..MOST_ROUNDS {
+            wanted.retain(|id| !self.runs_at_home(*id));
+            wanted.first()?;
+            wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
+            self.come_to_rest();
+        }
+        let stuck = wanted.into_iter().find(|id| !self.runs_at_home(*id))?;
+        self.find(Check::DeadEnd, format!("{} does not run at the source", self.name((Side::Source, stuck))));
+        Some(())
+    }
+
+    fn is_wanted(&self, vps: &Vps) -> bool {
+        let (here, there) = ((Side::Source, vps.id), (Side::Site, other_id(vps.id)));
+        let wish = if self.source.state().taken_over_by(vps.id).is_some() {
+            self.wish_of(there)
+        } else {
+            self.wish_of(here)
+        };
+        wish == Wish::On && !self.is_suspended(here) && !self.is_deleted(here)
+    }
+
+    fn runs_at_home(&self, id: VpsId) -> bool {
+        let engine =
+            self.vps((Side::Source, id)).and_then(|vps| self.source.site.engines.get(&vps.place.host));
+        engine.is_some_and(|engine| engine.is_plugged_in(id, self.now))
+    }
+
+    /// Does the next thing that alerts and refusals advise. Returns the server that is to run then;
+    /// `None`: no copy of it is left.
+    fn follow_advice(&mut self, id: VpsId) -> Option<VpsId> {
+        let state = self.source.state();
+        let Some(vps) = state.vps(id).cloned() else { return self.restore_deleted(id) };
+        if state.taken_over_by(id).is_some() {
+            self.fetch_back(&vps);
+        } else if self.source.follows(vps.place.host) {
+            self.start_at_home(&vps)?;
+        } else if let Some(point) = state.takeover_point(&vps).cloned() {
+            if self.take_over_from(id, &point, false).is_err_and(|advice| advice.contains("--force")) {
+                drop(self.take_over_from(id, &point, true));
+            }
+        } else if self.newest_backup(id).is_some() {
+            drop(self.delete_server((Side::Source, id)));
+        } else {
+            let is_there = self.link.up_since.is_some()
+                && self.site.state().servers_of_source(SOURCE).any(|(own, _)| own == other_id(id));
+            self.site.state().points_from_site(other_id(id)).next().filter(|_| is_there)?;
+            self.take_over_at_site(&vps.profile.name, other_id(id), None)?;
+        }
+        Some(id)
+    }
+
+    fn fetch_back(&mut self, vps: &Vps) {
+        let name = &vps.profile.name;
+        let Err(advice) = self.ask(Side::Source, &format!("vps start {name}"), ComputeCommand::Start(vps.id))
+        else {
+            return;
+        };
+        if advice.contains("`palisade site remove ") {
+            drop(self.end_pairing_at_source());
+        } else if advice.contains("`palisade site failback ") && self.follow_site() {
+            drop(self.ask(
+                Side::Source,
+                &format!("site failback offsite {name}"),
+                messages::fail_back(vps.id, None),
+            ));
+        }
+    }
+
+    /// Starts a server whose host answers. One that a failed rollback has left without a volume is
+    /// rolled back again.
+    fn start_at_home(&mut self, vps: &Vps) -> Option<()> {
+        let (server, name) = ((Side::Source, vps.id), &vps.profile.name);
+        if self.volume(server, vps.place.host).is_none() {
+            let is_usable = |point: &&Point| self.source.follows(point.place.host);
+            let point = self.source.state().points_of(vps.id).iter().rfind(is_usable)?.id;
+            drop(self.ask(Side::Source, &format!("vps rollback {name}"), ComputeCommand::Rollback(point)));
+        }
+        if self.ask(Side::Source, &format!("vps start {name}"), ComputeCommand::Start(vps.id)).is_ok() {
+            self.wish(server, Wish::On);
+        }
+        Some(())
+    }
+
+    fn newest_backup(&self, id: VpsId) -> Option<Point> {
+        let is_usable = |point: &&Point| {
+            matches!(point.keeper, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
+        };
+        self.source.state().points_of(id).iter().rfind(is_usable).cloned()
+    }
+
+    fn restore_deleted(&mut self, id: VpsId) -> Option<VpsId> {
+        let point = self.newest_backup(id)?;
+        for host in self.source.members() {
+            if self.source.state().is_draining(host) {
+                drop(self.ask(
+                    Side::Source,
+                    &format!("cluster undrain h{host}"),
+                    ComputeCommand::Undrain(host, 0),
+                ));
+            }
+        }
+        let name = format!("again-{:.6}", id.to_string());
+        Some(self.restore_as(Side::Source, &point, name, (false, false)).map_or(id, |(_, new)| new))
+    }
+}

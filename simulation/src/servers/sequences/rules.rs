@@ -1,0 +1,145 @@
+//! The judge's own model, and the checks of the first five rules.
+
+mod ages;
+mod data;
+mod holders;
+mod power;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::event::{AllowedAddress, ComputeEvent, Event, JobKind, JobOutcome};
+use log_format::ids::{HostId, JobId, VpsId};
+use projections::decide::Job;
+
+pub(super) use self::power::Wish;
+use super::world::{Server, Side, World};
+use super::writes::{Write, Writes};
+use super::{Check, Excuse, Verdict};
+
+/// A server that runs on a host.
+type Guest = (Side, HostId, VpsId);
+
+/// What people have asked for and what servers have written, apart from what the logs say.
+#[derive(Default)]
+pub(super) struct Judge {
+    pub(super) verdict: Verdict,
+    writes: Writes,
+    /// Changes when a volume or a snapshot comes or goes.
+    stock: u64,
+    /// What each server's own volume last held.
+    newest: BTreeMap<Server, Write>,
+    /// The running servers, each with the excuse that it has for being there twice.
+    guests: BTreeMap<Guest, Option<Excuse>>,
+    /// What people want of each server, and since when.
+    wishes: BTreeMap<Server, (Wish, Duration)>,
+    /// The servers whose deletion a person has confirmed.
+    deleted: BTreeSet<Server>,
+    /// The suspended customers.
+    suspended: BTreeSet<String>,
+    /// The servers of customers whose removal a person has confirmed.
+    given_up: BTreeSet<Server>,
+    /// The site's servers that must not run because of their state at the source.
+    barred: BTreeSet<VpsId>,
+    /// The site's servers that became its own when a pairing ended. Their source has no say.
+    kept_by_site: BTreeSet<VpsId>,
+    /// When each server of the source last got another state or another address.
+    changed_at: BTreeMap<VpsId, Duration>,
+    /// The source's servers that the site runs, and since when.
+    taken: BTreeMap<VpsId, Duration>,
+    /// The trunk's account of each server, named after the first server that had it.
+    accounts: BTreeMap<Server, (Server, Duration)>,
+    /// The first server that had each server's data, before any restore, import or takeover.
+    ancestors: BTreeMap<Server, Server>,
+    /// The ancestors of servers that were deleted while the site ran them.
+    deleted_at_site: BTreeSet<Server>,
+    /// The addresses that the provider has given to a second server.
+    shared: BTreeSet<(Side, AllowedAddress)>,
+    /// The data that a rollback or a failback has given each server, and the jobs that have tried
+    /// to copy it since.
+    replaced: BTreeMap<VpsId, (Write, BTreeSet<String>)>,
+    /// How many hosts had a recovery point when each open move began.
+    moves: BTreeMap<JobId, usize>,
+}
+
+impl World {
+    pub(super) fn find(&mut self, check: Check, detail: String) {
+        if !self.judge.verdict.findings.contains_key(&check) {
+            self.judge.verdict.lines.push(format!(" {}s {check:?}: {detail}", self.now.as_secs()));
+            self.judge.verdict.findings.insert(check, detail);
+        }
+    }
+
+    fn excuse(&mut self, excuse: Excuse) {
+        self.judge.verdict.excuses.insert(excuse);
+    }
+
+    /// Looks at the entries that the logs have got since the last call.
+    pub(super) fn read_news(&mut self) {
+        for side in Side::BOTH {
+            for event in std::mem::take(&mut self.cluster_mut(side).news) {
+                self.entry_at = self.now;
+                let Event::Compute(event) = event else { continue };
+                if let ComputeEvent::JobStarted(started) = &*event {
+                    self.state(side).job(started.job).cloned().inspect(|job| self.job_has_started(side, job));
+                } else if let ComputeEvent::JobEnded(ended) = &*event {
+                    self.state(side)
+                        .job(ended.job)
+                        .cloned()
+                        .inspect(|job| self.job_has_ended(side, job, &ended.ending));
+                }
+            }
+        }
+    }
+
+    fn job_has_started(&mut self, side: Side, job: &Job) {
+        let Some(id) = job.vps() else { return };
+        if matches!(job.work, JobKind::Takeover { is_forced: true, .. }) {
+            self.judge
+                .guests
+                .entry((side, job.at.host, id))
+                .and_modify(|own| *own = own.or(Some(Excuse::Forced)));
+        }
+        if job.work == JobKind::Delete {
+            self.deletion_has_started((side, id));
+        }
+        if side == Side::Source {
+            self.check_age_at_start(job, id);
+        }
+    }
+
+    fn job_has_ended(&mut self, side: Side, job: &Job, outcome: &JobOutcome) {
+        let Some(subject) = &job.subject else { return };
+        let why = if let JobOutcome::Failed(problem) = outcome { problem.detail.as_str() } else { "" };
+        let (now, work, end) = (self.now.as_secs(), job.work.name(), outcome.name());
+        let to = job.work.target().map(|to| format!(" to h{}", to.host)).unwrap_or_default();
+        let line = format!(
+            " {now}s {}{work} of {} on h{}{to} {end} {why}",
+            side.prefix(),
+            subject.name,
+            job.at.host
+        );
+        self.judge.verdict.lines.push(line);
+        if *outcome == JobOutcome::Completed {
+            self.follow_power(side, job, subject.id);
+            self.follow_data((side, subject.id), job);
+            if side == Side::Source {
+                self.check_age_at_end(job, subject.id);
+            }
+        }
+    }
+
+    /// Lets the running servers write, and checks what must hold at every moment.
+    pub(super) fn watch(&mut self) {
+        self.watch_starts();
+        self.write();
+        self.watch_data();
+        self.watch_wire();
+    }
+
+    pub(super) fn check_at_rest(&mut self) {
+        self.check_announcements();
+        self.check_copies_of_new_volumes();
+        self.check_power();
+    }
+}

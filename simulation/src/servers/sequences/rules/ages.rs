@@ -1,0 +1,157 @@
+//! Rules 3 and 4: a copy is as old as its data, and planned work leaves no fewer copies.
+
+use std::collections::BTreeSet;
+
+use log_format::event::{Destination, JobKind, Point, SnapshotPurpose, Step};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{Compute, Job};
+
+use crate::servers::plain::START;
+use crate::servers::sequences::messages::Question;
+use crate::servers::sequences::servers::describe;
+use crate::servers::sequences::world::{Side, World};
+use crate::servers::sequences::writes::Write;
+use crate::servers::sequences::{Check, Excuse};
+
+impl World {
+    fn hosts_with_points(&self, id: VpsId) -> usize {
+        let state = self.source.state();
+        let points = state.vps(id).into_iter().flat_map(|vps| state.replicas(vps));
+        BTreeSet::from_iter(points.map(|point| point.place.host)).len()
+    }
+
+    /// A person has removed copies, so the open moves need not keep their number.
+    pub(in crate::servers::sequences) fn excuse_moves(&mut self) {
+        self.judge.moves.clear();
+    }
+
+    /// Whether a copy is an earlier state of a server's present data.
+    fn is_current(&self, id: VpsId, copy: Write) -> bool {
+        let (writes, newest) = (&self.judge.writes, self.judge.newest.get(&(Side::Source, id)));
+        newest.is_none_or(|newest| writes.has(*newest, copy))
+            && self.judge.replaced.get(&id).is_none_or(|(first, _)| writes.has(copy, *first))
+    }
+
+    pub(super) fn check_age_at_start(&mut self, job: &Job, id: VpsId) {
+        let state = self.source.state();
+        if let Some((plan, _)) = job.run().and_then(|run| state.run(run)) {
+            self.judge
+                .replaced
+                .entry(id)
+                .and_modify(|(_, tried)| _ = tried.insert(plan.schedule.name.clone()));
+        } else if let JobKind::Move { .. } = job.work {
+            self.judge.moves.insert(job.id, self.hosts_with_points(id));
+        } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
+            let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
+            if data.is_some_and(|data| !self.is_current(id, data)) {
+                self.find(
+                    Check::OutdatedFailover,
+                    format!("{} fails over to data that was replaced", self.name((Side::Source, id))),
+                );
+            }
+        }
+    }
+
+    pub(super) fn check_age_at_end(&mut self, job: &Job, id: VpsId) {
+        let (server, name) = ((Side::Source, id), self.name((Side::Source, id)));
+        if job.run().is_some()
+            && let Some(since) = self.judge.taken.get(&id).copied()
+        {
+            let taken_at = job.result_of(Step::Snapshot).map_or(job.started_at, |done| done.at).since(START);
+            match self.could_know_of_takeover(job.at.host, since, taken_at) {
+                true => {
+                    self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
+                }
+                false => self.excuse(Excuse::SiteUnheard),
+            }
+        }
+        if let Some(before) =
+            self.judge.moves.remove(&job.id).filter(|before| self.hosts_with_points(id) < *before)
+        {
+            let after = self.hosts_with_points(id);
+            self.find(
+                Check::FewerCopies,
+                format!("{before} hosts had a recovery point of {name}, and {after} have one now"),
+            );
+        }
+        let data = self.vps(server).and_then(|vps| self.volume(server, vps.place.host));
+        if let (Some(data), true) = (data, job.has_own_epoch()) {
+            self.judge.newest.insert(server, data);
+            if matches!(job.work, JobKind::Rollback { .. }) {
+                self.judge.replaced.insert(id, (data, BTreeSet::new()));
+            } else if matches!(job.work, JobKind::Takeover { .. }) {
+                self.judge.replaced.remove(&id);
+            }
+        }
+    }
+
+    /// Notes what the source's servers hold. A rollback counts once it has completed.
+    pub(super) fn follow_volumes(&mut self) {
+        let state = self.source.state();
+        let is_settled = |id| !state.open_jobs().any(|job| job.vps() == Some(id) && job.has_own_epoch());
+        for vps in state.servers().filter(|vps| is_settled(vps.id)) {
+            let server = (Side::Source, vps.id);
+            self.judge.newest.extend(self.volume(server, vps.place.host).map(|data| (server, data)));
+        }
+    }
+
+    pub(super) fn check_copies_of_new_volumes(&mut self) {
+        let state = self.source.state();
+        let all_answer = self.source.members().into_iter().all(|host| self.source.follows(host));
+        let plans = state
+            .plans()
+            .filter(|plan| plan.schedule.is_enabled && all_answer && state.open_jobs().next().is_none());
+        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |own| (plan, own))).find_map(
+            |(plan, (id, (_, tried)))| {
+                let (vps, name) =
+                    (state.vps(*id).filter(|vps| state.copies(plan, vps))?, &plan.schedule.name);
+                let newest = state
+                    .replicas(vps)
+                    .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
+                let is_late =
+                    !tried.contains(name) && !self.is_current(*id, self.contents(Side::Source, newest)?);
+                is_late.then(|| {
+                    format!("{name} has not copied {} since its data was replaced", vps.profile.name)
+                })
+            },
+        );
+        late.into_iter().for_each(|detail| self.find(Check::NotCopiedAgain, detail));
+    }
+
+    pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
+        let is_listed =
+            |point: &&Point| self.source.state().points_of(point.vps).iter().any(|own| own.id == point.id);
+        let mut backups = before.points().filter(|point| before.repository_of(point).is_some());
+        if let Some(point) = backups.find(|point| !is_listed(point)) {
+            self.find(Check::RepositoryForgotten, format!("{} is not listed any more", describe(point)));
+        }
+    }
+
+    pub(in crate::servers::sequences) fn check_removal(
+        &mut self,
+        host: HostId,
+        before: &Compute,
+        question: &Question,
+    ) {
+        self.check_repository(before);
+        let state = self.source.state();
+        let is_untold = |point: &&Point| {
+            point.place.host == host
+                && !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
+                && !question.points.contains(&point.id)
+        };
+        let point = before.points_in_pools().find(is_untold).map(describe);
+        let datasets = state.datasets().filter(|own| own.place.host == host).map(|own| &own.name);
+        let jobs = state.plans().map(|plan| &plan.schedule);
+        let jobs = jobs.filter(|own| matches!(own.destination, Destination::Host(to, _) if to == host));
+        let images = before
+            .images()
+            .filter(|own| !own.places.is_empty() && own.places.iter().all(|place| place.host == host));
+        let mut names = datasets.chain(jobs.map(|own| &own.name)).chain(images.map(|own| &own.image.name));
+        let untold = point.or_else(|| names.find(|name| !question.names.contains(*name)).cloned());
+        drop(names);
+        untold
+            .into_iter()
+            .for_each(|what| self.find(Check::RemovalUntold, format!("the question has not named {what}")));
+    }
+}

@@ -1,0 +1,181 @@
+//! Rule 1: the newest write exists, unless its disk is gone or a person has given it up. Data that
+//! is left behind is an alert.
+
+use log_format::event::{JobKind, Point, SnapshotPurpose, Step};
+use log_format::ids::HostId;
+use projections::decide::Job;
+
+use crate::servers::engine::Engine;
+use crate::servers::sequences::messages::{Question, is_announced};
+use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::writes::Write;
+use crate::servers::sequences::{Check, Excuse};
+
+fn holdings(engine: &Engine) -> impl Iterator<Item = Write> {
+    engine.volumes.values().map(|volume| volume.writes).chain(engine.snapshots.values().copied())
+}
+
+impl World {
+    /// Every server on the network acknowledges one write. The volumes of a removed host were named
+    /// by the question before its removal, and count no more.
+    pub(super) fn write(&mut self) {
+        for (side, cluster) in [(Side::Source, &mut self.source), (Side::Site, &mut self.site)] {
+            for (own, host, id) in self.judge.guests.keys().copied().filter(|(own, ..)| *own == side) {
+                let is_member = !cluster.state().is_removed(host);
+                let Some(engine) =
+                    cluster.engine(host).filter(|engine| is_member && engine.is_plugged_in(id, self.now))
+                else {
+                    continue;
+                };
+                if let (Some(volume), Some(definition)) =
+                    (engine.volumes.get_mut(&id), engine.definitions.get(&id))
+                {
+                    volume.writes = self.judge.writes.add(volume.writes, (own, id), &definition.name);
+                }
+            }
+        }
+    }
+
+    fn disks(&self) -> impl Iterator<Item = (Side, HostId, &Engine)> {
+        let of = move |side| {
+            self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, engine))
+        };
+        Side::BOTH.into_iter().flat_map(of).filter(|(side, host, _)| self.has_disk(*side, *host))
+    }
+
+    /// What the volumes of some of the living servers hold.
+    fn in_use(&self, counts: impl Fn(Server) -> bool) -> Vec<Write> {
+        let of = |side| self.state(side).servers().map(move |vps| ((side, vps.id), vps.place.host));
+        let counted = Side::BOTH.into_iter().flat_map(of).filter(|(server, _)| counts(*server));
+        counted.filter_map(|(server, host)| self.volume(server, host)).collect()
+    }
+
+    /// Whether a server is being deleted, or is one that the site gives up with its failback.
+    fn is_going(&self, (side, id): Server) -> bool {
+        let state = self.state(side);
+        self.is_deleted((side, id))
+            || state.source_server(id).is_some_and(|own| own.returning.is_some())
+            || state.open_jobs().any(|job| job.vps() == Some(id) && job.work == JobKind::Delete)
+    }
+
+    /// A person has confirmed a question that named this data. What another server than `owner` runs
+    /// with must stay all the same.
+    pub(in crate::servers::sequences) fn give_up(&mut self, named: &[Write], owner: Option<Server>) -> bool {
+        let kept = self.in_use(|server| Some(server) != owner && !self.is_going(server));
+        self.judge.writes.release(named, &kept)
+    }
+
+    /// A person has looked at a point.
+    pub(in crate::servers::sequences) fn give_up_left_behind(&mut self, side: Side, point: &Point) {
+        let data = self.contents(side, point);
+        self.give_up(data.as_slice(), None);
+    }
+
+    pub(in crate::servers::sequences) fn note_lost_disk(&mut self, side: Side, host: HostId) {
+        let engine = self.cluster_mut(side).engine(host);
+        let lost = Vec::from_iter(engine.into_iter().flat_map(|engine| {
+            let all = Vec::from_iter(holdings(engine));
+            engine.volumes.clear();
+            all
+        }));
+        if self.give_up(&lost, None) {
+            self.excuse(Excuse::DiskGone);
+        }
+    }
+
+    /// The data that the question before the removal of a host names.
+    pub(in crate::servers::sequences) fn named_by(&self, question: &Question, host: HostId) -> Vec<Write> {
+        let points = self
+            .source
+            .state()
+            .points()
+            .filter(|own| own.place.host == host && question.points.contains(&own.id));
+        let volumes = question.volumes.iter().filter_map(|id| self.volume((Side::Source, *id), host));
+        points.filter_map(|point| self.contents(Side::Source, point)).chain(volumes).collect()
+    }
+
+    /// The question before a deletion names the server's snapshots. That before the removal of a
+    /// customer names all his data.
+    pub(super) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
+        let (side, id) = server;
+        let is_named = |point: &&Point| {
+            matches!(point.keeper, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
+        };
+        let points = self.state(side).points_of(id).iter().filter(is_named);
+        let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
+        self.give_up(&named, None);
+        if is_all {
+            let own = self.judge.writes.branches.iter().filter(|branch| branch.writer == server);
+            let present = self.vps(server).and_then(|vps| self.volume(server, vps.place.host));
+            let all = Vec::from_iter(own.map(|branch| branch.newest).chain(present));
+            self.give_up(&all, Some(server));
+        }
+    }
+
+    /// A person who rolls a server back has given up what it held.
+    pub(super) fn follow_data(&mut self, server: Server, job: &Job) {
+        if matches!(job.work, JobKind::Rollback { .. }) && !job.is_failback() {
+            let before = self.state(server.0).point(server.1, job.point(), &job.at).cloned();
+            before.inspect(|point| self.give_up_left_behind(server.0, point));
+        }
+    }
+
+    pub(super) fn watch_data(&mut self) {
+        for side in Side::BOTH {
+            // A deletion gives a volume up only if its host answers.
+            let wiping = self.state(side).open_jobs().filter(|job| job.step() == Some(Step::Wipe));
+            for (server, host) in
+                Vec::from_iter(wiping.filter_map(|job| Some(((side, job.vps()?), job.at.host))))
+            {
+                let data = self.volume(server, host).filter(|_| self.is_deleted(server));
+                self.give_up(data.as_slice(), Some(server));
+            }
+        }
+        let stock = self.disks().fold(self.repository.len() as u64, |sum, (.., engine)| {
+            let epochs = engine.volumes.values().map(|volume| volume.epoch.get());
+            epochs
+                .chain(engine.snapshots.values().copied())
+                .fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
+                >> 1
+        });
+        if std::mem::replace(&mut self.judge.stock, stock) == stock {
+            return;
+        }
+        let all = Vec::from_iter(
+            self.disks().flat_map(|(.., engine)| holdings(engine)).chain(self.repository.values().copied()),
+        );
+        if let Some(detail) = self.first_missing(&all) {
+            self.find(Check::WriteLost, format!("{detail} is on no disk"));
+        }
+    }
+
+    fn first_missing(&self, all: &[Write]) -> Option<String> {
+        let writes = &self.judge.writes;
+        let is_judged = |writer: Server| !self.was_given_up(writer);
+        let missing = writes
+            .owed()
+            .find(|own| !all.iter().any(|last| writes.has(*last, own.newest)) && is_judged(own.writer))?;
+        Some(format!("{}the newest write of {}", missing.writer.0.prefix(), missing.name))
+    }
+
+    pub(super) fn check_announcements(&mut self) {
+        let mut told = self.in_use(|_| true);
+        for (side, host, engine) in self.disks() {
+            let state = self.state(side);
+            // The alert about a host that is away, or a task that is open, stands for its data.
+            if !self.cluster(side).follows(host) || state.open_jobs().next().is_some() {
+                told.extend(holdings(engine));
+            }
+            let is_told = |point: &&Point| {
+                let is_of_rollback = matches!(&point.keeper, SnapshotPurpose::Labelled(own) if own.starts_with("before-rollback-"));
+                point.place.host == host && (is_of_rollback || is_announced(state, point))
+            };
+            told.extend(state.points().filter(is_told).filter_map(|point| self.contents(side, point)));
+        }
+        if let Some(detail) =
+            self.first_missing(&told).filter(|_| !self.judge.verdict.findings.contains_key(&Check::WriteLost))
+        {
+            self.find(Check::WriteUntold, format!("{detail} is in no server, and no alert names it"));
+        }
+    }
+}

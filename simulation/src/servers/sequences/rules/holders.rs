@@ -1,0 +1,198 @@
+//! Rule 2: each address and each trunk's account has one holder.
+
+use std::net::IpAddr;
+
+use engine_protocol::RunConfig;
+use log_format::event::{AllowedAddress, Mac, VpsOption, VpsSpec};
+use log_format::ids::VpsId;
+
+use super::Guest;
+use crate::servers::sequences::link::{SITE, other_id};
+use crate::servers::sequences::messages::{has_trunks, registers};
+use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::{Check, Excuse};
+
+/// A server on the network, with its settings and the MAC address of its first card.
+type Speaker<'a> = (Guest, &'a RunConfig, Option<Mac>);
+
+fn addresses<'a>((_, definition, mac): &Speaker<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
+    let own = definition.addresses().map(|card| AllowedAddress::Range(card.address.addr().into()));
+    let allowed = VpsOption::allowed_addresses(&definition.options).filter(|_| definition.card.is_some());
+    let mac = mac.filter(|_| definition.card.is_some()).map(AllowedAddress::Mac);
+    own.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
+}
+
+fn own_addresses(spec: &VpsSpec) -> Vec<IpAddr> {
+    spec.addresses().map(|own| own.address).collect()
+}
+
+impl World {
+    /// A server's data names an account that no other server has.
+    pub(in crate::servers::sequences) fn give_own_trunk(&mut self, server: Server) {
+        self.judge.accounts.insert(server, (server, self.now));
+    }
+
+    fn ancestor(&self, server: Server) -> Server {
+        self.judge.ancestors.get(&server).copied().unwrap_or(server)
+    }
+
+    pub(super) fn note_deletion_at_site(&mut self, server: Server) {
+        self.judge.deleted_at_site.insert(self.ancestor(server));
+    }
+
+    pub(in crate::servers::sequences) fn note_clone(&mut self, new: Server, of: Server, with_trunks: bool) {
+        let has_card = self.vps(new).is_some_and(|vps| !vps.profile.nics.is_empty());
+        match self
+            .judge
+            .accounts
+            .get(&of)
+            .copied()
+            .filter(|_| !with_trunks && (has_card || self.vps(of).is_some()))
+        {
+            Some(account) => drop(self.judge.accounts.insert(new, account)),
+            None => self.give_own_trunk(new),
+        }
+    }
+
+    /// Notes a restore or an import, and checks that it keeps the trunks that nobody else has.
+    pub(in crate::servers::sequences) fn note_copy(
+        &mut self,
+        new: Server,
+        of: Server,
+        then: &VpsSpec,
+        with_trunks: bool,
+    ) {
+        let at_source = if of.0 == Side::Source { of.1 } else { other_id(of.1) };
+        let is_of_source = self.judge.accounts.contains_key(&(Side::Source, at_source));
+        let of = if self.judge.accounts.contains_key(&of) { of } else { (Side::Source, at_source) };
+        // A cluster knows only the other one's servers that the source has sent and not deleted.
+        let is_sent = self.is_paired() && self.site.state().source_server(other_id(at_source)).is_some();
+        let is_known =
+            of.0 == new.0 || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
+        let is_known = is_known
+            && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
+        self.note_clone(new, of, with_trunks || !is_known);
+        let ancestor = self.ancestor(of);
+        let mut others =
+            Side::BOTH.into_iter().flat_map(|side| self.state(side).servers().map(move |vps| (side, vps.id)));
+        let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
+        drop(others);
+        let is_cut_off = self.vps(new).is_some_and(|vps| !has_trunks(&vps.profile.options));
+        let is_certain = new.0 == Side::Source && !self.judge.deleted_at_site.contains(&ancestor);
+        if is_last && is_certain && is_cut_off && has_trunks(&then.options) {
+            self.find(
+                Check::TrunkLost,
+                format!("{} has no trunks, although its original is gone", self.name(new)),
+            );
+        }
+        self.judge.ancestors.insert(new, ancestor);
+    }
+
+    /// The site's server has the account of the source's, unless a person starts a deleted one.
+    pub(super) fn note_twin_at_site(&mut self, id: VpsId) {
+        let (new, of) = ((Side::Site, id), (Side::Source, other_id(id)));
+        self.note_clone(new, of, self.is_deleted(of) || !self.is_paired());
+        self.judge.ancestors.insert(new, self.ancestor(of));
+    }
+
+    /// The provider has allowed a server an address, which another one may have.
+    pub(in crate::servers::sequences) fn note_sharing(
+        &mut self,
+        (side, id): Server,
+        address: AllowedAddress,
+    ) {
+        let has_it = |spec: &VpsSpec| {
+            let own = spec.addresses().map(|own| AllowedAddress::Range(own.address.into()));
+            let macs = spec.nics.iter().map(|card| AllowedAddress::Mac(card.mac));
+            own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|own| own == address)
+        };
+        let is_given = self.state(side).servers().any(|vps| vps.id != id && has_it(&vps.profile));
+        let is_used = self
+            .speakers(true)
+            .any(|own| own.0.0 == side && own.0.2 != id && addresses(&own).any(|own| own == address));
+        self.judge.shared.extend((is_given || is_used).then_some((side, address)));
+    }
+
+    /// The servers on the network, and perhaps those that are unplugged.
+    fn speakers(&self, with_unplugged: bool) -> impl Iterator<Item = Speaker<'_>> {
+        self.judge.guests.keys().filter_map(move |guest @ (side, host, id)| {
+            let engine = self.cluster(*side).site.engines.get(host)?;
+            (with_unplugged || engine.is_plugged_in(*id, self.now)).then_some(())?;
+            Some((*guest, engine.definitions.get(id)?, *engine.guests.get(id)?))
+        })
+    }
+
+    pub(super) fn watch_wire(&mut self) {
+        let (speakers, mut clashes) = (Vec::from_iter(self.speakers(false)), Vec::new());
+        let account = |((side, _, id), definition, _): &Speaker<'_>| {
+            self.judge.accounts.get(&(*side, *id)).filter(|_| registers(definition))
+        };
+        for (place, one) in speakers.iter().enumerate() {
+            for other in speakers.iter().skip(place + 1) {
+                let is_shared = |own: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *own));
+                let mut common = addresses(one)
+                    .filter(|own| one.0.0 == other.0.0 && addresses(other).any(|its| its == *own));
+                let clash = match common.find(|own| !is_shared(own)) {
+                    Some(address) => (Check::AddressTwice, address.to_string()),
+                    None if account(one).is_some() && account(one) == account(other) => {
+                        (Check::TrunkTwice, "a trunk".to_owned())
+                    }
+                    None => continue,
+                };
+                let place = |((side, host, _), own, _): &Speaker<'_>| {
+                    format!("{}{} on h{host}", side.prefix(), own.name)
+                };
+                let detail = format!("{} and {} both use {}", place(one), place(other), clash.1);
+                clashes.push((clash.0, detail, self.excuse_for(one.0, other.0)));
+            }
+        }
+        for (check, detail, excuse) in clashes {
+            match excuse {
+                Some(excuse) => self.excuse(excuse),
+                None => self.find(check, detail),
+            }
+        }
+    }
+
+    /// That each excuse has an end is checked at rest, under rule 5.
+    fn excuse_for(&self, one: Guest, other: Guest) -> Option<Excuse> {
+        let own = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
+        let is_unheard = one.0 != other.0
+            && !self
+                .has_heard_site_since(self.judge.taken.get(&other_id(other.2)).copied().unwrap_or(self.now));
+        own.or(is_unheard.then_some(Excuse::SiteUnheard))
+    }
+
+    /// Checks the addresses of a server that a takeover of all has started. `present` are the
+    /// servers that the site had before.
+    pub(super) fn check_addresses_at_site(&mut self, id: VpsId, present: &[VpsId]) {
+        let (Some(here), Some(there)) = (self.vps((Side::Site, id)), self.vps((Side::Source, other_id(id))))
+        else {
+            return;
+        };
+        let is_known =
+            |id: VpsId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
+        let (got, had) = (own_addresses(&here.profile), own_addresses(&there.profile));
+        let others = || self.site.state().servers().filter(|vps| present.contains(&vps.id));
+        let was_free = had.iter().all(|own| {
+            others().all(|vps| {
+                !vps.profile.has_address(*own)
+                    && !vps.profile.allowed_addresses().contains(&AllowedAddress::Range((*own).into()))
+            })
+        });
+        let all_known = self.source.state().servers().all(|vps| self.site_could_know(vps.id))
+            && self.judge.changed_at.values().all(|at| *at < self.link.visits.0);
+        let robbed = self.source.state().servers().find(|vps| {
+            vps.id != there.id && is_known(vps.id) && got.iter().any(|own| vps.profile.has_address(*own))
+        });
+        if is_known(there.id) && all_known && (robbed.is_some() || (was_free && got != had)) {
+            let robbed = robbed
+                .map(|vps| format!(", which {} has at the source", vps.profile.name))
+                .unwrap_or_default();
+            self.find(
+                Check::AddressChanged,
+                format!("{} had {had:?}, and gets {got:?}{robbed}", there.profile.name),
+            );
+        }
+    }
+}

@@ -1,0 +1,358 @@
+//! Rule 5: what was stopped, suspended or deleted never runs by itself. And what should run, does.
+
+use std::time::Duration;
+
+use log_format::event::{JobKind, Step};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::Job;
+
+use super::Guest;
+use crate::servers::sequences::cluster::Power;
+use crate::servers::sequences::link::other_id;
+use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::{Check, Excuse};
+
+/// How long a start that was ordered before a stop may be on its way.
+const IN_FLIGHT: Duration = Duration::from_secs(3);
+/// How long a host waits for the others before it starts servers alone, as the manual says.
+const ALONE_AFTER: Duration = Duration::from_secs(30);
+/// How long source and site take to agree once they reach each other: two visits and a stop.
+const AGREEING: Duration = Duration::from_secs(14);
+
+/// What people want of a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::servers::sequences) enum Wish {
+    On,
+    Off,
+    /// Either is right, until the cluster has come to rest.
+    Unknown,
+}
+
+impl World {
+    pub(in crate::servers::sequences) fn wish_of(&self, server: Server) -> Wish {
+        self.judge.wishes.get(&server).map_or(Wish::Unknown, |(wish, _)| *wish)
+    }
+
+    pub(in crate::servers::sequences) fn wish(&mut self, server: Server, wish: Wish) {
+        let (side, id) = server;
+        let at_source = (Side::Source, other_id(id));
+        // A person at the site may overrule the source, and cannot stop a failback.
+        let is_returning =
+            self.source.state().open_jobs().any(|job| job.is_failback() && job.vps() == Some(at_source.1));
+        let is_overruled = wish != Wish::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
+        let is_open = side == Side::Site && (is_returning || is_overruled);
+        if side == Side::Site && is_overruled {
+            self.judge.barred.remove(&id);
+            self.give_own_trunk(server);
+        }
+        self.judge.wishes.insert(server, (if is_open { Wish::Unknown } else { wish }, self.now));
+        self.note_change(server);
+    }
+
+    pub(in crate::servers::sequences) fn note_change(&mut self, (side, id): Server) {
+        self.judge.changed_at.extend((side == Side::Source).then_some((id, self.now)));
+    }
+
+    pub(in crate::servers::sequences) fn is_deleted(&self, server: Server) -> bool {
+        self.judge.deleted.contains(&server)
+    }
+
+    pub(in crate::servers::sequences) fn is_suspended(&self, server: Server) -> bool {
+        let vps = self.vps(server).filter(|_| server.0 == Side::Source);
+        vps.is_some_and(|vps| self.judge.suspended.contains(&vps.profile.partition))
+    }
+
+    /// Whether a server is one of a customer that a person has removed.
+    pub(super) fn was_given_up(&self, server: Server) -> bool {
+        self.judge.given_up.contains(&server)
+    }
+
+    pub(in crate::servers::sequences) fn note_deletion(&mut self, server: Server) {
+        self.judge.deleted.insert(server);
+        self.wish(server, Wish::Off);
+        self.give_up_with_server(server, false);
+        if server.0 == Side::Source {
+            self.bar_at_site(other_id(server.1));
+            if self.site.state().vps(other_id(server.1)).is_some()
+                || self.source.state().taken_over_by(server.1).is_some()
+            {
+                self.note_deletion_at_site(server);
+            }
+        } else if self.judge.taken.remove(&other_id(server.1)).is_some()
+            || self.source.state().taken_over_by(other_id(server.1)).is_some()
+        {
+            self.wish((Side::Source, other_id(server.1)), Wish::Unknown);
+        }
+    }
+
+    fn bar_at_site(&mut self, id: VpsId) {
+        if !self.judge.kept_by_site.contains(&id) {
+            self.judge.barred.insert(id);
+        }
+    }
+
+    /// The cluster deletes the servers of a customer who is being removed.
+    pub(super) fn deletion_has_started(&mut self, server: Server) {
+        if self.was_given_up(server) {
+            self.note_deletion(server);
+        }
+    }
+
+    fn servers_of(&self, customer: &str) -> Vec<VpsId> {
+        self.source
+            .state()
+            .servers()
+            .filter(|vps| vps.profile.partition == customer)
+            .map(|vps| vps.id)
+            .collect()
+    }
+
+    pub(in crate::servers::sequences) fn note_suspension(&mut self, customer: &str, is_suspended: bool) {
+        let was_suspended = match is_suspended {
+            true => !self.judge.suspended.insert(customer.to_owned()),
+            false => self.judge.suspended.remove(customer),
+        };
+        for id in self.servers_of(customer).into_iter().filter(|_| was_suspended != is_suspended) {
+            self.judge.wishes.entry((Side::Source, id)).and_modify(|(_, since)| *since = self.now);
+            self.note_change((Side::Source, id));
+            if is_suspended {
+                self.bar_at_site(other_id(id));
+            } else if !self.is_deleted((Side::Source, id)) {
+                self.judge.barred.remove(&other_id(id));
+                self.judge.given_up.remove(&(Side::Source, id));
+            }
+        }
+    }
+
+    pub(in crate::servers::sequences) fn note_removal_of_customer(&mut self, customer: &str) {
+        self.note_suspension(customer, true);
+        let state = self.source.state();
+        let of_points =
+            state.points().filter(|point| point.profile.partition == customer).map(|point| point.vps);
+        let of_jobs =
+            state.jobs().filter_map(|job| job.subject.as_ref()).filter(|own| own.partition == customer);
+        let former = of_points.chain(of_jobs.map(|own| own.id)).filter(|id| state.vps(*id).is_none());
+        for id in [self.servers_of(customer), former.collect()].concat() {
+            self.judge.given_up.insert((Side::Source, id));
+            self.give_up_with_server((Side::Source, id), true);
+        }
+    }
+
+    pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: VpsId) {
+        self.wish((Side::Source, id), Wish::Unknown);
+        self.judge.wishes.remove(&(Side::Site, other_id(id)));
+        self.judge.barred.remove(&other_id(id));
+        self.judge.given_up.remove(&(Side::Source, id));
+        let partition = self.vps((Side::Source, id)).map(|vps| vps.profile.partition.as_str());
+        if partition
+            .and_then(|own| self.source.model.accounts().suspension(own))
+            .is_some_and(|own| own.is_removed)
+        {
+            self.judge.given_up.insert((Side::Source, id));
+        }
+    }
+
+    pub(in crate::servers::sequences) fn note_takeover_at_site(&mut self, id: VpsId) {
+        self.judge.deleted.remove(&(Side::Site, id));
+        self.judge.kept_by_site.remove(&id);
+        self.note_twin_at_site(id);
+        self.wish((Side::Site, id), Wish::On);
+    }
+
+    /// Once a pairing has ended, the site's servers are its own.
+    pub(in crate::servers::sequences) fn note_pairing(&mut self) {
+        if self.is_paired() {
+            return;
+        }
+        self.judge.barred.clear();
+        self.judge.taken.clear();
+        for id in Vec::from_iter(self.site.state().servers().map(|vps| vps.id)) {
+            self.judge.kept_by_site.extend(self.site.state().source_server(id).is_none().then_some(id));
+            self.give_own_trunk((Side::Site, id));
+            self.judge.wishes.remove(&(Side::Site, id));
+            self.judge.wishes.remove(&(Side::Source, other_id(id)));
+        }
+    }
+
+    pub(super) fn follow_power(&mut self, side: Side, job: &Job, id: VpsId) {
+        if side == Side::Site
+            && matches!(job.work, JobKind::Restore { of, .. } if of == id)
+            && self.is_paired()
+        {
+            self.judge.taken.insert(other_id(id), self.now);
+            let twins = self
+                .judge
+                .guests
+                .iter_mut()
+                .filter(|((side, _, own), _)| (*side, *own) == (Side::Source, other_id(id)));
+            twins.for_each(|(_, excuse)| *excuse = Some(Excuse::SiteUnheard));
+        } else if job.is_failback() {
+            self.judge.taken.remove(&id);
+            let wish = self.wish_of((Side::Site, other_id(id)));
+            self.wish((side, id), wish);
+            self.judge.wishes.remove(&(Side::Site, other_id(id)));
+        } else if job.work == JobKind::Delete && job.result_of(Step::Stop).is_none() {
+            // Command and alert ask for that, since the server may still run there.
+            self.set_power_if_cut(side, job.at.host);
+        }
+    }
+
+    fn set_power_if_cut(&mut self, side: Side, host: HostId) {
+        if !self.cluster(side).follows(host) {
+            self.set_power(side, host, Power::Off);
+        }
+    }
+
+    /// Whether the source has spoken to the site since a server of the source last changed.
+    pub(super) fn site_could_know(&self, id: VpsId) -> bool {
+        self.judge.changed_at.get(&id).is_none_or(|at| *at < self.link.visits.0)
+    }
+
+    /// Whether source and site have had the time to agree since then.
+    pub(super) fn has_heard_site_since(&self, since: Duration) -> bool {
+        let led_since = self.source.machines.values().filter_map(|own| own.in_majority_since).min();
+        self.link
+            .up_since
+            .zip(led_since)
+            .is_some_and(|(up, led)| up.max(led).max(since) + AGREEING <= self.now)
+    }
+
+    /// Whether a host could know at a time that the site had taken a server over `since`.
+    pub(super) fn could_know_of_takeover(&self, host: HostId, since: Duration, at: Duration) -> bool {
+        let (Some(own), Some(up)) = (self.source.machines.get(&host), self.link.up_since) else {
+            return false;
+        };
+        let has_asked =
+            since.max(up) < own.booted_at && own.booted_at <= at && own.connected_since <= own.booted_at;
+        own.is_connected()
+            && (has_asked || own.in_majority_since.is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
+    }
+
+    pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: VpsId, present: &[VpsId]) {
+        let server = (Side::Source, other_id(id));
+        let was_at_site = self.source.state().taken_over_by(server.1).is_some();
+        let is_off = (self.wish_of(server) == Wish::Off && !was_at_site) || self.is_suspended(server);
+        match (is_off, self.site_could_know(server.1)) {
+            (true, true) => {
+                self.find(Check::SiteStartsOff, format!("the site starts {}", self.name((Side::Site, id))))
+            }
+            (true, false) => self.excuse(Excuse::SiteUnheard),
+            (false, _) => self.check_addresses_at_site(id, present),
+        }
+    }
+
+    /// Follows which servers run, and judges each start.
+    pub(super) fn watch_starts(&mut self) {
+        self.follow_volumes();
+        let of =
+            |side| self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, engine));
+        let guests = Side::BOTH.into_iter().flat_map(of);
+        let guests =
+            guests.flat_map(|(side, host, engine)| engine.guests.keys().map(move |id| (side, host, *id)));
+        let guests = Vec::from_iter(guests);
+        self.judge.guests.retain(|guest, _| guests.contains(guest));
+        for guest in guests {
+            if !self.judge.guests.contains_key(&guest) {
+                let excuse = self.judge_start(guest);
+                self.judge.guests.insert(guest, excuse);
+            }
+        }
+    }
+
+    fn judge_start(&mut self, (side, host, id): Guest) -> Option<Excuse> {
+        let (own, server) = (self.cluster(side).machines.get(&host)?, (side, id));
+        let has_waited = own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now;
+        let is_told = self.cluster(side).site.outside.removed.contains(&host)
+            && own.connected_since + IN_FLIGHT <= self.now;
+        let is_alone =
+            has_waited && !is_told && own.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
+        let since = self.judge.wishes.get(&server).map_or(self.now, |(_, since)| *since);
+        let is_off =
+            (self.wish_of(server) == Wish::Off || self.is_suspended(server)) && since + IN_FLIGHT < self.now;
+        let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
+        let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
+        let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
+        // A machine that arrives in a live move has run all the time.
+        let is_moved = self.state(side).open_jobs().any(|job| job.vps() == Some(id) && job.is_live());
+        if taken_at.is_some_and(|since| self.could_know_of_takeover(host, since, self.now)) && !is_moved {
+            self.find(Check::StartedBesideSite, detail);
+        } else if is_off && is_alone {
+            self.excuse(Excuse::Alone);
+        } else if is_off && !is_moved {
+            self.find(Check::StartedByItself, detail);
+        }
+        is_alone.then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
+    }
+
+    pub(super) fn check_power(&mut self) {
+        let has_agreed = self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)));
+        for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
+            let (cluster, server) = (self.cluster(side), (side, id));
+            let is_reached = cluster.follows(host) || cluster.site.outside.removed.contains(&host);
+            let is_elsewhere = match side {
+                Side::Source => self.judge.taken.contains_key(&id),
+                Side::Site => self.judge.barred.contains(&id),
+            };
+            let is_off = self.wish_of(server) == Wish::Off
+                || self.is_suspended(server)
+                || (is_elsewhere && has_agreed);
+            let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
+            if is_reached && (is_off || !is_home) && !self.is_busy(server) {
+                self.find(Check::RunsOn, format!("{}{} runs on h{host}", side.prefix(), self.name(server)));
+            }
+        }
+        for side in Side::BOTH {
+            for vps in Vec::from_iter(self.state(side).servers().cloned()) {
+                let (server, twin) = ((side, vps.id), other_id(vps.id));
+                let has_twin = match side {
+                    Side::Source => {
+                        self.site.state().vps(twin).is_some()
+                            || self.source.state().taken_over_by(vps.id).is_some()
+                    }
+                    Side::Site => self.judge.barred.contains(&vps.id) || (!has_agreed && self.is_paired()),
+                };
+                if has_twin
+                    || self.is_busy(server)
+                    || self.is_suspended(server)
+                    || !self.cluster(side).follows(vps.place.host)
+                {
+                    continue;
+                }
+                let runs = self
+                    .cluster(side)
+                    .site
+                    .engines
+                    .get(&vps.place.host)
+                    .is_some_and(|own| own.is_plugged_in(vps.id, self.now));
+                match self.wish_of(server) {
+                    Wish::Unknown => self.wish_as_it_is(server, vps.is_on),
+                    Wish::On if !runs && self.volume(server, vps.place.host).is_some() => {
+                        self.find(
+                            Check::StaysOff,
+                            format!("{}{} does not run", side.prefix(), vps.profile.name),
+                        );
+                    }
+                    Wish::On | Wish::Off => {}
+                }
+            }
+        }
+    }
+
+    fn wish_as_it_is(&mut self, server: Server, is_on: bool) {
+        let at_source = (Side::Source, other_id(server.1));
+        // Only its source can end the stop that it has caused, once they are paired again.
+        let is_held = self.site.state().told_of(server.1).is_some_and(|told| told.is_stopped_here);
+        if server.0 == Side::Source
+            || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
+        {
+            self.judge.wishes.insert(server, (if is_on { Wish::On } else { Wish::Off }, self.now));
+            self.note_change(server);
+        }
+    }
+
+    fn is_busy(&self, (side, id): Server) -> bool {
+        let is_returning = side == Side::Site
+            && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
+        is_returning || self.state(side).open_jobs().any(|job| job.vps() == Some(id))
+    }
+}

@@ -1,0 +1,432 @@
+//! The steps in which people work with servers and customers.
+
+use std::net::IpAddr;
+
+use log_format::event::{
+    AllowedAddress, AllowedAddresses, EngineKind, GuestAccess, ImageOffer, Mac, Point, SnapshotPurpose,
+    Source, VpsOption,
+};
+use log_format::ids::VpsId;
+use projections::decide::{
+    ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM, VpsChange,
+};
+use projections::plan::manifests::Manifests;
+
+use super::cluster::Power;
+use super::link::CLUSTER;
+use super::messages;
+use super::rules::Wish;
+use super::steps::Choice;
+use super::world::{CUSTOMERS, Server, Side, World};
+use crate::servers::users::new_vps;
+
+/// More would make a sequence slower, and a second step on the same server rarer.
+const MOST_SERVERS: usize = 5;
+
+/// One of so few addresses that servers collide.
+fn address(choice: &mut Choice) -> IpAddr {
+    [10, 1, 0, 2 + choice.prng.bytes::<1>()[0] % 7].into()
+}
+
+fn card(choice: &mut Choice) -> NicRequest {
+    let address = Some(address(choice)).filter(|_| choice.chance(300));
+    NicRequest { network: Some("lan".to_owned()), address, mac: None }
+}
+
+fn option(name: &str, is_set: bool) -> String {
+    if is_set { format!(" --{name}") } else { String::new() }
+}
+
+impl World {
+    /// A name that no server has, if there is room for another one.
+    pub(super) fn free_name(&self, side: Side, choice: &mut Choice) -> Option<String> {
+        let names =
+            (0..9).map(|number| format!("pbx{number}")).filter(|name| self.state(side).named(name).is_none());
+        choice.among(names, String::clone).filter(|_| self.state(side).servers().count() < MOST_SERVERS)
+    }
+
+    /// Asks for a new server, and returns it.
+    pub(super) fn add(
+        &mut self,
+        side: Side,
+        (name, line): (&str, &str),
+        command: ComputeCommand,
+    ) -> Option<Server> {
+        self.ask(side, line, command).ok()?;
+        let server = (side, self.state(side).named(name)?.id);
+        self.wish(server, Wish::On);
+        Some(server)
+    }
+
+    pub(super) fn create(&mut self, choice: &mut Choice) -> Option<()> {
+        let name = self.free_name(Side::Source, choice)?;
+        self.create_from(new_vps(&name), choice)
+    }
+
+    pub(super) fn create_machine(&mut self, choice: &mut Choice) -> Option<()> {
+        let new = new_vps(&self.free_name(Side::Source, choice)?);
+        let source = Source::Image("/disk".to_owned());
+        self.create_from(NewVps { source, engine: Some(EngineKind::Qemu), may_emulate: true, ..new }, choice)
+    }
+
+    fn create_from(&mut self, new: NewVps, choice: &mut Choice) -> Option<()> {
+        let (host, card) = (choice.host(self, |host| self.source.follows(host))?, card(choice));
+        let (name, partition) = (new.name.clone(), *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?);
+        let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
+        let line = format!(
+            "vps create {name} --host h{host} --partition {partition}{address}{}",
+            option("engine qemu", new.engine.is_some())
+        );
+        let new = NewVps { host: Some(host), partition: Some(partition.to_owned()), card, ..new };
+        let server = self.add(Side::Source, (&name, &line), ComputeCommand::Create(new, Vec::new(), None))?;
+        self.give_own_trunk(server);
+        Some(())
+    }
+
+    pub(super) fn clone_server(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((side, vps), with_trunks) = (choice.any_server(self)?, choice.chance(150));
+        let name = self.free_name(side, choice)?;
+        let line = format!("vps clone {} {name}{}", vps.profile.name, option("with-trunks", with_trunks));
+        let server = self.add(side, (&name, &line), messages::clone(vps.id, name.clone(), with_trunks))?;
+        self.note_clone(server, (side, vps.id), with_trunks);
+        Some(())
+    }
+
+    pub(super) fn restore(&mut self, choice: &mut Choice) -> Option<()> {
+        let side = if choice.chance(100) { Side::Site } else { Side::Source };
+        let point = choice.point(self, side, |point| self.state(side).vps(point.vps).is_none())?;
+        let is_taken = self.state(side).named(&point.profile.name).is_some();
+        let name = self
+            .free_name(side, choice)
+            .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
+        self.restore_as(side, &point, name, (choice.chance(150), choice.chance(100))).map(drop)
+    }
+
+    pub(super) fn restore_as(
+        &mut self,
+        side: Side,
+        point: &Point,
+        name: String,
+        (is_isolated, with_trunks): (bool, bool),
+    ) -> Option<Server> {
+        let options = option("isolated", is_isolated) + &option("with-trunks", with_trunks);
+        let line = format!("backup restore {} --as {name}{options}", describe(point));
+        let card = (!is_isolated).then(NicRequest::default);
+        let server =
+            self.add(side, (&name, &line), messages::restore(point.id, name.clone(), card, with_trunks))?;
+        self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
+        self.give_up_left_behind(side, point);
+        Some(server)
+    }
+
+    pub(super) fn export(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        let data = self.volume((side, vps.id), vps.place.host)?;
+        self.ask(
+            side,
+            &format!("vps export {}", vps.profile.name),
+            ComputeCommand::Enter(vps.id, GuestAccess::Export(None)),
+        )
+        .ok()?;
+        self.archive =
+            Some((side, Manifests { compute: self.state(side), cluster: CLUSTER }.of_server(&vps), data));
+        Some(())
+    }
+
+    pub(super) fn import(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((from, manifest, data), side) = (self.archive.clone()?, choice.side(self));
+        let (name, with_trunks, spec) = (self.free_name(side, choice)?, choice.chance(100), manifest.spec());
+        let card = Some(NicRequest::default());
+        let new =
+            Newcomer { spec: spec.clone(), name: Some(name.clone()), partition: None, card, is_on: true };
+        let line =
+            format!("vps import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
+        let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
+        let place = self.vps(server)?.place.clone();
+        self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
+        self.note_copy(server, (from, manifest.id), &spec, with_trunks);
+        Some(())
+    }
+
+    pub(super) fn change(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        let mac = Mac([2, 0, 0, 0, 0, 1 + choice.prng.bytes::<1>()[0] % 3]);
+        let (line, change) = match self.free_name(side, choice).filter(|_| choice.chance(400)) {
+            Some(name) => (format!("--name {name}"), VpsChange { name: Some(name), ..VpsChange::default() }),
+            None => (
+                format!("--mac {mac}"),
+                VpsChange { mac: Some(mac), is_live: choice.chance(500), ..VpsChange::default() },
+            ),
+        };
+        self.ask(
+            side,
+            &format!("vps set {} {line}", vps.profile.name),
+            ComputeCommand::Change(vps.id, change, Vec::new()),
+        )
+        .ok()?;
+        self.note_change((side, vps.id));
+        Some(())
+    }
+
+    pub(super) fn allow_address(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
+        let one = if choice.chance(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
+        let allowed = AllowedAddresses(Vec::from_iter(Some(one).filter(|_| choice.chance(850))));
+        let line = format!("vps set {} --allow-address '{allowed}'", vps.profile.name);
+        let options = vec![VpsOption::AllowedAddresses(allowed)];
+        self.ask(side, &line, ComputeCommand::Change(vps.id, VpsChange::default(), options)).ok()?;
+        self.note_sharing((side, vps.id), one);
+        Some(())
+    }
+
+    pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((side, vps), card) = (choice.any_server(self)?, card(choice));
+        let own = vps.profile.addresses().next().map(|own| own.address);
+        let new = card.address.map(|address| address.to_string()).unwrap_or_default();
+        let (line, command) = match (own, choice.prng.below(3)) {
+            (Some(own), 0) => (format!("remove {own}"), ComputeCommand::RemoveAddress(vps.id, own)),
+            (Some(own), 1) => {
+                (format!("change {own} {new}"), ComputeCommand::ChangeAddress(vps.id, own, card))
+            }
+            _ => (format!("add {new}"), ComputeCommand::AddAddress(vps.id, card)),
+        };
+        self.ask(side, &format!("vps address {} {line}", vps.profile.name), command).ok()?;
+        self.note_change((side, vps.id));
+        Some(())
+    }
+
+    pub(super) fn set_trunks(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((side, vps), is_on) = (choice.any_server(self)?, choice.chance(700));
+        let line = format!("vps set {} --trunks {}", vps.profile.name, if is_on { "on" } else { "off" });
+        self.ask(side, &line, messages::set_trunks(vps.id, is_on)).ok()?;
+        // A person who chooses about a server's trunks has looked at its accounts.
+        self.give_own_trunk((side, vps.id));
+        Some(())
+    }
+
+    pub(super) fn start(&mut self, choice: &mut Choice) -> Option<()> {
+        let side = choice.side(self);
+        let vps = choice.server(self, side, |vps| !vps.is_on)?;
+        self.ask(side, &format!("vps start {}", vps.profile.name), ComputeCommand::Start(vps.id)).ok()?;
+        self.wish((side, vps.id), Wish::On);
+        Some(())
+    }
+
+    pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        self.ask(side, &format!("vps stop {}", vps.profile.name), ComputeCommand::Stop(vps.id, None)).ok()?;
+        // The stop of a server that something else has stopped says nothing about later.
+        let is_taken_over = self.state(side).takeover_of(&vps).is_some();
+        if vps.is_on || is_taken_over {
+            self.wish((side, vps.id), Wish::Off);
+        }
+        Some(())
+    }
+
+    pub(super) fn restart(&mut self, choice: &mut Choice) -> Option<()> {
+        let (side, vps) = choice.any_server(self)?;
+        self.ask(side, &format!("vps restart {}", vps.profile.name), ComputeCommand::Restart(vps.id)).ok()?;
+        self.wish((side, vps.id), Wish::On);
+        Some(())
+    }
+
+    pub(super) fn when_idle(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((side, vps), host) = (choice.any_server(self)?, choice.host(self, |_| true)?);
+        let work =
+            *choice.prng.pick(&[IdleWork::Move(Some(host)), IdleWork::Restart, IdleWork::Stop(None)])?;
+        self.ask(
+            side,
+            &format!("vps {work:?} {} --when-idle", vps.profile.name),
+            ComputeCommand::WhenIdle(vps.id, work, 20),
+        )
+        .ok()?;
+        if !matches!(work, IdleWork::Move(_)) {
+            self.wish((side, vps.id), Wish::Unknown);
+        }
+        Some(())
+    }
+
+    pub(super) fn delete(&mut self, choice: &mut Choice) -> Option<()> {
+        let side = choice.side(self);
+        let vps = choice.server(self, side, |vps| !self.cluster(side).follows(vps.place.host))?;
+        self.delete_server((side, vps.id)).ok()
+    }
+
+    pub(super) fn delete_server(&mut self, server: Server) -> Result<(), String> {
+        self.ask(server.0, &format!("vps delete {}", self.name(server)), ComputeCommand::Delete(server.1))?;
+        self.note_deletion(server);
+        Ok(())
+    }
+
+    pub(super) fn move_server(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |_| true)?;
+        let to = choice.host(self, |host| host != vps.place.host).filter(|_| choice.chance(800));
+        let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
+        self.ask(Side::Source, &format!("vps {line} {}", vps.profile.name), ComputeCommand::Move(vps.id, to))
+            .ok()
+    }
+
+    pub(super) fn move_live(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |vps| vps.profile.engine == EngineKind::Qemu)?;
+        let to = choice.host(self, |host| host != vps.place.host)?;
+        let line = format!("vps move --live --to h{to} {}", vps.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::MoveLive(vps.id, to)).ok()
+    }
+
+    pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
+        let vps = choice.server(self, Side::Source, |vps| !self.source.follows(vps.place.host))?;
+        let mut points = self.source.state().replicas(&vps);
+        let point = if choice.chance(700) { points.next_back() } else { points.next() }?.clone();
+        drop(points);
+        let is_forced = choice.chance(300);
+        if is_forced && choice.chance(800) && self.source.is(vps.place.host, |own| own.is_cut) {
+            self.set_power(Side::Source, vps.place.host, Power::Off);
+        }
+        self.take_over_from(vps.id, &point, is_forced).ok()
+    }
+
+    pub(super) fn take_over_from(
+        &mut self,
+        vps: VpsId,
+        point: &Point,
+        is_forced: bool,
+    ) -> Result<(), String> {
+        let (server, to) = ((Side::Source, vps), point.place.host);
+        let line = format!("vps takeover {} --to h{to}{}", self.name(server), option("force", is_forced));
+        let command =
+            ComputeCommand::Takeover { vps, to, point: Some(point.id), is_forced, reason: String::new() };
+        self.ask(Side::Source, &line, command)?;
+        if self.wish_of(server) != Wish::On || self.is_suspended(server) {
+            self.wish(server, Wish::Unknown);
+        }
+        Ok(())
+    }
+
+    pub(super) fn snapshot(&mut self, choice: &mut Choice) -> Option<()> {
+        let ((side, vps), label) = (choice.any_server(self)?, format!("s{}", choice.prng.below(3)));
+        self.ask(
+            side,
+            &format!("vps snapshot {} {label}", vps.profile.name),
+            ComputeCommand::Snapshot(vps.id, label),
+        )
+        .ok()
+    }
+
+    pub(super) fn remove_snapshot(&mut self, choice: &mut Choice) -> Option<()> {
+        let point =
+            choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
+        let SnapshotPurpose::Labelled(label) = point.keeper.clone() else { return None };
+        let (line, data) =
+            (format!("vps snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
+        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.vps, label)).ok()?;
+        self.give_up(data.as_slice(), None);
+        Some(())
+    }
+
+    pub(super) fn roll_back(&mut self, choice: &mut Choice) -> Option<()> {
+        let side = choice.side(self);
+        let point = choice.point(self, side, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
+        self.ask(side, &format!("vps rollback {}", describe(&point)), ComputeCommand::Rollback(point.id))
+            .ok()?;
+        self.give_up_left_behind(side, &point);
+        Some(())
+    }
+
+    pub(super) fn look(&mut self, choice: &mut Choice) -> Option<()> {
+        let point =
+            choice.point(self, Side::Source, |point| messages::is_announced(self.source.state(), point))?;
+        let access = GuestAccess::Download { path: "/".to_owned(), point: Some(point.id) };
+        self.ask(
+            Side::Source,
+            &format!("vps cp --from {}", describe(&point)),
+            ComputeCommand::Enter(point.vps, access),
+        )
+        .ok()?;
+        self.give_up_left_behind(Side::Source, &point);
+        Some(())
+    }
+
+    pub(super) fn cancel(&mut self, choice: &mut Choice) -> Option<()> {
+        if self.source.state().open_jobs().next().is_none() {
+            self.move_server(choice);
+            (0..choice.prng.below(24)).for_each(|_| self.pass());
+        }
+        let job = self.source.state().open_jobs().next_back()?;
+        let (line, id) = (format!("tasks cancel ({} at {:?})", job.work.name(), job.step()), job.id);
+        self.ask(Side::Source, &line, ComputeCommand::Cancel(id)).ok()
+    }
+
+    pub(super) fn add_image(&mut self, choice: &mut Choice) -> Option<()> {
+        let (name, host) = ("pbx".to_owned(), choice.host(self, |_| true)?);
+        let new = NewImage {
+            name: name.clone(),
+            source: "/pbx".to_owned(),
+            host,
+            pool: None,
+            offer: ImageOffer::All,
+        };
+        let has_image = self.source.state().images().next().is_some();
+        match has_image {
+            true => self.ask(Side::Source, "image remove pbx", ComputeCommand::RemoveImage(name)).ok(),
+            false => self
+                .ask(Side::Source, &format!("image add pbx --host h{host}"), ComputeCommand::AddImage(new))
+                .ok(),
+        }
+    }
+
+    fn ask_about_customer(&mut self, name: &str, line: &str, command: PartitionCommand) -> Option<()> {
+        self.ask(
+            Side::Source,
+            &format!("partition {line} {name}"),
+            ComputeCommand::Partition(name.to_owned(), command),
+        )
+        .ok()
+    }
+
+    pub(super) fn suspend(&mut self, choice: &mut Choice) -> Option<()> {
+        let name = *choice.prng.pick(&CUSTOMERS)?;
+        self.ask_about_customer(name, "suspend", PartitionCommand::Suspend("unpaid".to_owned()))?;
+        self.note_suspension(name, true);
+        Some(())
+    }
+
+    pub(super) fn resume(&mut self, choice: &mut Choice) -> Option<()> {
+        let accounts = self.source.model.accounts();
+        let name = choice
+            .among(CUSTOMERS.into_iter().filter(|name| accounts.suspension(name).is_some()), |name| *name)?;
+        self.ask_about_customer(name, "resume", PartitionCommand::Resume)?;
+        self.note_suspension(name, false);
+        Some(())
+    }
+
+    pub(super) fn remove_customer(&mut self, choice: &mut Choice) -> Option<()> {
+        let name = *choice.prng.pick(&CUSTOMERS)?;
+        if !self.source.model.accounts().has_partition(name) {
+            self.add_customer(name);
+            self.note_suspension(name, false);
+            return Some(());
+        }
+        self.ask_about_customer(name, "remove", PartitionCommand::Remove)?;
+        self.note_removal_of_customer(name);
+        Some(())
+    }
+
+    pub(super) fn give_server(&mut self, choice: &mut Choice) -> Option<()> {
+        let (vps, name) = (choice.server(self, Side::Source, |_| true)?, *choice.prng.pick(&CUSTOMERS)?);
+        let was_suspended = self.is_suspended((Side::Source, vps.id));
+        self.ask_about_customer(
+            name,
+            &format!("take {} into", vps.profile.name),
+            PartitionCommand::TakeServer(vps.id),
+        )?;
+        if was_suspended || self.is_suspended((Side::Source, vps.id)) {
+            self.note_other_customer(vps.id);
+        }
+        Some(())
+    }
+}
+
+pub(super) fn describe(point: &Point) -> String {
+    format!("({} of {} on h{})", point.keeper.name(), point.profile.name, point.place.host)
+}

@@ -1,0 +1,186 @@
+//! The kinds of steps, and how a seed becomes a sequence of them.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use log_format::event::Point;
+use log_format::ids::HostId;
+use projections::decide::Vps;
+
+use super::world::{Side, World};
+use crate::prng::Prng;
+
+/// The steps of a sequence after its set-up.
+const LENGTH: u64 = 40;
+
+/// What a person does, or what happens to a machine. `None`: there is nothing to do it to.
+type Play = fn(&mut World, &mut Choice) -> Option<()>;
+
+macro_rules! kinds {
+    ($( $play:ident $weight:literal, )+) => {
+        /// The name of each kind, how often it is drawn, and what it does.
+        const KINDS: &[(&str, u64, Play)] = &[$( (stringify!($play), $weight, World::$play), )+];
+    };
+}
+
+kinds! {
+    create 6, create_machine 1, clone_server 3, restore 6, export 2, import 2, change 2, allow_address 3,
+    set_trunks 1, start 3, stop 4, restart 1, delete 5, move_server 5, move_live 2, when_idle 1,
+    take_over 5, snapshot 3, remove_snapshot 1, roll_back 5, readdress 3, look 1, cancel 2,
+    replicate 2, retarget 1, back_up 1, send_to_site 1, pause_job 1, remove_job 1, run_jobs 8, test_boot 1,
+    remove_point 1, add_dataset 1, add_repository 1, remove_dataset 1, add_image 1, add_pool 1,
+    suspend 3, resume 3, remove_customer 1, give_server 1,
+    drain 3, undrain 2, remove_host 4, join 2, recover 1,
+    take_over_all 4, take_over_one 2, fail_back 6, change_pairing 1,
+    power_off 7, destroy 2, cut 3, cut_link 2, kill_process 1, bring_back 5, heal 6,
+    rescue 0,
+}
+
+/// The steps with which every sequence begins. Shrinking leaves out those that are not needed.
+const SET_UP: [&str; 11] = [
+    "create",
+    "create",
+    "create",
+    "snapshot",
+    "replicate",
+    "add_dataset",
+    "add_repository",
+    "back_up",
+    "send_to_site",
+    "run_jobs",
+    "heal",
+];
+
+/// One step of a sequence. It chooses its server and its hosts only when it is played.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Step {
+    kind: &'static str,
+    seed: u64,
+    /// The half seconds until the next step; `None`: until nothing happens any more.
+    pause: Option<u64>,
+}
+
+impl Step {
+    /// The name of its kind.
+    pub const fn name(self) -> &'static str {
+        self.kind
+    }
+}
+
+/// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
+pub fn draw(seed: u64) -> Vec<Step> {
+    let mut prng = Prng::new(seed);
+    let kinds = Vec::from_iter(KINDS.iter().filter(|(name, ..)| *name == "heal" || prng.chance(650)));
+    let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
+    let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
+    let hurry = prng.below(600);
+    for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
+        let pause = prng.chance(hurry).then(|| prng.below(24));
+        steps.extend(prng.pick(&urn).map(|kind| Step { kind, seed: prng.next(), pause }));
+    }
+    steps.push(Step { kind: "rescue", seed: prng.next(), pause: Some(0) });
+    steps
+}
+
+/// For each kind of step, a sequence that plays it a few times where it has something to do.
+pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
+    KINDS.iter().map(|(kind, ..)| {
+        let before: &[&str] = match *kind {
+            "move_live" => &["create_machine"],
+            "import" => &["export"],
+            "resume" => &["suspend", "suspend"],
+            "undrain" => &["drain"],
+            "fail_back" => &["take_over_all", "heal"],
+            "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
+            _ => &[],
+        };
+        let names = SET_UP.into_iter().chain(before.iter().copied()).chain([*kind; 8]);
+        names
+            .zip(1..)
+            .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })
+            .collect()
+    })
+}
+
+/// The choices of one step.
+pub(super) struct Choice {
+    pub(super) prng: Prng,
+    salt: u64,
+}
+
+impl Choice {
+    /// Chooses by a name, so that the choice stays when shrinking takes other candidates away.
+    pub(super) fn among<T, K: Hash>(
+        &mut self,
+        all: impl IntoIterator<Item = T>,
+        key: impl Fn(&T) -> K,
+    ) -> Option<T> {
+        self.salt += 1;
+        all.into_iter().min_by_key(|one| {
+            let mut hasher = DefaultHasher::new();
+            (self.salt, key(one)).hash(&mut hasher);
+            hasher.finish()
+        })
+    }
+
+    pub(super) fn chance(&mut self, permille: u64) -> bool {
+        self.prng.chance(permille)
+    }
+
+    /// Mostly the source, and else the site if it has servers.
+    pub(super) fn side(&mut self, world: &World) -> Side {
+        let has_servers = world.site.state().servers().next().is_some();
+        if (self.chance(300) || !world.source.has_leader()) && has_servers {
+            Side::Site
+        } else {
+            Side::Source
+        }
+    }
+
+    /// A server that suits, or now and then any.
+    pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Vps) -> bool) -> Option<Vps> {
+        let is_any = self.chance(200) || !world.state(side).servers().any(&suits);
+        let all = world.state(side).servers().filter(|vps| is_any || suits(vps));
+        self.among(all, |vps| vps.profile.name.clone()).cloned()
+    }
+
+    pub(super) fn any_server(&mut self, world: &World) -> Option<(Side, Vps)> {
+        let side = self.side(world);
+        Some((side, self.server(world, side, |_| true)?))
+    }
+
+    /// A point that suits, or now and then any.
+    pub(super) fn point(
+        &mut self,
+        world: &World,
+        side: Side,
+        suits: impl Fn(&Point) -> bool,
+    ) -> Option<Point> {
+        let is_any = self.chance(200) || !world.state(side).points().any(&suits);
+        let all = world.state(side).points().filter(|point| is_any || suits(point));
+        let kind = self.among(all, |point| (point.profile.name.clone(), point.keeper.name()))?;
+        let mut same =
+            world.state(side).points_of(kind.vps).iter().filter(|point| point.keeper == kind.keeper);
+        if self.chance(700) { same.next_back() } else { same.next() }.cloned()
+    }
+
+    /// A member of the source that suits, or now and then any.
+    pub(super) fn host(&mut self, world: &World, suits: impl Fn(HostId) -> bool) -> Option<HostId> {
+        let members = world.source.members();
+        let is_any = self.chance(200) || !members.iter().any(|host| suits(*host));
+        self.among(members.into_iter().filter(|host| is_any || suits(*host)), |host| host.get())
+    }
+}
+
+impl World {
+    pub(super) fn play(&mut self, Step { kind, seed, pause }: Step) {
+        let mut choice = Choice { prng: Prng::new(seed), salt: seed >> 1 };
+        let play = KINDS.iter().find(|(name, ..)| *name == kind).map(|(.., play)| play);
+        let lines = self.judge.verdict.lines.len();
+        play.map(|play| play(self, &mut choice));
+        match pause {
+            Some(half_seconds) => (0..half_seconds).for_each(|_| self.pass()),
+            None if lines == self.judge.verdict.lines.len() => {}
+            None => self.come_to_rest(),
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! A source, its site and a repository, and the time that passes between two steps.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use engine_protocol::Manifest;
+use log_format::event::{PartitionCreated, Point};
+use log_format::ids::{HostId, PointId, VpsId};
+use projections::decide::{CommandBody, Compute, ComputeCommand, Vps};
+
+use super::cluster::{Cluster, Power};
+use super::commands::name_of;
+use super::link::Link;
+use super::rules::Judge;
+use super::writes::Write;
+use crate::servers::{STEP, users};
+
+pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
+/// The time without an entry after which all is done: longer than the pause between two starts.
+const QUIET: Duration = Duration::from_secs(17);
+/// The time after a fault by which a failover, or the end of a stuck job, has begun.
+const AFTERMATH: Duration = Duration::from_secs(36);
+/// The longest wait for quiet. Jobs that run every minute may leave none.
+const LONGEST_WAIT: Duration = Duration::from_secs(200);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Side {
+    Source,
+    Site,
+}
+
+impl Side {
+    pub(super) const BOTH: [Self; 2] = [Self::Source, Self::Site];
+
+    /// What stands before a line about this side.
+    pub(super) const fn prefix(self) -> &'static str {
+        match self {
+            Self::Source => "",
+            Self::Site => "at the site: ",
+        }
+    }
+}
+
+/// A server in one of the two clusters.
+pub(super) type Server = (Side, VpsId);
+
+pub(super) struct World {
+    pub(super) now: Duration,
+    pub(super) source: Cluster,
+    pub(super) site: Cluster,
+    pub(super) link: Link,
+    pub(super) repository: BTreeMap<PointId, Write>,
+    /// The last export, with the side that has made it.
+    pub(super) archive: Option<(Side, Manifest, Write)>,
+    pub(super) judge: Judge,
+    /// When a machine or a link last failed or came back.
+    pub(super) fault_at: Duration,
+    /// When a log last got an entry.
+    pub(super) entry_at: Duration,
+}
+
+impl World {
+    /// Three hosts with two customers, paired with a site of one host. Both have the same network.
+    pub(super) fn new() -> Self {
+        let mut world = Self {
+            now: Duration::ZERO,
+            source: Cluster::new(1, 3),
+            site: Cluster::new(2, 1),
+            link: Link::default(),
+            repository: BTreeMap::new(),
+            archive: None,
+            judge: Judge::default(),
+            fault_at: Duration::ZERO,
+            entry_at: Duration::ZERO,
+        };
+        (0..16).for_each(|_| world.pass());
+        for (side, network) in Side::BOTH.into_iter().filter_map(|side| Some((side, users::network()?))) {
+            drop(world.ask(side, "network add lan", network));
+        }
+        CUSTOMERS.into_iter().for_each(|name| world.add_customer(name));
+        world.pair();
+        world.judge.verdict.lines.clear();
+        world
+    }
+
+    pub(super) fn add_customer(&mut self, name: &str) {
+        let body = CommandBody::account(PartitionCreated { partition: name.to_owned() });
+        drop(self.submit(Side::Source, &format!("partition add {name}"), body));
+    }
+
+    pub(super) const fn cluster(&self, side: Side) -> &Cluster {
+        match side {
+            Side::Source => &self.source,
+            Side::Site => &self.site,
+        }
+    }
+
+    pub(super) const fn cluster_mut(&mut self, side: Side) -> &mut Cluster {
+        match side {
+            Side::Source => &mut self.source,
+            Side::Site => &mut self.site,
+        }
+    }
+
+    pub(super) fn state(&self, side: Side) -> &Compute {
+        self.cluster(side).state()
+    }
+
+    pub(super) fn vps(&self, (side, id): Server) -> Option<&Vps> {
+        self.state(side).vps(id)
+    }
+
+    pub(super) fn name(&self, server: Server) -> String {
+        self.vps(server)
+            .map_or_else(|| format!("{:.8}", server.1.to_string()), |vps| vps.profile.name.clone())
+    }
+
+    /// What a server's volume on a host holds, if that disk is there and belongs to the cluster.
+    pub(super) fn volume(&self, (side, id): Server, host: HostId) -> Option<Write> {
+        let engine = self.cluster(side).site.engines.get(&host).filter(|_| self.has_disk(side, host))?;
+        Some(engine.volumes.get(&id)?.writes)
+    }
+
+    /// What a point of the log holds.
+    pub(super) fn contents(&self, side: Side, point: &Point) -> Option<Write> {
+        if self.state(side).repository_of(point).is_some() {
+            return self.repository.get(&point.id).copied();
+        }
+        let engine = self.cluster(side).site.engines.get(&point.place.host)?;
+        let held = engine.snapshots.get(&(point.place.pool.clone(), point.vps, point.id));
+        held.copied().filter(|_| self.has_disk(side, point.place.host))
+    }
+
+    pub(super) fn has_disk(&self, side: Side, host: HostId) -> bool {
+        let cluster = self.cluster(side);
+        cluster.is_member(host) && cluster.is(host, |own| own.power != Power::Gone)
+    }
+
+    pub(super) fn note(&mut self, line: &str) {
+        self.judge.verdict.lines.push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
+    }
+
+    /// Submits a person's command about servers. The error is the text of its refusal.
+    pub(super) fn ask(&mut self, side: Side, line: &str, command: ComputeCommand) -> Result<(), String> {
+        let name = name_of(&command);
+        self.submit(side, line, CommandBody::compute(command))?;
+        self.judge.verdict.accepted.insert(name);
+        Ok(())
+    }
+
+    pub(super) fn submit(&mut self, side: Side, line: &str, body: CommandBody) -> Result<(), String> {
+        self.read_news();
+        let result = self.cluster_mut(side).ask(body);
+        let refusal = result.as_ref().err().map(|why| format!(" (refused: {why})")).unwrap_or_default();
+        self.note(&format!("{}{line}{refusal}", side.prefix()));
+        result
+    }
+
+    /// Half a second.
+    pub(super) fn pass(&mut self) {
+        self.now += STEP;
+        self.source.pass(self.now);
+        self.site.pass(self.now);
+        self.serve_link();
+        self.read_news();
+        self.watch();
+    }
+
+    /// Lets time pass until nothing happens any more, and checks what must hold then.
+    pub(super) fn come_to_rest(&mut self) {
+        let (began, end) = (self.now, self.now + LONGEST_WAIT);
+        while self.now < end {
+            self.pass();
+            if self.entry_at.max(began) + QUIET <= self.now && self.fault_at + AFTERMATH <= self.now {
+                return self.check_at_rest();
+            }
+        }
+    }
+}

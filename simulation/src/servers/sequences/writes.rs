@@ -1,0 +1,74 @@
+//! What servers have written. A volume holds the id of its newest write, and so all writes before
+//! that one. Two volumes that go on from the same write make two branches.
+
+use log_format::ids::VpsId;
+
+use super::world::Side;
+
+/// The id of a write: its branch in the upper half, and its place there in the lower one. Zero is
+/// a template.
+pub(super) type Write = u64;
+
+const HALF: u32 = 32;
+
+pub(super) struct Branch {
+    pub(super) writer: (Side, VpsId),
+    /// The name that the writer had.
+    pub(super) name: String,
+    pub(super) newest: Write,
+    /// Whether the newest write may go: a person has said so, or its disk is gone.
+    pub(super) is_released: bool,
+    parent: Write,
+}
+
+#[derive(Default)]
+pub(super) struct Writes {
+    /// The first one has the number 1.
+    pub(super) branches: Vec<Branch>,
+}
+
+impl Writes {
+    fn place_of(write: Write) -> Option<usize> {
+        usize::try_from(write >> HALF).ok()?.checked_sub(1)
+    }
+
+    /// Adds a write to a volume that holds `last`, and returns its id.
+    pub(super) fn add(&mut self, last: Write, writer: (Side, VpsId), name: &str) -> Write {
+        let own = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
+        if let Some(branch) = own.filter(|own| own.newest == last && own.writer == writer) {
+            (branch.newest, branch.is_released) = (last + 1, false);
+            return branch.newest;
+        }
+        let newest = (self.branches.len() as u64 + 1) << HALF;
+        self.branches.push(Branch {
+            writer,
+            name: name.to_owned(),
+            newest,
+            is_released: false,
+            parent: last,
+        });
+        newest
+    }
+
+    /// Whether a volume or a snapshot that holds `last` has a write.
+    pub(super) fn has(&self, last: Write, write: Write) -> bool {
+        let parent = |own: &Write| Some(self.branches.get(Self::place_of(*own)?)?.parent);
+        std::iter::successors(Some(last), parent).any(|own| own >> HALF == write >> HALF && write <= own)
+    }
+
+    /// The branches whose newest write must exist.
+    pub(super) fn owed(&self) -> impl Iterator<Item = &Branch> {
+        self.branches.iter().filter(|branch| !branch.is_released)
+    }
+
+    /// Releases the newest writes that `given_up` holds and `kept` does not. Returns whether there
+    /// were any.
+    pub(super) fn release(&mut self, given_up: &[Write], kept: &[Write]) -> bool {
+        let holds = |all: &[Write], write| all.iter().any(|last| self.has(*last, write));
+        let is_given_up =
+            |own: &Branch| !own.is_released && holds(given_up, own.newest) && !holds(kept, own.newest);
+        let released = Vec::from_iter(self.branches.iter().map(is_given_up));
+        self.branches.iter_mut().zip(&released).for_each(|(branch, is_new)| branch.is_released |= is_new);
+        released.contains(&true)
+    }
+}

@@ -1,0 +1,28 @@
+//! A share of the sequence judge's seeds, and the proof that it draws every command.
+
+use std::collections::BTreeSet;
+
+use simulation::sequences::{COMMANDS, draw, every_step, judge, shrink};
+
+#[test]
+fn the_six_rules_hold_in_any_order_of_commands() {
+    for seed in 1..=8 {
+        let steps = draw(seed);
+        if let Some((check, detail)) = judge(&steps).findings.pop_first() {
+            panic!("seed {seed}, {check:?}: {detail}\n{}", judge(&shrink(steps, check)).lines.join("\n"));
+        }
+    }
+}
+
+#[test]
+fn every_command_is_drawn_or_excused() {
+    let mut accepted = BTreeSet::new();
+    for steps in every_step() {
+        let verdict = judge(&steps);
+        assert!(verdict.findings.is_empty(), "{:?}\n{}", verdict.findings, verdict.lines.join("\n"));
+        accepted.extend(verdict.accepted);
+    }
+    let unexcused = COMMANDS.iter().filter(|(_, excuse)| excuse.is_none()).map(|(name, _)| *name);
+    let missing = Vec::from_iter(unexcused.filter(|name| !accepted.contains(name)));
+    assert!(missing.is_empty(), "no step makes a cluster accept {missing:?}");
+}
