@@ -110,6 +110,10 @@ seeds:
 	cargo run --locked --profile simulation -p simulation -- --seeds 1..2001 --nodes
 	cargo test --locked --profile simulation -p simulation --lib -- --ignored all_seeds
 
+## the sequence judge: 5,000 orders of commands and faults in a source and its site
+sequences:
+	cargo run --locked --profile simulation -p simulation -- --seeds 1..5001 --sequences
+
 # In a folder of its own: no other build may contain a planted defect.
 ## the simulator finds each planted defect
 bugs:
@@ -243,6 +247,17 @@ test-hosting: setup-test
 ## an upgrade and a drain of three hosts, in which no call may be lost
 test-maintenance: setup-test fast
 	tests/bench/outages.py --palisade target/fast/palisade upgrade drain
+
+# PROGRAM=FILE tests that program, and builds none.
+PROGRAM = target/fast/palisade
+BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
+## 40 operations and faults on three hosts and a site, with calls between them (SEED=2: another order)
+test-month: setup-test $(BUILD)
+	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1)
+
+## follows each chapter of docs/disaster-recovery.md until the phones ring
+test-recovery: setup-test $(BUILD)
+	tests/faults/recovery.py --palisade $(PROGRAM)
 
 ##@ Benchmarks (as root)
 

@@ -183,7 +183,7 @@ test)
     # The shell opens a page three times as fast as the whole browser; not every system has it.
     need_packages chromium-headless-shell || need_packages chromium
     # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
-    need_packages nmap sip-tester tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
+    need_packages nmap sip-tester baresip-core tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
     # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; openssl; curl; jq.
     need_packages netbase openssl curl jq
     # promtool, which reads what `/metrics` answers.

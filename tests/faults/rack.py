@@ -22,6 +22,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
@@ -43,6 +44,7 @@ ATTEMPTS = 5
 HOSTS = "10.77.0.0/28"
 GATEWAY = "10.77.0.254"
 FIRST_SERVER = 20
+ADD_NETWORK = f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY} --give 10.77.0.{FIRST_SERVER}-10.77.0.199"
 HOOKS = ("input", "forward", "output")
 CLONE_NEWNET = 0x40000000
 FAKETIME = Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
@@ -103,12 +105,23 @@ class Host:
         self.name, self.address = f"h{number}", f"10.77.0.{number}"
         self.folder = folder / self.name
         self.configuration, self.engines = self.folder / "palisade.toml", self.folder / "data-engines"
-        self.tls = ssl.create_default_context(cafile=self.folder / "ca.pem")
         self.machine: subprocess.Popen[bytes] | None = None
         self.init = 0
         self.environment: list[str] = []
 
+    def setting(self, section: str, key: str) -> Path:
+        """A path in the configuration, which a recovery changes."""
+        path: str = tomllib.loads(self.configuration.read_text())[section][key]
+        return self.folder / path
+
+    def data(self) -> Path:
+        return self.setting("host", "data")
+
     def power_on(self) -> None:
+        self.boot()
+        self.repair()
+
+    def boot(self) -> None:
         # The first process ends with this one, however that ends, and the kernel reaps its children.
         spaces = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
         self.machine = machine = subprocess.Popen(
@@ -124,7 +137,6 @@ class Host:
             link set eth0 master br0 up
             address add {self.address}/24 dev br0
             route add default via {GATEWAY}""")
-        self.repair()
 
     def power_off(self) -> None:
         if not self.machine:
@@ -154,6 +166,26 @@ class Host:
         if done.returncode:
             said = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
             raise Failure(f"`palisade {line}` on {self.name}: {said}")
+        return done.stdout
+
+    def once_ready(self, line: str) -> None:
+        """Runs a command that is refused while a host has just started."""
+        end = time.monotonic() + PATIENCE / 2
+        while True:
+            try:
+                self.palisade(line)
+                return
+            except Failure:
+                if end < time.monotonic():
+                    raise
+                time.sleep(2)
+
+    def inside(self, server: str, *words: str, given: str = "") -> str:
+        """Runs a command in a server."""
+        command = self.enter("timeout", PATIENCE, self.program, "vps", "exec", server, "--config", self.configuration, "--", *words)
+        done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise Failure(f"`{' '.join(words)}` in {server}: {done.stdout}{done.stderr}".strip())
         return done.stdout
 
     def processes(self, subcommand: str) -> list[int]:
@@ -212,9 +244,10 @@ class Host:
     def get(self, path: str) -> Row | None:
         """An answer of the API, or None. It is asked from the host, so no cut is in the way."""
         try:
-            token = (self.folder / "data/local-token").read_text().strip()
+            token = (self.data() / "local-token").read_text().strip()
+            tls = ssl.create_default_context(cafile=self.setting("cluster", "ca"))
             with inside(self.init), contextlib.closing(
-                    http.client.HTTPSConnection(self.address, 8443, timeout=5, context=self.tls)) as api:
+                    http.client.HTTPSConnection(self.address, 8443, timeout=5, context=tls)) as api:
                 api.request("GET", f"/api/v1{path}", headers={"authorization": f"Bearer {token}"})
                 answer = api.getresponse()
                 return json.load(answer) if answer.status == 200 else None
@@ -274,7 +307,31 @@ class Rack(contextlib.ExitStack):
         self.leader()
         for host in self.hosts:
             host.palisade(f"storage init --loop {pool}")
-        self.hosts[0].palisade(f"network add LAN 10.77.0.0/24 --bridge br0 --gateway {GATEWAY}")
+        self.hosts[0].palisade(ADD_NETWORK)
+
+    def add_host(self, pool: str | None, has_network: bool = True) -> Host:
+        """A further cluster of one host, on the same switch."""
+        number = len(self.hosts) + 1
+        own = self.folder / f"cluster{number}"
+        run(self.program, "cluster", "init", "--out", own, "--device", "br0", f"--host=h{number}=10.77.0.{number}:7100")
+        self.hosts.append(host := Host(self.program, own, number))
+        host.power_on()
+        wait(f"{host.name} leads", lambda: host.read("/cluster")["leader"])
+        if pool:
+            host.palisade(f"storage init --loop {pool}")
+        if has_network:
+            host.palisade(ADD_NETWORK)
+        return host
+
+    def join_host(self, member: Host, pool: str) -> Host:
+        """A further host in the cluster of `member`."""
+        self.hosts.append(host := Host(self.program, self.folder / "hosts", len(self.hosts) + 1))
+        host.boot()
+        host.run(self.program, "cluster", "join", "--via", f"{member.address}:7100", "--name", host.name, "--device", "br0",
+                 "--address", f"{host.address}:7100", "--data", host.folder, given=member.palisade("cluster token issue"))
+        host.repair()
+        host.once_ready(f"storage init --loop {pool}")
+        return host
 
     def remove(self) -> None:
         for host in self.hosts:

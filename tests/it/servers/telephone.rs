@@ -27,7 +27,8 @@ use traffic::namespaces::Place::{self, Host1, Office};
 pub(super) use self::call::Call;
 use self::customer::{Customer, Point};
 use super::Lab;
-use crate::support::{output_of, wait_for};
+use crate::real_systems;
+use crate::support::{may_make_namespaces, output_of, wait_for};
 
 const TOOLS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools");
 const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 20));
@@ -184,4 +185,13 @@ fn take_over(lab: &Lab, customer: &mut Customer) {
     act(lab, "vps takeover pbx --to host2");
     customer.continues_from(point);
     assert_eq!(lab.vps("pbx")["host"]["name"], "host2");
+}
+
+/// A share of `make test-month`.
+#[test]
+fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
+    if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
+        let (folder, steps) = (env::temp_dir(), "copy kill-host bring-back");
+        real_systems::run(&[&format!("../faults/month.py --customers 1 --dir {} {steps}", folder.display())]);
+    }
 }

@@ -1,0 +1,384 @@
+#!/usr/bin/env python3
+"""A month of operations on three hosts and a site, in a seeded order, with calls between the steps.
+
+    tests/faults/month.py --palisade target/fast/palisade [--seed 1] [--steps 40] [STEP ...]
+
+Needs root. After each step a call from the carrier must ring the right customer's phone and leave a
+voicemail, and a server that is stopped or suspended must take none. A watcher on the wire checks
+that each address has one holder. At the end every voicemail must be in its server, or in data that
+an alert names as left behind. Exits with 1 if the product fails, and with 2 if the test cannot run.
+"""
+
+import argparse
+import random
+import re
+import signal
+import socket
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from rack import Failure, Host, Rack, Row, SetupError, exit_on_signals, wait
+from telephony import Customer, Exchange, voicemails_in
+from watcher import Watcher, sources
+
+# `rack` has put tests/protection first on the path.
+# isort: split
+from asterisk import LAYOUT
+
+FORCE = "--force --i-know-the-source-is-off"
+# The first one fails over by itself, and the second one waits for a person.
+CUSTOMERS = {"acme": "automatic", "bolt": "manual"}
+FLOATING = "10.77.0.150"
+
+
+class AddressWatcher(Watcher):
+    """Also sees two servers with one address on the same host, by their MAC addresses."""
+
+    def __init__(self, links: list[str], servers: list[Row]) -> None:
+        super().__init__(links, [*servers, servers[0] | {"address": FLOATING}])
+        self.turns = {server["name"]: [] for server in servers}
+        self.holders: dict[str, set[str]] = {}
+
+    def note(self, link: str, frame: bytes, at: float) -> None:
+        mac, address = sources(frame)
+        if address in self.names and link in self.links:
+            self.holders.setdefault(socket.inet_ntoa(address), set()).add(mac.hex(":"))
+        super().note(link, frame, at)
+
+    def judge(self) -> list[float]:
+        with self.lock:
+            for address, macs in self.holders.items():
+                if 1 < len(macs):
+                    raise Failure(f"{address} was used by {' and '.join(sorted(macs))}")
+        return super().judge()
+
+
+class Month:
+    """A hosting company. Each step returns None if it has nothing to do now."""
+
+    def __init__(self, rack: Rack, options: argparse.Namespace) -> None:
+        self.rack, self.chance = rack, random.Random(options.seed)
+        rack.start(pool="8G")
+        self.hosts, self.site = list(rack.hosts), rack.add_host(pool="8G")
+        self.exchange = Exchange(rack)
+        self.customers = self.exchange.customers
+        # The customers whose servers must not run, each with the command that ends that.
+        self.silent: dict[str, str] = {}
+        self.at_site: set[str] = set()
+        self.snapshots: dict[str, str] = {}
+        self.drained: Host | None = None
+        self.copies: list[str] = []
+        self.count = 0
+        for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
+            self.customers.append(Customer(rack, name, host, options.guest))
+        self.protect()
+        self.watcher = rack.enter_context(AddressWatcher([host.name for host in rack.hosts], self.host.servers()))
+
+    def protect(self) -> None:
+        first = self.customers[0].server
+        self.host.palisade(f"vps set {first} --allow-address {FLOATING}")
+        unit = f"[Service]\nExecStartPre=-+/bin/ip address add {FLOATING}/24 dev eth0\n"
+        self.host.inside(first, "tee", "/etc/systemd/system/asterisk.service.d/floating.conf", given=unit)
+        self.host.inside(first, "ip", "address", "add", f"{FLOATING}/24", "dev", "eth0")
+        self.host.palisade("site add offsite", self.site.palisade("site invite main"))
+        self.site.palisade("site map main LAN --to LAN")
+        self.host.palisade("backup dataset add vault --host h3 --keep-last 2")
+        self.host.palisade("backup job add nightly --dataset vault --every 24h")
+        self.host.palisade("replication add geo --to-site offsite --every 24h --no-measure")
+        for customer, target in zip(self.customers, ("h2", "h3")):
+            self.exchange.ring(customer)
+            self.host.palisade(f"replication add {customer.name} --to {target} --partition {customer.name} --every 24h "
+                               f"--failover {CUSTOMERS[customer.name]} --no-measure")
+        self.run_jobs()
+
+    @property
+    def host(self) -> Host:
+        """A host of the source that is on."""
+        return next(host for host in self.hosts if host.machine)
+
+    def off(self) -> list[Host]:
+        return [host for host in self.hosts if not host.machine]
+
+    def has_source(self) -> bool:
+        return len(self.off()) < 2
+
+    def settle(self) -> None:
+        def is_quiet() -> bool:
+            seen = {host["name"]: host["status"] == "active" for host in self.host.read("/cluster")["hosts"]}
+            tasks = self.host.read("/vps-tasks")["items"]
+            is_busy = any(task["state"] == "running" or (task["cleaning_up"] and not self.off()) for task in tasks)
+            is_run = any((job["last_run"] or {}).get("state") == "running" for job in self.host.read("/schedules")["items"])
+            return seen == {host.name: bool(host.machine) for host in self.hosts} and not is_busy and not is_run
+
+        if self.has_source():
+            wait("the source comes to rest", is_quiet, 900, pause=1)
+
+    def do(self, line: str) -> str:
+        """Runs a command at the source. A copy that a job has just begun may be in its way."""
+        for attempts_left in (2, 1, 0):
+            self.settle()
+            try:
+                said = self.host.palisade(line)
+                self.watcher.judge() if hasattr(self, "watcher") else None
+                return said
+            except Failure as failure:
+                if not attempts_left or not re.search("is busy|runs already|is not ready|does not answer", str(failure)):
+                    raise
+                time.sleep(3)
+        return ""
+
+    def host_of(self, server: str) -> Host:
+        name = self.host.read(f"/vps/{server}?usage=false")["host"]["name"]
+        return next(host for host in self.hosts if host.name == name)
+
+    def at_home(self) -> Customer | None:
+        """A customer whose server runs at the source."""
+        running = [own for own in self.customers if own.name not in self.at_site and own.name not in self.silent]
+        return self.chance.choice(running) if running and self.has_source() else None
+
+    def other_host(self, than: Host | None) -> Host | None:
+        others = [host for host in self.hosts if host.machine and host not in (than, self.drained)]
+        return self.chance.choice(others) if others else None
+
+    def run_jobs(self) -> str | None:
+        if self.off() or len(self.at_site) == len(self.customers):
+            return None
+        for job in [own.name for own in self.customers if own.name not in self.at_site] + ["geo"]:
+            self.do(f"replication run {job}")
+        self.do("backup job run nightly")
+        return "all jobs"
+
+    def move(self) -> str | None:
+        if not (customer := self.at_home()) or not (to := self.other_host(self.host_of(customer.server))):
+            return None
+        self.do(f"vps move {customer.server} --to {to.name}")
+        return f"{customer.server} to {to.name}"
+
+    def drain(self) -> str | None:
+        if self.off() or not (customer := self.at_home()):
+            return None
+        host, verb = (self.drained, "undrain") if self.drained else (self.host_of(customer.server), "drain")
+        self.do(f"cluster {verb} {host.name} --deadline 1s")
+        self.drained = None if self.drained else host
+        return f"{verb} {host.name}"
+
+    def retarget(self) -> str | None:
+        if not (customer := self.at_home()) or not (to := self.other_host(self.host_of(customer.server))):
+            return None
+        self.do(f"replication set {customer.name} --to {to.name}")
+        return f"{customer.name} to {to.name}"
+
+    def roll_back(self) -> str | None:
+        """Takes a snapshot, or goes back to the one before."""
+        if self.off() or not (customer := self.at_home()):
+            return None
+        self.count += 1
+        if not (label := self.snapshots.pop(customer.name, None)):
+            self.snapshots[customer.name] = f"s{self.count}"
+            self.do(f"vps snapshot {customer.server} s{self.count}")
+            return f"snapshot of {customer.server}"
+        had = voicemails_in(self.host, customer.server)
+        said = self.do(f"vps rollback {customer.server} {label} --yes")
+        [kept] = set(re.findall(r"before-rollback-\d+", said))
+        [point] = [own["id"] for own in self.host.read(f"/vps/{customer.server}/points?per=200")["items"] if own["keeper"] == kept]
+        if lost := had - self.look_at(f"backup restore {point} --as {customer.server}-old --isolated"):
+            raise Failure(f"the snapshot {kept} lacks the voicemails {sorted(lost)}")
+        customer.voicemails -= had - voicemails_in(self.host, customer.server)
+        return f"{customer.server} to {label}"
+
+    def look_at(self, restore: str) -> set[str]:
+        """The voicemails in a point. A drained host takes no server, not even for a look."""
+        if self.drained:
+            self.do(f"cluster undrain {self.drained.name} --deadline 1s")
+            self.drained = None
+        self.do(restore)
+        name = restore.partition("--as ")[2].split()[0]
+        found = voicemails_in(self.host, name)
+        self.host.palisade(f"vps stop {name} --grace 0")
+        self.do(f"vps delete {name} --yes")
+        return found
+
+    def copy(self) -> str | None:
+        """Makes a second server from a customer's data, or deletes that again."""
+        if self.off() or self.drained or not (customer := self.at_home()):
+            return None
+        if self.copies:
+            self.do(f"vps delete {self.copies[0]} --yes")
+            return f"delete {self.copies.pop()}"
+        line = self.chance.choice([f"vps clone {customer.server} trial", f"backup restore {customer.server} --as trial"])
+        self.do(line)
+        self.do("vps set trial --exclude-from-backup always")
+        self.copies.append("trial")
+        wait("the copy tries to register", lambda: "Unregistered" in self.registrations("trial"), pause=1)
+        if not any(alert["kind"] == "trunks-off" for alert in self.host.read("/alerts")["items"]):
+            raise Failure("no alert says that the copy's trunks are off")
+        return line
+
+    def registrations(self, server: str) -> str:
+        return self.host.inside(server, "sh", "-c", "asterisk -rx 'pjsip show registrations' || true")
+
+    def silence(self) -> str | None:
+        """Stops a server or suspends its customer, or ends that."""
+        if not self.has_source():
+            return None
+        customer = self.chance.choice(self.customers)
+        if line := self.silent.get(customer.name):
+            if customer.name not in self.at_site and not self.host_of(customer.server).machine:
+                return None
+            self.do(self.silent.pop(customer.name))
+            return line
+        is_suspended = customer.name in self.at_site or self.chance.random() < 0.5
+        lines = (f"partition suspend {customer.name} --reason unpaid", f"partition resume {customer.name}")
+        line, self.silent[customer.name] = lines if is_suspended else (f"vps stop {customer.server}", f"vps start {customer.server}")
+        self.do(line)
+        owner = self.site if customer.name in self.at_site else self.host
+        wait(f"{customer.server} stops", lambda: owner.read(f"/vps/{customer.server}?usage=false")["state"] == "stopped", pause=1)
+        return line
+
+    def restart_palisade(self) -> str | None:
+        if self.off():
+            return None
+        host = self.chance.choice(self.hosts)
+        host.signal("serve", signal.SIGKILL)
+        host.start("serve")
+        return host.name
+
+    def kill_host(self) -> str | None:
+        """A host dies, and a person does what the alert says."""
+        if self.off() or not (customer := self.at_home()):
+            return None
+        dead = self.host_of(customer.server)
+        lost = [own for own in self.customers if self.host_of(own.server) is dead]
+        dead.power_off()
+        self.settle()
+        done = []
+        for own in [own for own in lost if own.name not in self.at_site and own.name not in self.silent]:
+            if dead.name != "h3" and CUSTOMERS[own.name] == "manual" and not self.drained and not self.copies:
+                self.do(f"vps delete {own.server} --yes")
+                self.do(f"backup restore {own.server}")
+                self.snapshots.pop(own.name, None)
+                done.append(f", {own.server} is restored")
+            elif CUSTOMERS[own.name] == "manual":
+                self.do(f"vps takeover {own.server}")
+                done.append(f", {own.server} is taken over")
+            elif not self.fails_over(own.server, dead):
+                self.do(f"vps takeover --all-of {dead.name}")
+                done.append(f", {own.server} is taken over after two failovers")
+        return dead.name + "".join(done)
+
+    def fails_over(self, server: str, dead: Host) -> bool:
+        """The third failover of an hour waits for a person, and an alert must say so."""
+        def is_held() -> bool:
+            is_repeated = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason") == "repeated"
+            return is_repeated and any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
+
+        wait(f"{server} fails over", lambda: self.host_of(server) is not dead or is_held(), pause=1)
+        return self.host_of(server) is not dead
+
+    def bring_back(self) -> str | None:
+        """One host boots, or two if the source is off."""
+        if not self.off():
+            return None
+        hosts = self.chance.sample(self.off(), 1 if self.has_source() else 2)
+        for host in hosts:
+            host.power_on()
+        self.settle()
+        return " and ".join(host.name for host in hosts)
+
+    def lose_source(self) -> str | None:
+        if self.off() or self.at_site or self.copies or not self.at_home():
+            return None
+        self.run_jobs()
+        for host in self.hosts:
+            host.power_off()
+        self.site.palisade("site takeover main --all --i-know-the-source-is-off")
+        self.at_site = {own.name for own in self.customers if own.name not in self.silent}
+        return f"the site runs {', '.join(sorted(self.at_site))}"
+
+    def fail_back(self) -> str | None:
+        if not self.at_site or not self.has_source():
+            return None
+        to = self.other_host(None) if self.chance.random() < 0.4 else None
+        line = "site failback offsite --all" + (f" --to {to.name}" if to else "")
+        self.do(line)
+        self.at_site.clear()
+        wait("the site removes its servers", lambda: not self.site.servers() and not self.site.open_tasks(), pause=1)
+        return line
+
+    def check(self) -> None:
+        for customer in self.customers:
+            (self.exchange.stays_silent if customer.name in self.silent else self.exchange.ring)(customer)
+        self.watcher.judge()
+
+    def close(self) -> str:
+        """Brings all back, and looks for every voicemail where Palisade says that data is."""
+        while self.bring_back():
+            self.check()
+        self.fail_back()
+        for name in list(self.silent):
+            self.do(self.silent.pop(name))
+        self.check()
+        missing = set().union(*(own.voicemails - voicemails_in(self.host, own.server) for own in self.customers))
+        count, looks = len(missing), 0
+        self.settle()
+        while alerts := [alert for alert in self.host.read("/alerts")["items"] if alert["kind"] == "left-behind"]:
+            missing -= self.look_at(alerts[0]["remedy"].split("`")[1].removeprefix("palisade "))
+            looks += 1
+        if missing:
+            raise Failure(f"the voicemails {sorted(missing)} are in no server, and in nothing that an alert has named")
+        total = sum(len(own.voicemails) for own in self.customers)
+        return f"{total} voicemails: {total - count} in their servers, {count} in the {looks} volumes that alerts have named"
+
+
+# Each kind of step, and how often it is drawn.
+STEPS: dict[str, tuple[Callable[[Month], str | None], int]] = {
+    "run-jobs": (Month.run_jobs, 2), "move": (Month.move, 2), "drain": (Month.drain, 2), "retarget": (Month.retarget, 1),
+    "roll-back": (Month.roll_back, 4), "copy": (Month.copy, 2), "silence": (Month.silence, 3),
+    "restart-palisade": (Month.restart_palisade, 1), "kill-host": (Month.kill_host, 4), "bring-back": (Month.bring_back, 6),
+    "lose-source": (Month.lose_source, 2), "fail-back": (Month.fail_back, 5),
+}
+
+
+def play(rack: Rack, options: argparse.Namespace) -> None:
+    month, began = Month(rack, options), time.monotonic()
+    urn = [name for name, (_, weight) in STEPS.items() for _ in range(weight)]
+    for number in range(1, (len(options.named) or options.steps) + 1):
+        while True:
+            name = options.named[number - 1] if options.named else month.chance.choice(urn)
+            if done := STEPS[name][0](month):
+                break
+            if options.named:
+                raise SetupError(f"step {number}, {name}, has nothing to do")
+        print(f"{number:3} {time.monotonic() - began:5.0f} s  {name}: {done}", flush=True)
+        month.check()
+    print(f"seed {options.seed} passed; {month.close()}; {month.watcher.frames:,} frames watched")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("named", nargs="*", metavar="STEP", help=f"these steps in place of drawn ones: {', '.join(STEPS)}")
+    parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--steps", type=int, default=40)
+    parser.add_argument("--customers", type=int, choices=(1, 2), default=2)
+    parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
+    parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
+    options = parser.parse_args()
+    for name in set(options.named) - set(STEPS):
+        parser.error(f"'{name}' is no step; choose among {', '.join(STEPS)}")
+    exit_on_signals()
+    with Rack(options.palisade, options.dir) as rack:
+        try:
+            play(rack, options)
+        except (Failure, SetupError) as error:
+            logs = options.dir / "test-month" / f"seed-{options.seed}"
+            rack.keep_logs(logs)
+            print(f"seed {options.seed} FAILED: {error}; logs in {logs}", file=sys.stderr)
+            return 1 if isinstance(error, Failure) else 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

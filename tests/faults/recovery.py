@@ -1,0 +1,238 @@
+#!/usr/bin/env python3
+"""Follows each chapter of docs/disaster-recovery.md, with servers, jobs and a repository, until the phones ring.
+
+    tests/faults/recovery.py --palisade target/fast/palisade
+
+Needs root. One cluster goes through all disasters in turn. A chapter without a function here fails
+the test. Exits with 1 if the product fails, and with 2 if the test cannot run.
+"""
+
+import argparse
+import contextlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from rack import (
+    TESTS,
+    Failure,
+    Host,
+    Rack,
+    SetupError,
+    answering,
+    exit_on_signals,
+    run,
+    wait,
+)
+from telephony import Customer, Exchange, voicemails_in
+
+# `rack` has put tests/protection first on the path.
+# isort: split
+from asterisk import LAYOUT
+
+PAGE = TESTS.parent / "docs/disaster-recovery.md"
+PASSWORD = "Qm4-rt8-Zp2w-restic"
+
+
+class Company:
+    """acme runs on h1 and is replicated to h2. bolt runs on h1 too, and has only backups."""
+
+    def __init__(self, rack: Rack, guest: Path) -> None:
+        self.rack = rack
+        rack.start(pool="6G")
+        self.h1, self.h2, self.h3 = rack.hosts
+        self.site, self.exchange = rack.add_host(pool="4G"), Exchange(rack)
+        self.exchange.customers += [Customer(rack, name, self.h1, guest) for name in ("acme", "bolt")]
+        self.acme, self.bolt = self.exchange.customers
+        self.ring()
+        self.repository, self.kept_keys = rack.folder / "repository", rack.folder / "keys"
+        self.repository.mkdir(mode=0o700)
+        self.h1.palisade(f"backup dataset add cloud --restic {self.repository} --host h3 --with-state --password-stdin", PASSWORD)
+        self.h1.palisade("site add offsite", self.site.palisade("site invite main"))
+        self.site.palisade("site map main LAN --to LAN")
+        self.h1.palisade("backup job add nightly --dataset cloud --every 24h")
+        self.h1.palisade("replication add standby --to h2 --partition acme --every 24h --no-measure")
+        self.h1.palisade("replication add geo --to-site offsite --partition acme --every 24h --no-measure")
+        for line in ("backup job run nightly", "replication run standby", "replication run geo"):
+            self.h1.palisade(line)
+        self.copied = {own.name: set(own.voicemails) for own in self.exchange.customers}
+
+    def ring(self, *customers: Customer) -> None:
+        for customer in customers or self.exchange.customers:
+            self.exchange.ring(customer)
+
+    def serves(self, host: Host, *customers: Customer) -> None:
+        """The phones ring, and the voicemails from before the first copy are there."""
+        self.ring(*customers)
+        for own in customers:
+            if lost := self.copied[own.name] - voicemails_in(host, own.server):
+                raise Failure(f"{own.server} lacks the voicemails {sorted(lost)}")
+
+    def await_inactive(self, asked: Host, dead: Host) -> None:
+        wait(f"{dead.name} is inactive", lambda: any(
+            (host["name"], host["status"]) == (dead.name, "inactive") for host in asked.read("/cluster")["hosts"]), pause=1)
+
+    def no_majority(self) -> None:
+        self.h2.power_off()
+        self.h3.power_off()
+        wait("the replicated server is unplugged", lambda: not answering([self.acme.address]), pause=1)
+        self.ring(self.bolt)
+        self.h2.power_on()
+        self.h3.power_on()
+        self.serves(self.h1, self.acme, self.bolt)
+
+    def check_host(self) -> None:
+        run(self.rack.program, "log", "verify", "--data", self.h1.data())
+        self.h1.palisade("projections rebuild")
+        self.h1.signal("serve", signal.SIGTERM)
+        shutil.rmtree(self.h1.data() / "projections.sled")
+        self.h1.start("serve")
+        self.h1.once_ready("cluster status --state-hash")
+        self.ring()
+
+    def back_up_keys(self) -> None:
+        shutil.copytree(self.h1.data() / "secrets", self.kept_keys / "secrets")
+        shutil.copy2(self.h1.folder / "secrets.key", self.kept_keys)
+        self.ring(self.acme)
+
+    def lose_keys(self) -> None:
+        hosts = (self.h1, self.h2, self.h3)
+        for host in hosts:
+            host.signal("serve", signal.SIGTERM)
+            shutil.rmtree(host.data() / "secrets")
+        for host in hosts:
+            host.start("serve")
+        self.ring()
+        shutil.copytree(self.kept_keys / "secrets", self.h1.data() / "secrets", dirs_exist_ok=True)
+        shutil.copy2(self.kept_keys / "secrets.key", self.h1.folder)
+        self.h1.once_ready("replication run geo")
+        self.ring(self.acme)
+
+    def refusing_host(self) -> None:
+        """h3 loses its log. The repository's dataset was added there."""
+        self.h3.power_off()
+        shutil.rmtree(self.h3.data() / "wal")
+        self.await_inactive(self.h1, self.h3)
+        self.h1.once_ready("cluster remove h3 --yes")
+        self.h3 = self.rack.join_host(self.h1, pool="4G")
+        wait("three hosts vote", lambda: sorted(host["role"] for host in self.h1.read("/cluster")["hosts"]
+                                               if host["status"] == "active") == ["follower", "follower", "leader"], pause=1)
+        self.h1.once_ready("backup job run nightly")
+        self.ring()
+
+    def lost_host(self) -> None:
+        self.h1.power_off()
+        self.await_inactive(self.h2, self.h1)
+        with contextlib.suppress(Failure):
+            self.h2.palisade("vps takeover acme-pbx")
+        if self.h2.read("/vps/acme-pbx?usage=false")["host"]["name"] == "h1":
+            self.h2.palisade("vps takeover acme-pbx --force --i-know-the-source-is-off")
+        self.h2.palisade("vps delete bolt-pbx --yes")
+        self.h2.palisade("backup restore bolt-pbx")
+        self.serves(self.h2, self.acme, self.bolt)
+        wait("acme-pbx is copied again", lambda: not self.h2.open_tasks() or all(
+            task["state"] != "running" for task in self.h2.open_tasks()), pause=1)
+        self.h2.once_ready("replication run standby")
+
+    def last_host(self) -> None:
+        """The host that ran acme is lost too. The one that has joined goes on alone."""
+        self.h2.power_off()
+        last = self.h3
+        last.signal("serve", signal.SIGKILL)
+        run(self.rack.program, "log", "stats", "--data", last.data())
+        last.palisade("recover --force-new-cluster")
+        last.start("serve")
+        stranded = wait("an alert names the servers of the lost hosts", lambda: [
+            alert for alert in last.read("/alerts")["items"] if alert["kind"] == "server-stranded"], pause=1)
+        for alert in sorted(stranded, key=lambda alert: "takeover" in alert["remedy"]):
+            for line in re.findall("`palisade ([^`]*)`", alert["remedy"]):
+                last.once_ready(line)
+        self.serves(last, self.acme, self.bolt)
+
+    def damaged_log(self) -> None:
+        last = self.h3
+        for number in range(8):
+            last.palisade(f"allow 192.0.2.{number} --note damaged-here")
+        last.signal("serve", signal.SIGKILL)
+        file = max(path for path in (last.data() / "wal").glob("*.wal") if b"damaged-here" in path.read_bytes())
+        content = bytearray(file.read_bytes())
+        content[[found.start() for found in re.finditer(b"damaged-here", content)][-4]] ^= 0x10
+        file.write_bytes(content)
+        last.palisade("recover --accept-tail-loss")
+        last.start("serve")
+        last.once_ready("vps restart acme-pbx")
+        self.serves(last, self.acme, self.bolt)
+        last.once_ready("backup job run nightly")
+
+    def everything(self) -> None:
+        """Each of the three ways in turn."""
+        self.h3.power_off()
+        self.site.palisade("site takeover main --all --i-know-the-source-is-off")
+        self.serves(self.site, self.acme)
+        self.site.power_off()
+
+        new = self.rack.add_host(pool="4G", has_network=False)
+        restic = ["restic", "dump", "--no-lock", "--no-cache", "--tag", "palisade-state", "latest", "state"]
+        state, keys = self.rack.folder / "state", {"RESTIC_REPOSITORY": str(self.repository), "RESTIC_PASSWORD": PASSWORD}
+        state.touch(mode=0o600)
+        state.write_bytes(subprocess.run(restic, env=os.environ | keys, capture_output=True, check=True).stdout)
+        new.signal("serve", signal.SIGTERM)
+        new.palisade(f"recover --from-state {state}")
+        new.start("serve")
+        for line in ("backup restore acme-pbx", "backup restore bolt-pbx", "backup job resume nightly"):
+            new.once_ready(line)
+        self.serves(new, self.acme, self.bolt)
+        new.power_off()
+
+        [disk] = new.engines.glob("pools/*/pool.img")
+        wait("the disk is free", lambda: not run("losetup", "--associated", disk))
+        heir = self.rack.add_host(pool=None)
+        heir.palisade(f"storage adopt --path {disk.rename(self.rack.folder / 'pool.img')}")
+        self.serves(heir, self.acme, self.bolt)
+
+
+CHAPTERS: dict[str, Callable[[Company], None]] = {
+    "While there is no majority": Company.no_majority,
+    "Check a host": Company.check_host,
+    "Back up the keys of passwords": Company.back_up_keys,
+    "The keys of passwords are lost": Company.lose_keys,
+    "A host refuses to start": Company.refusing_host,
+    "Virtual servers of a lost host": Company.lost_host,
+    "The other hosts are gone for good": Company.last_host,
+    "The end of a log is damaged": Company.damaged_log,
+    "Everything is lost": Company.everything,
+}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--palisade", type=Path, required=True)
+    parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
+    parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
+    options = parser.parse_args()
+    if differing := set(re.findall("(?m)^## (.*)", PAGE.read_text())) ^ {*CHAPTERS, "See also"}:
+        print(f"{PAGE.name} and this test differ in the chapters {sorted(differing)}", file=sys.stderr)
+        return 1
+    exit_on_signals()
+    began, chapter = time.monotonic(), "the set-up"
+    with Rack(options.palisade, options.dir) as rack:
+        try:
+            company = Company(rack, options.guest)
+            for chapter, follow in CHAPTERS.items():
+                follow(company)
+                print(f"{time.monotonic() - began:5.0f} s  {chapter}: the phones ring", flush=True)
+        except (Failure, SetupError) as error:
+            rack.keep_logs(options.dir / "test-recovery")
+            print(f"{chapter} FAILED: {error}; logs in {options.dir / 'test-recovery'}", file=sys.stderr)
+            return 1 if isinstance(error, Failure) else 2
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
