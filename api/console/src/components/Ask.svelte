@@ -20,6 +20,9 @@
   <Dialog title={question.title} onclose={() => question.answer(false)}>
     <form onsubmit={go}>
       <p>{question.text}</p>
+      {#if question.items?.length}<ul>
+          {#each question.items as item, place (place)}<li>{item}</li>{/each}
+        </ul>{/if}
       {#if question.typed !== undefined}
         <label>
           {words.ask.type(question.typed)}<input class="field mono" autocomplete="off" bind:value={typed} />

@@ -3,6 +3,8 @@
 export interface Question {
   title: string;
   text: string;
+  /** What the answer concerns, as a list below the text. */
+  items?: readonly string[];
   /** The label of the button that goes on. */
   yes: string;
   /** What must be typed first: the name of what is destroyed. */

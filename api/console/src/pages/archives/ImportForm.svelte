@@ -40,6 +40,7 @@
     place: '',
     partition: partitions.includes('system') ? 'system' : (partitions[0] ?? ''),
     start: true,
+    withTrunks: false,
   });
   let files = $state<FileList | null>(null);
   const file = $derived(files?.[0]);
@@ -53,6 +54,7 @@
       ...places.get(wish.place),
       partition: wish.partition,
       start: String(wish.start),
+      ...(wish.withTrunks && { with_trunks: 'true' }),
     };
     const chosen = file ?? refuse('file', say.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
@@ -117,6 +119,7 @@
       {#each places.keys() as place (place)}<option>{place}</option>{/each}
     </Select>
   {/if}
+  {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
   <Check label={say.start} bind:checked={wish.start} />
   <p role="status" class:unseen={!sending.busy}>
     {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}

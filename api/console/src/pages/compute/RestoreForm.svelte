@@ -28,15 +28,21 @@
   );
   let address = $state('');
   let isolated = $state(false);
+  let withTrunks = $state(false);
   let replaces = $state(false);
 
   async function send(): Promise<void> {
     const wish = replaces
       ? { replace: true }
-      : { name: name.trim(), isolated, address: isolated ? undefined : given(address) };
+      : {
+          name: name.trim(),
+          isolated,
+          address: isolated ? undefined : given(address),
+          ...(withTrunks && { with_trunks: true }),
+        };
     const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
     if (started === null) return;
-    began(wish.name ?? point.vps.name, replaces ? 'rollback' : 'restore', started);
+    began(replaces ? point.vps.name : name.trim(), replaces ? 'rollback' : 'restore', started);
     onclose();
   }
 </script>
@@ -78,5 +84,6 @@
       />
     {:else if !isolated}<p>{say.restoredAddress}</p>{/if}
     <Check label={say.isolated} bind:checked={isolated} />
+    {#if !isolated}<Check label={shared.withTrunks} bind:checked={withTrunks} />{/if}
   {/if}
 </DialogForm>

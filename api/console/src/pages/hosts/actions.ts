@@ -7,6 +7,7 @@ import { attempt } from '../../state/attempt';
 import { hosts } from '../../state/cluster.svelte';
 import { questions } from '../../state/questions.svelte';
 import { toasts } from '../../state/toasts.svelte';
+import type { HostServers } from '../compute/dto';
 
 const say = words.hosts;
 
@@ -22,10 +23,18 @@ export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void
   await hosts.load();
 }
 
+/** What lies on a host or names it. A user who may only remove hosts gets no list. */
+async function tiesOf(host: Host): Promise<string[]> {
+  const own = await api.get<HostServers>(`/hosts/${host.id}/servers`).catch(() => null);
+  return (own?.ties ?? []).map(({ kind, name, count }) => say.ties[kind](name, count));
+}
+
 export async function remove(host: Host): Promise<void> {
+  const items = await tiesOf(host);
   const question = {
     title: say.removeTitle(host.name),
-    text: say.removeText,
+    text: items.length === 0 ? say.removeText : `${say.removeText} ${say.removeLoses}`,
+    items,
     yes: say.removeYes,
     typed: host.name,
   };

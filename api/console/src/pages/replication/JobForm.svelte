@@ -77,7 +77,13 @@
   function request() {
     if (job !== null) {
       const isSame = wish.selection === before.selection && wish.listed.join() === before.listed.join();
-      return { ...settings(wish, kind), ...failover(wish, before, kind), ...(isSame ? {} : selection(wish)) };
+      const target = wish.target === before.target ? {} : destination(wish, kind);
+      return {
+        ...target,
+        ...settings(wish, kind),
+        ...failover(wish, before, kind),
+        ...(isSame ? {} : selection(wish)),
+      };
     }
     if (wish.name.trim() === '') refuse('name', say.nameMissing);
     return {
@@ -134,20 +140,20 @@
       {sending}
       bind:value={wish.name}
     />
-    {#if site === null}
-      <Select
-        label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost}
-        bind:value={wish.target}
-      >
-        <option value="">{say.choose}</option>
-        {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>
-            {hasNoPool(name) ? say.withoutPool(name) : name}
-          </option>{/each}
-        {#if sites.length > 0}<optgroup label={words.titles.sites}>
-            {#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}
-          </optgroup>{/if}
-      </Select>
-    {/if}
+  {/if}
+  {#if !isToSite(before)}
+    <Select
+      label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost}
+      bind:value={wish.target}
+    >
+      <option value="">{say.choose}</option>
+      {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>
+          {hasNoPool(name) ? say.withoutPool(name) : name}
+        </option>{/each}
+      {#if sites.length > 0}<optgroup label={words.titles.sites}>
+          {#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}
+        </optgroup>{/if}
+    </Select>
   {/if}
   <Select label={words.titles.servers} bind:value={wish.selection}>
     <option value="all">{say.allServers}</option>

@@ -26,7 +26,7 @@ export function wishOf(job: Job | null, kind: Job['kind'], site: string | null =
   const toSite = job?.to_site ?? site;
   return {
     name: job?.name ?? '',
-    target: toSite === null ? '' : siteTarget(toSite),
+    target: toSite === null ? (job?.dataset ?? job?.to?.name ?? '') : siteTarget(toSite),
     selection: job?.selection === 'partition' ? `partition ${job.partition}` : (job?.selection ?? 'all'),
     listed: job?.selection === 'listed' ? job.vps.map(({ name }) => name) : [],
     enabled: job?.enabled ?? true,

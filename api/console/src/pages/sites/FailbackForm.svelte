@@ -1,8 +1,10 @@
 <!-- Fetches servers back from the site that has taken them over. -->
 <script lang="ts">
   import { words } from '../../words';
+  import { hosts } from '../../state/cluster.svelte';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
+  import Select from '../../components/Select.svelte';
   import type { Site } from '../compute/dto';
   import type { Ask } from './asked';
   import { report, startTasks } from './tasks';
@@ -11,10 +13,11 @@
 
   const say = words.sites;
   const sending = new Sending();
+  let to = $state('');
   const title = $derived(say.failBackFrom(site.name));
 
   async function send(): Promise<void> {
-    const answer = await sending.run(() => startTasks('failback', site, servers));
+    const answer = await sending.run(() => startTasks('failback', site, servers, to === '' ? {} : { to }));
     if (answer !== null) report('failback', title, answer, ask);
   }
 </script>
@@ -29,5 +32,9 @@
 >
   <p><strong>{servers.map(({ name }) => name).join(', ')}</strong></p>
   <p>{say.failBackMore(site.name)}</p>
+  <Select label={say.failBackTo} bind:value={to}>
+    <option value="">{say.ownHost}</option>
+    {#each hosts.cluster?.hosts ?? [] as { id, name } (id)}<option>{name}</option>{/each}
+  </Select>
   <p class="dim">{say.leftBehind}</p>
 </DialogForm>

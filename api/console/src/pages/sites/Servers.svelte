@@ -25,6 +25,9 @@
   const isSource = $derived(site.role === 'source');
   const away = $derived(takenOver(site));
   const standingBy = $derived(site.servers.filter((server) => !server.taken_over));
+  const meantToRun = $derived(
+    standingBy.filter(({ at_source: state }) => (state ?? 'running') === 'running'),
+  );
 
   async function drill(servers: Site['servers']): Promise<void> {
     const answer = await attempt(site.name, () => startTasks('drill', site, servers));
@@ -36,7 +39,10 @@
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
       {#if mayAct('vps.edit')}<Act kind="small" onclick={() => drill(standingBy)}>{say.drillAll}</Act>{/if}
-      {#if mayTakeOver()}<Act kind="small" onclick={() => ask({ form: 'takeover', servers: standingBy })}>
+      {#if mayTakeOver() && meantToRun.length > 0}<Act
+          kind="small"
+          onclick={() => ask({ form: 'takeover', servers: meantToRun })}
+        >
           {say.takeOverAll}
         </Act>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
@@ -66,6 +72,7 @@
               {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/vps/{server.id}">
                   <strong>{name}</strong>
                 </a>{/if}
+              {#if server.customer}<div class="dim small"><bdi>{visible(server.customer)}</bdi></div>{/if}
               {#if server.points !== null}<div class="dim small">{say.points(server.points)}</div>{/if}
             </th>
             <td class="wide" data-label={say.runs}>
@@ -74,6 +81,9 @@
                 </a>
               {:else if server.taken_over}<span class="warn">{say.runsAt(site.name)}</span>
               {:else}{isSource ? say.standsBy : say.runsHere}{/if}
+              {#if server.at_source && server.at_source !== 'running'}<div class="warn small">
+                  {say.sourceStates[server.at_source]}
+                </div>{/if}
             </td>
             <td class="wide" data-label={say.newest}>
               {#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When

@@ -36,6 +36,7 @@
       address: '',
       replicate: '',
       start: true,
+      withTrunks: false,
     })),
   );
   let exclusion = $state<Vps['exclude_from_backup']>('never');
@@ -67,6 +68,7 @@
       replicate: given(wish.replicate),
       exclude_from_backup: exclusion,
       start: wish.start,
+      ...(wish.withTrunks && { with_trunks: true }),
     };
     const started = await sending.run(() => api.write<Started>('POST', `/vps/${vps.id}/clone`, body));
     if (started === null) return;
@@ -112,5 +114,6 @@
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />
+  <Check label={shared.withTrunks} bind:checked={wish.withTrunks} />
   <Check label={form.startNow} bind:checked={wish.start} />
 </DialogForm>

@@ -22,6 +22,7 @@
   import { known } from './known';
   import OpenForm from './OpenForm.svelte';
   import { isAtWork, isHeld, partsOf } from './servers';
+  import TrunksOff from './TrunksOff.svelte';
 
   const say = words.vps;
   const typed = $derived(/^\/vps\/([^/]+)$/.exec(route.path)?.[1]);
@@ -100,6 +101,7 @@
     {#if may('host.read') && reachesAll()}<a href="/sites/{site}">{say.toSite(site)}</a>{/if}
   </Remark>
 {/if}
+{#if shown?.trunks === 'off'}<TrunksOff vps={shown} />{/if}
 {#if shown !== null && part === 'overview' && overview.Component !== null}
   {#key shown.id}<overview.Component vps={shown} load={vps?.load} />{/key}
 {/if}

@@ -166,6 +166,18 @@ export const alerts: Words['alerts'] = {
       (site) => `Der Standort ${site} antwortet nicht.`,
       'Keine Kopie erreicht ihn. Prüfen Sie den Standort und die Leitung dorthin.',
     ],
+    'server-stranded': [
+      (server) => `${server} läuft nirgends, weil sein Host entfernt wurde.`,
+      'Lassen Sie diesen Host ausgeschaltet. Übernehmen Sie den Server, oder stellen Sie ihn aus einer Sicherung wieder her.',
+    ],
+    'left-behind': [
+      (server) => `${server} hat Daten zurückgelassen, die seine letzten Änderungen enthalten können.`,
+      'Stellen Sie diese Daten ohne Netz wieder her, um sie anzusehen, oder entfernen Sie sie.',
+    ],
+    'trunks-off': [
+      (server) => `Die Trunks von ${server} sind aus.`,
+      'Schalten Sie sie ein, sobald kein anderer Server seine Konten benutzt.',
+    ],
     'site-took-over': [
       (site) => `Der Standort ${site} betreibt Server dieses Clusters.`,
       'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',

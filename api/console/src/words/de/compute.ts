@@ -20,6 +20,7 @@ export const compute: Words['compute'] = {
   server: 'Server',
   servers: (n) => many(n, 'Server', 'Server'),
   name: 'Name',
+  withTrunks: 'Seine Trunks benutzen, auch wenn er dann die Anrufe seines Originals bekommen kann',
   nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche.',
   state: 'Zustand',
   host: 'Host',
@@ -175,6 +176,10 @@ export const compute: Words['compute'] = {
     no_recovery_point: {
       what: (names) => `Kein Replikat: ${names}.`,
       why: 'Kein Host kann den Server übernehmen, bis sein Auftrag läuft.',
+    },
+    outdated: {
+      what: (names) => `Überholte Replikate: ${names}.`,
+      why: 'Der Server hat seither andere Daten bekommen. Bis sein Auftrag läuft, wird er nicht automatisch übernommen.',
     },
     no_backup: {
       what: (names) => `Keine Sicherung: ${names}.`,

@@ -27,6 +27,13 @@ const WHEREABOUTS: Record<string, string> = {
   at_source: 'ist bei seiner Quelle',
 };
 
+const AT_SOURCE: Record<string, string> = {
+  running: 'eingeschaltet',
+  stopped: 'gestoppt',
+  suspended: 'gesperrt',
+  deleted: 'gelöscht',
+};
+
 function pairing(of: Told['of']): string {
   if (of('address') !== '') return 'hat Kopien dieses Clusters';
   if (of('paired') === 'true') return 'darf seine Kopien hierher senden';
@@ -283,6 +290,12 @@ export const events: Words['events'] = {
       `Die Erlaubnisliste von „${of('site')}“ hat ${many(Number(of('networks')), 'Eintrag', 'Einträge')}.`,
     WhereaboutsSet: ({ of }) =>
       `${of('vps')} ${WHEREABOUTS[of('is')] ?? of('is')}, in der Kopplung mit „${of('site')}“.`,
+    SourceServerSet: ({ of }) =>
+      `${of('vps') || `Der Server ${of('id').slice(0, 8)}`} ist in „${of('site')}“ ${AT_SOURCE[of('state')] ?? of('state')}.`,
+    PowerAtSiteSet: ({ of }) =>
+      `${of('vps')} wurde in „${of('site')}“ ${of('on') === 'true' ? 'gestartet' : 'gestoppt'}.`,
+    VpsImported: ({ of }) =>
+      `${of('vps')} entsteht aus einem Archiv des Servers ${of('original').slice(0, 8)}.`,
     PartitionListed: ({ of }) =>
       `${of('network')} steht auf der ${of('list') === 'allow' ? 'Erlaubnisliste' : 'Sperrliste'} der Partition ${of('partition')}.`,
     PartitionDelisted: ({ of }) =>

@@ -72,6 +72,17 @@ export const hosts: Words['hosts'] = {
   removeTitle: (name) => `${name} aus dem Cluster entfernen?`,
   removeText:
     'Die anderen Hosts lehnen seine Verbindungen dann ab, und seine Nummer wird nie wieder vergeben. Soll die Maschine wieder mitmachen, lassen Sie sie als neuen Host beitreten.',
+  removeLoses: 'Mit ihm verliert der Cluster:',
+  ties: {
+    left_behind: (name) => `Daten, die ${name} zurückgelassen hat`,
+    backups: (name, n) => `Sicherungen von ${name}: ${n}`,
+    snapshots: (name, n) => `Snapshots von ${name}: ${n}`,
+    recovery_points: (name, n) => `Replikate von ${name}: ${n}`,
+    dataset: (name) => `den Host des Datasets ${name}`,
+    job: (name) => `das Ziel des Auftrags ${name}`,
+    image: (name) => `eine Kopie des Images ${name}`,
+    source: (name) => `den Pool für die Quelle ${name}`,
+  },
   removeYes: 'Entfernen',
   removed: (name) => `${name} ist aus dem Cluster entfernt.`,
 

@@ -72,6 +72,7 @@ export const service: Words['service'] = {
     repeated: 'Er hatte binnen einer Stunde schon zwei Failover.',
     no_target: 'Kein Host, der antwortet, hat ein Replikat und kann ihn betreiben.',
     too_old: 'Sein neuestes Replikat ist älter, als sein Auftrag erlaubt.',
+    outdated: 'Seit seinen Replikaten hat er andere Daten bekommen, etwa durch ein Zurücksetzen.',
     no_room: 'Die Hosts mit seinen Replikaten haben keinen Platz für ihn.',
   },
   toBackups: 'Zu seinen Sicherungen',

@@ -90,6 +90,13 @@ export const sites: Words['sites'] = {
   runsAt: (cluster) => `In ${cluster}`,
   runsHereAs: (name) => `Hier, als ${name}`,
   standsBy: 'Nicht hier',
+  sourceStates: {
+    stopped: 'An seiner Quelle gestoppt',
+    suspended: 'An seiner Quelle gesperrt',
+    deleted: 'An seiner Quelle gelöscht',
+  },
+  failBackTo: 'Auf den Host',
+  ownHost: 'Sein eigener, oder ein anderer, wenn der ausgefallen ist',
   points: (n) => many(n, 'Replikat', 'Replikate'),
   lastDrill: 'Letzte Probe',
   drill: 'Probe',

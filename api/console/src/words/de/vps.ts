@@ -24,7 +24,12 @@ export const vps: Words['vps'] = {
     no_target: 'kein Ziel',
     too_old: 'Replikat zu alt',
     no_room: 'kein Platz',
+    outdated: 'Replikate überholt',
   },
+  trunksOff: 'Seine Trunks sind aus. Er registriert sich bei keinem Anbieter und ruft nur seine Telefone an.',
+  trunksOn: 'Trunks einschalten',
+  trunksOnText:
+    'Benutzt ein anderer Server dieselben Konten bei einem Anbieter, kann dieser seine Anrufe bekommen.',
   runsAt: (site) => `läuft in ${site}`,
   takenOverBy: (site) =>
     `Der Standort ${site} hat diesen Server übernommen. Hier startet er erst wieder nach dem Zurückschalten.`,

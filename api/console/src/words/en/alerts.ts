@@ -150,6 +150,18 @@ const kinds = {
     (site) => `The site ${site} does not answer.`,
     'No copy reaches it. Check the site, and the link to it.',
   ],
+  'server-stranded': [
+    (server) => `${server} runs nowhere, since its host was removed.`,
+    'Keep that host switched off. Take the server over, or restore it from a backup.',
+  ],
+  'left-behind': [
+    (server) => `${server} has left data behind, which may hold its last writes.`,
+    'Restore that data without a network to look at it, or remove it.',
+  ],
+  'trunks-off': [
+    (server) => `The trunks of ${server} are off.`,
+    'Switch them on once no other server uses its accounts.',
+  ],
   'site-took-over': [
     (site) => `The site ${site} runs servers of this cluster.`,
     'They cannot start here until you fail them back.',

@@ -19,6 +19,7 @@ export const compute = {
   server: 'Server',
   servers: (n: number) => many(n, 'server', 'servers'),
   name: 'Name',
+  withTrunks: 'Let it use its trunks, although it may then take the calls of its original',
   nameHint: 'Lower-case letters, digits and hyphens.',
   state: 'State',
   host: 'Host',
@@ -172,6 +173,10 @@ export const compute = {
     no_recovery_point: {
       what: (names: string) => `No recovery point: ${names}.`,
       why: 'No host can take the server over until its job runs.',
+    },
+    outdated: {
+      what: (names: string) => `Outdated recovery points: ${names}.`,
+      why: 'The server has got other data since, so it does not fail over until its job runs.',
     },
     no_backup: {
       what: (names: string) => `No backup: ${names}.`,

@@ -71,6 +71,17 @@ export const hosts = {
   removeTitle: (name: string) => `Remove ${name} from the cluster?`,
   removeText:
     'The other hosts will refuse its connections, and its number is never used again. To use the machine again, let it join as a new host.',
+  removeLoses: 'With it the cluster loses:',
+  ties: {
+    left_behind: (name: string) => `data that ${name} has left behind`,
+    backups: (name: string, n: number) => `backups of ${name}: ${n}`,
+    snapshots: (name: string, n: number) => `snapshots of ${name}: ${n}`,
+    recovery_points: (name: string, n: number) => `recovery points of ${name}: ${n}`,
+    dataset: (name: string) => `the host of the dataset ${name}`,
+    job: (name: string) => `the target of the job ${name}`,
+    image: (name: string) => `a copy of the image ${name}`,
+    source: (name: string) => `the pool for the source ${name}`,
+  },
   removeYes: 'Remove',
   removed: (name: string) => `${name} is removed from the cluster.`,
 

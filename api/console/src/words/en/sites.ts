@@ -84,6 +84,13 @@ export const sites = {
   runsAt: (cluster: string) => `At ${cluster}`,
   runsHereAs: (name: string) => `Here, as ${name}`,
   standsBy: 'Not here',
+  sourceStates: {
+    stopped: 'Stopped at its source',
+    suspended: 'Suspended at its source',
+    deleted: 'Deleted at its source',
+  },
+  failBackTo: 'To the host',
+  ownHost: 'Its own, or another one if that is down',
   points: (n: number) => many(n, 'point', 'points'),
   lastDrill: 'Last drill',
   drill: 'Drill',

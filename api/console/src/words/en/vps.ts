@@ -23,7 +23,11 @@ export const vps = {
     no_target: 'no target',
     too_old: 'recovery point too old',
     no_room: 'no room',
+    outdated: 'recovery points outdated',
   },
+  trunksOff: 'Its trunks are off. It registers at no carrier, and calls only its own phones.',
+  trunksOn: 'Switch trunks on',
+  trunksOnText: 'If another server uses the same accounts at a carrier, this one may take its calls.',
   runsAt: (site: string) => `runs at ${site}`,
   takenOverBy: (site: string) =>
     `The site ${site} has taken this server over. It cannot start here until its failback.`,
