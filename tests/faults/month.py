@@ -251,31 +251,35 @@ class Month:
             return None
         dead = self.host_of(customer.server)
         lost = [own for own in self.customers if self.host_of(own.server) is dead]
+        # The backups are on h3. Without them, a server needs the copy that may be on its way.
+        can_restore = dead.name != "h3" and not self.drained and not self.copies
+        if not can_restore:
+            self.settle()
         dead.power_off()
         self.settle()
         done = []
         for own in [own for own in lost if own.name not in self.at_site and own.name not in self.silent]:
-            if dead.name != "h3" and CUSTOMERS[own.name] == "manual" and not self.drained and not self.copies:
+            hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
+            if can_restore and hold in ("manual", "no_target"):
                 self.do(f"vps delete {own.server} --yes")
                 self.do(f"backup restore {own.server}")
                 self.snapshots.pop(own.name, None)
-                done.append(f", {own.server} is restored")
-            elif CUSTOMERS[own.name] == "manual":
+                done.append(f", {own.server} is restored ({hold})")
+            elif hold:
                 self.do(f"vps takeover {own.server}")
-                done.append(f", {own.server} is taken over")
-            elif not self.fails_over(own.server, dead):
-                self.do(f"vps takeover --all-of {dead.name}")
-                done.append(f", {own.server} is taken over after two failovers")
+                done.append(f", {own.server} is taken over ({hold})")
         return dead.name + "".join(done)
 
-    def fails_over(self, server: str, dead: Host) -> bool:
-        """The third failover of an hour waits for a person, and an alert must say so."""
-        def is_held() -> bool:
-            is_repeated = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason") == "repeated"
-            return is_repeated and any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
+    def await_failover(self, server: str, dead: Host) -> str | None:
+        """Why a failover waits for a person, whom an alert must tell: it would be the third of an
+        hour, or the host has died during the first copy of a new volume."""
+        def hold() -> str | None:
+            reason = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason")
+            is_told = any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
+            return str(reason) if is_told and reason in ("repeated", "no_target") else None
 
-        wait(f"{server} fails over", lambda: self.host_of(server) is not dead or is_held(), pause=1)
-        return self.host_of(server) is not dead
+        wait(f"{server} fails over", lambda: self.host_of(server) is not dead or hold(), pause=1)
+        return hold() if self.host_of(server) is dead else None
 
     def bring_back(self) -> str | None:
         """One host boots, or two if the source is off."""
