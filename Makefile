@@ -201,6 +201,10 @@ fuzz:
 	        -- -max_total_time=$(FUZZ_SECONDS) -max_len=8192 -timeout=10 -print_final_stats=1; \
 	done
 
+## the same for the readers of what guests and customers send; needs only a compiler for C++
+fuzz-guests:
+	scripts/fuzz-guests.sh $(FUZZ_SECONDS)
+
 ##@ Long suites: virtual servers (as root)
 
 ## 1,050 copies of snapshots that are cut, changed, stalled or killed

@@ -171,6 +171,10 @@ impl Viewer<'_> {
             E::NetworkOffered(event) => network(&event.name) && event.partition.iter().all(partition),
             E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
             E::QuotasSet(set) => partition(&set.partition),
+            E::LimitsImposed(imposed) => partition(&imposed.partition),
+            E::VolumeMeasured(event) => subject(&event.subject),
+            E::ServerRemembered(known) => partition(&known.profile.partition),
+            E::JobCharged(_) => false,
             E::ImageDefined(defined) => offered(&defined.image.offer),
             E::ScheduleDefined(defined) => match &defined.schedule.selection {
                 Selection::All => true,
@@ -182,7 +186,11 @@ impl Viewer<'_> {
             E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             // These name no server, network or partition.
-            E::HostSurveyed(_) | E::CapacityMeasured(_) | E::PoolJudged(_) | E::OverbookingSet(_) => true,
+            E::HostSurveyed(_)
+            | E::CapacityMeasured(_)
+            | E::PoolJudged(_)
+            | E::OverbookingSet(_)
+            | E::BillingZoneSet(_) => true,
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
             E::FailoverSet(_) | E::LeaseTermsSet(_) | E::DrainSet(_) => true,

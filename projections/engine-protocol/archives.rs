@@ -40,6 +40,8 @@ pub enum ArchiveSession {
     Export(String, Box<Manifest>),
     /// Receives an archive, and makes it this server's volume in this pool once it is whole.
     Import(String, Fence),
+    /// The same, but it fails as soon as the server turns out to need a disk of more bytes.
+    ImportWithin(String, Fence, u64),
 }
 
 impl ArchiveSession {
@@ -47,7 +49,7 @@ impl ArchiveSession {
     pub const fn vps(&self) -> VpsId {
         match self {
             Self::Export(_, manifest) => manifest.id,
-            Self::Import(_, fence) => fence.vps,
+            Self::Import(_, fence) | Self::ImportWithin(_, fence, _) => fence.vps,
         }
     }
 }

@@ -15,6 +15,9 @@ pub struct Counters {
     pub memory_bytes: Option<u64>,
     /// The data in its volume at the last count, which may be hours ago.
     pub disk_bytes: Option<u64>,
+    /// The volume at that count, as [`crate::EngineRequest::MeasureVolume`] gives it.
+    #[serde(default)]
+    pub volume_bytes: Option<u64>,
     /// What its network cards have received.
     pub received_bytes: Option<u64>,
     /// What its network cards have sent.

@@ -27,6 +27,9 @@ pub struct Isolation {
     /// What each server of this host may reach of these, and each server that is about to come. A
     /// server that is not listed reaches only the networks in which it has an address.
     pub servers: Vec<Reach>,
+    /// The servers that may send nothing, since their customer is suspended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unplugged: Vec<VpsId>,
 }
 
 /// What one server may reach of that which [`Isolation`] closes.

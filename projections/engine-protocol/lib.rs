@@ -245,6 +245,9 @@ pub enum EngineRequest {
         /// The snapshot to measure.
         point: PointId,
     },
+    /// Measures a server's volume as a quota counts it: a container's data, or a machine's whole
+    /// disk with the files beside it. Answered by [`EngineResponse::Bytes`].
+    MeasureVolume(VpsId),
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
     Check(Needs),
     /// Sends OPTIONS requests to a running server, for two seconds at most. Answered by

@@ -92,6 +92,7 @@ kinds! {
     Version = "version", Warning, SET_UP, "Older Version";
     FeedFailing = "feed-failing", Warning, SET_UP, "Feed Failing";
     TaskFailing = "task-failing", Warning, SET_UP, "Background Task Failing";
+    AlertsRationed = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     License = "license", Warning, SET_UP, "Licence Expiring";
     Countries = "countries", Notice, SET_UP, "Country Database Missing or Old";

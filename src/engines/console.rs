@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 use crate::records;
 
 const FILE: &str = "console.log";
-const OLDER_FILE: &str = "console.log.1";
+pub(crate) const OLDER_FILE: &str = "console.log.1";
 /// The size at which a file is full: `lxc.console.size`.
 pub(crate) const FILE_BYTES: u64 = 1 << 20;
 /// The beginning of the line that marks a start.
@@ -48,7 +48,7 @@ pub(crate) fn mark_start(folder: &Path) {
     }
 }
 
-/// Adds what a virtual machine has printed.
+/// Adds what a virtual machine or a snapshot hook has printed.
 pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     rotate(folder, bytes.len())?;
     File::options().append(true).create(true).open(folder.join(FILE))?.write_all(bytes)

@@ -191,8 +191,13 @@ pub(crate) trait Guest: Send + Sync {
 
     /// Asks the server to shut down, and kills it after the grace period.
     fn stop(&self, grace: Duration) -> Result<Stop, Problem> {
+        self.kill_after(grace, &|| self.shut_down(grace))
+    }
+
+    /// Kills the server after `wait`, which returns whether it has ended within the grace period.
+    fn kill_after(&self, grace: Duration, wait: &dyn Fn() -> bool) -> Result<Stop, Problem> {
         let start = Instant::now();
-        let is_graceful = !grace.is_zero() && self.shut_down(grace);
+        let is_graceful = !grace.is_zero() && wait();
         self.kill()?;
         let grace_seconds = grace.as_secs().try_into().unwrap_or(u32::MAX);
         Ok(Stop { is_graceful, grace_seconds, took_millis: millis(start.elapsed()) })

@@ -12,6 +12,7 @@ mod console;
 mod context;
 mod engine;
 mod files;
+pub mod fuzzing;
 mod guest;
 mod images;
 mod limits;
@@ -34,7 +35,7 @@ mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
 pub use network::bridges::{BridgeView, Interface, inspect_bridge};
-pub use process::since_boot;
+pub use process::{boot_id, since_boot};
 pub use qemu::virtualization;
 pub use service::prefetch::fetch_template;
 pub use service::{Lifetime, serve, set_port_deadline, stop_servers};

@@ -28,7 +28,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
-use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem};
+use log_format::event::{Cpus, EngineKind, Mac, MissingPrerequisite, Problem};
 use log_format::ids::PointId;
 
 use self::cgroup::Cgroups;
@@ -168,6 +168,16 @@ pub(crate) fn update_files(place: &InstanceDir, volume: &Path, definition: &RunC
     let config = fs::read_to_string(place.folder.join("config")).unwrap_or_default();
     let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
     crate::guest::update(volume, &RunConfig { name, ..definition.clone() });
+}
+
+/// Leaves the monitor of a running container a fiftieth of a processor, which writes about a
+/// megabyte of output a second, or lifts that limit.
+pub(crate) fn slow_down_monitor(place: &InstanceDir, is_slow: bool) {
+    if let Some(Err(error)) = Container::find(place)
+        .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))
+    {
+        tracing::warn!(vps = %place.vps, "cannot limit the rate of a container's output: {error}");
+    }
 }
 
 fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {

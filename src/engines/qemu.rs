@@ -13,7 +13,7 @@ pub(crate) mod agent;
 mod bitmaps;
 mod boot;
 mod cloud_init;
-mod convert;
+pub(crate) mod convert;
 mod copy;
 pub(crate) mod events;
 pub(crate) mod hardware;

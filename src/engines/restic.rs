@@ -6,6 +6,7 @@
 mod backup;
 mod call;
 mod failure;
+mod holes;
 mod location;
 mod restore;
 mod sandbox;

@@ -18,6 +18,7 @@ mod fences;
 mod files;
 mod filters;
 mod fitness;
+mod floods;
 pub(crate) mod folder;
 mod health;
 mod hooks;
@@ -69,6 +70,7 @@ use self::deadlines::Deadlines;
 pub use self::deadlines::set_port_deadline;
 use self::fences::Fences;
 use self::filters::Filters;
+use self::floods::Floods;
 use self::leases::Leases;
 use self::locks::ServerLocks;
 use self::questions::{PrivateLinks, RunningChecks};
@@ -132,6 +134,7 @@ pub(crate) struct Service {
     shares: Shares,
     nat: Nat,
     filters: Filters,
+    floods: Floods,
     sessions: OpenSessions,
     imports: Imports,
     activity: Mutex<Activity>,
@@ -163,6 +166,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     let service = Arc::new(Service {
         nat: Nat::new(&directory, &places.tag),
         filters: Filters::new(&places),
+        floods: Floods::open()?,
         deadlines: Deadlines::new(&places, &leases)?,
         renewals: Renewals::default(),
         shutdown: Shutdown::open(&directory)?,
@@ -195,6 +199,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_runs)?;
     spawn_background(&service, Service::watch_pool_faults)?;
     spawn_background(&service, Service::watch_limits)?;
+    spawn_background(&service, Service::watch_output)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_networks)?;
     spawn_background(&service, |service| service.filters.watch())?;

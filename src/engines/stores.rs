@@ -39,7 +39,7 @@ pub use pools::Pools;
 pub(crate) use pools::folder_flaw;
 pub use qcow2::extents::Extent;
 pub(crate) use qcow2::stream::copy as copy_with_holes;
-pub(crate) use qcow2::{bitmap_name, convert as convert_disk, data_bytes, extents, flatten, layers};
+pub(crate) use qcow2::{bitmap_name, data_bytes, extents, flatten, layers};
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
 /// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain,

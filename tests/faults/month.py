@@ -271,7 +271,7 @@ class Month:
         return dead.name + "".join(done)
 
     def await_failover(self, server: str, dead: Host) -> str | None:
-        """Why a failover waits for a person, whom an alert must tell: it would be the third of an
+        """Why a failover waits for a person, as an alert must say: it would be the third of an
         hour, or the host has died during the first copy of a new volume."""
         def hold() -> str | None:
             reason = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason")

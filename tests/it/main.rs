@@ -8,6 +8,7 @@ mod chaos;
 mod chapters;
 mod clocks;
 mod cluster;
+mod corpora;
 mod daily;
 mod demo;
 mod detection;

@@ -3,7 +3,7 @@
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
 use log_format::time::Timestamp;
 use projections::alerts::{About, AlertKind};
-use projections::decide::{Channel, Feed, LicenseState};
+use projections::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
 use projections::read::ReadModels;
 
 use crate::ports::ClusterView;
@@ -48,7 +48,21 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
         about.alert(AlertKind::MessagesFailed, &text, "`palisade mail queue` says why")
     });
     let feeds = views.feeds.iter().filter_map(|(name, found)| feed(name, found, now));
-    [watching, trial, unsent, license(views, now)].into_iter().flatten().chain(feeds).collect()
+    [watching, trial, unsent, license(views, now)]
+        .into_iter()
+        .flatten()
+        .chain(feeds)
+        .chain(views.mail.alerts.rationed(now).map(|customer| rationed(customer)))
+        .collect()
+}
+
+fn rationed(customer: &str) -> Alert {
+    let text = format!(
+        "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
+         them are told when that hour is over"
+    );
+    let about = About::named(SubjectKind::Cluster, customer, customer);
+    about.alert(AlertKind::AlertsRationed, &text, "`palisade alerts` lists all that are open")
 }
 
 fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {

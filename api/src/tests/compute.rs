@@ -37,7 +37,7 @@ impl Engines for Figures {
                 request,
                 SessionRequest::Exec(..)
                     | SessionRequest::Upload(_)
-                    | SessionRequest::Archive(ArchiveSession::Import(..))
+                    | SessionRequest::Archive(ArchiveSession::Import(..) | ArchiveSession::ImportWithin(..))
             ) {
                 while let Some(frame @ Frame::Data(_)) = inputs.recv().await {
                     if matches!(request, SessionRequest::Exec(..)) {

@@ -34,7 +34,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL, "AP"), false),
         "partitions" if is_of_protection(route) => (by_method(VIEW, OPERATE), false),
-        "attacks" | "stats" | "usage" => (VIEW, false),
+        "attacks" | "stats" | "usage" => (by_method(VIEW, "A"), !is_read),
         "partitions" if is_read && has_object => (VIEW, false),
         "partitions" => (by_method(ALL, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
@@ -121,6 +121,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
     // These reach the servers of all partitions, and each token here has only one.
     let is_about_all = path.contains("/holdings")
+        || path == "/usage/time-zone"
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
         || ([Method::PATCH, Method::DELETE].contains(&route.method) && path.starts_with("/sites/"));
     let is_too_narrow = via != Via::Session && is_about_all;

@@ -4,6 +4,7 @@
 mod access;
 mod alerts;
 mod api_tokens;
+mod at_quota;
 mod audit;
 mod blocks;
 mod cluster_words;

@@ -118,14 +118,14 @@ pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
     findings.found.iter().filter(|alert| alert.kind == kind).count()
 }
 
-fn manifest_of(host: &Host, name: &str) -> Value {
+pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
     let compute = &host.world.views().compute;
     let manifest: Manifest =
         Manifests { compute, cluster: Figures.cluster() }.of_server(compute.named(name).unwrap());
     json!(manifest)
 }
 
-fn archive(first_entry: &str, content: &Value) -> Vec<u8> {
+pub(super) fn archive(first_entry: &str, content: &Value) -> Vec<u8> {
     let (mut tar, mut header, bytes) =
         (tar::Builder::new(Vec::new()), tar::Header::new_gnu(), content.to_string());
     header.set_size(bytes.len() as u64);

@@ -69,6 +69,9 @@ pub struct HoldingAdopted {
     pub dataset: Option<String>,
     /// The id of the newest of these backups.
     pub newest_backup: Option<String>,
+    /// The settings in the manifest that the server has not got, since they would loosen a guard.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -106,4 +109,7 @@ pub struct PostHolding {
     /// Whether the server is started.
     #[serde(default, skip_serializing_if = "is_false")]
     pub start: bool,
+    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the provider.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub keep_settings: bool,
 }

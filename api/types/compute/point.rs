@@ -95,6 +95,12 @@ pub struct PostRestore {
     /// than its own phones until `trunks` is set to `on`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub with_trunks: bool,
+    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the provider.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub keep_settings: bool,
+    /// The server's partition. Defaults to that of the point; only the provider chooses another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

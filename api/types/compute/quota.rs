@@ -12,10 +12,14 @@ use crate::cluster::HostName;
 #[serde(default)]
 pub struct PartitionQuotas {
     pub name: String,
+    /// A later partition of the same name has another one. 0 is the partition system.
+    pub id: u32,
+    /// The limits that every server gets which the customer makes.
+    pub limits: PartitionLimits,
     /// The most that the partition may have. Null for the partition system, which has no quotas.
     pub quota: Option<Amounts>,
     /// What the partition has. A server without a limit of its own counts as one processor and as
-    /// 10 GiB of disk.
+    /// 10 GiB of disk. Its snapshots count whole for the disk, and a check counts while it runs.
     pub used: Amounts,
     /// The quotas that the provider has set. The others have their defaults.
     pub set: Vec<String>,
@@ -25,6 +29,17 @@ pub struct PartitionQuotas {
     pub reason: Option<String>,
     /// What goes when it is removed with its contents.
     pub contents: Option<PartitionContents>,
+}
+
+/// The limits for each server of a partition; null: none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PartitionLimits {
+    pub processes: Option<u32>,
+    pub swap_bytes: Option<u64>,
+    pub io_mbps: Option<u32>,
+    pub bandwidth_mbps: Option<u32>,
 }
 
 /// An amount of everything that a quota limits.
@@ -66,7 +81,7 @@ pub struct HostCapacity {
     pub bookable_memory_bytes: Option<u64>,
 }
 
-/// New quotas of a partition. Null gives one its default, and those that are left out stay.
+/// New quotas and limits of a partition. Null gives one its default; those left out stay.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
@@ -85,6 +100,15 @@ pub struct PatchPartition {
     pub users: Option<Option<u64>>,
     #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
     pub roles: Option<Option<u64>>,
+    /// This and the next three are limits for each server. Servers with a higher one get it at once.
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub processes: Option<Option<u32>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub swap_bytes: Option<Option<u64>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub io_mbps: Option<Option<u32>>,
+    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    pub bandwidth_mbps: Option<Option<u32>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -120,6 +120,10 @@ pub struct VpsTaskStarted {
     pub state: Option<TaskState>,
     /// Why the task has failed.
     pub problem: Option<VpsProblem>,
+    /// After an import or a restore: the settings in the manifest that the server has not got, since
+    /// they would loosen a guard, such as `address_filter`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<String>,
 }
 
 /// The response to the creation of a server.

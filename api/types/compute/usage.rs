@@ -9,8 +9,10 @@ use crate::csv;
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct MonthUsage {
-    /// Such as 2027-01, in UTC.
+    /// Such as 2027-01.
     pub month: String,
+    /// The time zone in which months begin.
+    pub time_zone: String,
     /// Whether it can no longer change.
     pub closed: bool,
     /// False while an open month lacks the last day of a host that does not answer.
@@ -25,7 +27,8 @@ impl MonthUsage {
     /// A heading, and a line for each server.
     pub fn to_csv(&self) -> String {
         let mut text = "month,closed,partition,server,server_id,running_hours,cpu_seconds,memory_gib_hours,\
-            memory_limit_gib_hours,disk_gib_hours,backup_gib_hours,received_bytes,sent_bytes,most_phones,most_calls\n"
+            memory_limit_gib_hours,disk_gib_hours,backup_gib_hours,received_bytes,sent_bytes,most_phones,most_calls,\
+            partition_id\n"
             .to_owned();
         for row in &self.servers {
             text.push_str(&format!("{},{}", self.month, self.closed));
@@ -46,7 +49,7 @@ impl MonthUsage {
             let [phones, calls] = [row.most_phones, row.most_calls]
                 .map(|most| most.map(|most| most.to_string()).unwrap_or_default());
             text.push_str(&format!(
-                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls}\n"
+                ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}\n", row.partition_id
             ));
         }
         text
@@ -59,6 +62,10 @@ impl MonthUsage {
 #[serde(default)]
 pub struct UsageRow {
     pub partition: String,
+    /// Tells a partition from a removed one of the same name.
+    pub partition_id: u32,
+    /// Whether the partition has been removed.
+    pub removed: bool,
     /// The server's last name; null in the sums of a partition.
     pub server: Option<String>,
     pub server_id: Option<String>,
@@ -71,7 +78,7 @@ pub struct UsageRow {
     pub memory_limit_gib_hours: f64,
     /// The data in the volume, over the time in which it existed.
     pub disk_gib_hours: f64,
-    /// The data in all backups, each counted whole, over the time in which they existed.
+    /// The data in all backups and snapshots, each counted whole, over the time in which they existed.
     pub backup_gib_hours: f64,
     pub received_bytes: u64,
     pub sent_bytes: u64,
@@ -79,4 +86,12 @@ pub struct UsageRow {
     pub most_phones: Option<u32>,
     /// The most calls at once; null if they were never counted.
     pub most_calls: Option<u32>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutUsageTimeZone {
+    /// The time zone in which the days and months of usage begin from now on, such as `Europe/Berlin`.
+    pub time_zone: String,
 }

@@ -348,6 +348,8 @@ pub enum Output {
     Arrived(u32),
     /// This person has cancelled the job, which ends once it knows where its server runs.
     Cancelled(Actor),
+    /// The step has made a volume or a snapshot of so many bytes.
+    Measured(u64),
 }
 
 /// A step is done.
@@ -378,6 +380,7 @@ impl JobStepDone {
             Output::Unpacked(bytes) | Output::Uploaded(bytes) => out.word("bytes", bytes),
             Output::Overdue => out.word("overdue", true),
             Output::Arrived(millis) => out.word("pause_millis", millis),
+            Output::Measured(bytes) => out.word("bytes", bytes),
             Output::Cancelled(by) => out.actor(by),
         }
     }

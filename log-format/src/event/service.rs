@@ -29,6 +29,12 @@ impl ServiceCheck {
     /// The most bytes of a command.
     pub const MAX_COMMAND_BYTES: usize = 512;
 
+    /// The check as a user types it. A command's line may hold a password, so this text is only for
+    /// those who may enter the server.
+    pub fn with_line(&self) -> String {
+        if let Self::Command(line) = self { format!("command:{line}") } else { self.to_string() }
+    }
+
     /// Whether the check has a port that exists, or a command of one line within the limit.
     pub fn is_valid(&self) -> bool {
         match self {
@@ -41,13 +47,14 @@ impl ServiceCheck {
     }
 }
 
+/// It leaves a command's line out: see [`ServiceCheck::with_line`].
 impl Display for ServiceCheck {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Auto => out.write_str("auto"),
             Self::Off => out.write_str("off"),
             Self::Sip(port) => write!(out, "sip:{port}"),
-            Self::Command(line) => write!(out, "command:{line}"),
+            Self::Command(_) => out.write_str("command:(hidden)"),
         }
     }
 }
@@ -106,7 +113,7 @@ mod tests {
             ("command: test -e a:b", "command:test -e a:b"),
         ];
         for (typed, written) in right {
-            assert_eq!(typed.parse::<ServiceCheck>().unwrap().to_string(), written);
+            assert_eq!(typed.parse::<ServiceCheck>().unwrap().with_line(), written);
         }
         let long = format!("command:{}", "x".repeat(513));
         for wrong in

@@ -497,5 +497,15 @@ events! {
         0x0c45 PowerAtSiteSet(PowerAtSiteSet), schema 1, Control, level 16;
         /// A new server is made from the archive of another one.
         0x0c46 VpsImported(VpsImported), schema 1, Control, level 16;
+        /// The provider set limits for a customer's servers.
+        0x0c47 LimitsImposed(LimitsImposed), schema 1, Audit, level 16;
+        /// A task counts for the quotas of the customer who asked for it.
+        0x0c48 JobCharged(JobCharged), schema 1, Control, level 16;
+        /// A volume is larger than its server's settings say, or is no longer.
+        0x0c49 VolumeMeasured(VolumeMeasured), schema 1, Control, level 16;
+        /// A restored state had this server.
+        0x0c4a ServerRemembered(ServerRemembered), schema 1, Control, level 16;
+        /// The months of usage follow another time zone.
+        0x0c4b BillingZoneSet(BillingZoneSet), schema 1, Audit, level 16;
     }
 }

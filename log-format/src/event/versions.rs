@@ -40,6 +40,8 @@ pub enum Feature {
     FailbackToAnyHost,
     /// The log records the server from which an archive was made.
     ImportOrigin,
+    /// The log records the provider's limits, and what a customer's volumes and tasks take.
+    CustomerTerms,
 }
 
 impl Feature {
@@ -51,7 +53,8 @@ impl Feature {
             Self::PointAfterMove
             | Self::RepositoryOutlivesHost
             | Self::FailbackToAnyHost
-            | Self::ImportOrigin => 16,
+            | Self::ImportOrigin
+            | Self::CustomerTerms => 16,
         };
         Level::new(first) <= level
     }
@@ -102,10 +105,11 @@ impl Event {
                 ComputeEvent::PointChecked(checked) => checked.keeper.level(),
                 ComputeEvent::JobStarted(started) => started.work.level(),
                 ComputeEvent::JobPlanned(planned) => planned.steps.iter().map(|step| step.level()).max(),
-                ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(
-                    matches!(done.output, Output::Arrived(_) | Output::Cancelled(_))
-                        .then_some(Level::new(14)),
-                ),
+                ComputeEvent::JobStepDone(done) => Some(done.step.level()).max(match done.output {
+                    Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
+                    Output::Measured(_) => Some(Level::new(16)),
+                    _ => None,
+                }),
                 ComputeEvent::JobStepFailed(failed) => Some(failed.step.level()),
                 ComputeEvent::ScheduleDefined(defined) => {
                     matches!(defined.schedule.destination, Destination::Site(..)).then_some(Level::new(12))

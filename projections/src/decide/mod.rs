@@ -62,8 +62,9 @@ pub use command::{
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{
-    ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day, MAX_DEFERRAL, MAX_SILENCE_SECONDS, MAX_WAITING,
-    Mail, Message, OpenAlert, Outbox, Queue, check_address, is_account_mail,
+    ALERT_MAILS_PER_CUSTOMER, ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day, MAX_DEFERRAL,
+    MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue, check_address,
+    is_account_mail,
 };
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;

@@ -35,12 +35,13 @@ pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isol
         let networks = (partition != SYSTEM).then(|| open.map(|network| network.range).collect());
         Reach { vps: vps.id, networks, console: compute.reaches_console(vps) }
     };
-    let servers = compute.servers().filter(|vps| vps.place.host == host || coming.contains(&vps.id));
+    let servers = || compute.servers().filter(|vps| vps.place.host == host || coming.contains(&vps.id));
     Isolation {
         hosts: hosts.into_iter().collect(),
         peer_ports: cluster.peer_ports.into_iter().collect(),
         console_ports: cluster.console_ports.into_iter().collect(),
         private_networks: private.iter().map(|network| network.range).collect(),
-        servers: servers.map(reach).collect(),
+        servers: servers().map(reach).collect(),
+        unplugged: servers().filter(|vps| compute.is_suspended(vps)).map(|vps| vps.id).collect(),
     }
 }

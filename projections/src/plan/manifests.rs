@@ -6,7 +6,7 @@ use log_format::event::{JobKind, Nic, NicAddress, Output, Point, SnapshotPurpose
 use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundCopy, Job, Vps};
+use crate::decide::{Compute, FoundCopy, Job, SYSTEM, Vps};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +45,13 @@ impl Manifests<'_> {
             answers_sip: taken.output == Output::Tried(true),
             ..self.of_spec(vps.id, &vps.profile, taken.at)
         })
+    }
+
+    /// The settings in a manifest that was found in a pool or a repository. The name of a partition
+    /// means nothing outside its own cluster.
+    pub fn spec_in(self, manifest: &Manifest) -> VpsSpec {
+        let spec = manifest.spec();
+        if manifest.cluster == self.cluster { spec } else { VpsSpec { partition: SYSTEM.to_owned(), ..spec } }
     }
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.

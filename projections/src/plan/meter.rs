@@ -2,6 +2,9 @@
 //!
 //! The counters only grow within a run of a server. So a time without readings loses nothing of a
 //! server that goes on running: the next reading covers it, and is shared among its days.
+//!
+//! The wall clock only says on which day time has passed. How much has passed comes from the
+//! kernel's boot clock, which nobody sets.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,13 +15,26 @@ use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{Day, UsageBook, UsageReport};
+use crate::decide::{CLOCK_TOLERANCE, Calendar, Day, UsageBook, UsageReport};
 
 /// The usual time between two readings. That much is lost of a server whose host dies.
 pub const READ_EVERY: Duration = Duration::from_secs(5);
 /// The most days that wait for the log. Older ones are added to the oldest of these.
 const MAX_DAYS: u32 = 40;
-const DAY: Duration = Duration::from_secs(86_400);
+/// A wall clock that has jumped ahead is believed after as long as its jump, and after this time at
+/// the latest.
+const LONGEST_DOUBT: Duration = Duration::from_secs(86_400);
+
+/// The clocks of a host at one reading.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Clocks<'a> {
+    /// The wall clock.
+    pub wall: Timestamp,
+    /// The kernel's id of this boot.
+    pub boot: &'a str,
+    /// The time since the boot.
+    pub uptime: Duration,
+}
 
 /// What a host knows of one server at one moment.
 #[derive(Debug, Clone)]
@@ -29,7 +45,7 @@ pub struct Reading {
     pub counters: Counters,
     /// The memory that the server is given.
     pub memory_limit_bytes: u64,
-    /// The data in its backups on this host.
+    /// The data in its backups and labelled snapshots on this host.
     pub backup_bytes: u64,
     /// Its registered phones.
     pub phones: Option<u32>,
@@ -80,6 +96,13 @@ impl OpenDays {
         })
     }
 
+    /// Gives today what a clock that was ahead has put into later days.
+    fn take_back_after(&mut self, today: u32, now: Timestamp) {
+        for row in self.days.split_off(&today.saturating_add(1)).into_values().flatten() {
+            self.add(today, ServerUsage { until: now, ..row });
+        }
+    }
+
     fn add(&mut self, day: u32, row: ServerUsage) {
         let rows = self.days.entry(day).or_default();
         let key = |row: &ServerUsage| (row.subject.id, row.subject.partition.clone());
@@ -99,17 +122,50 @@ pub struct Meter {
     /// What it has added up.
     pub open: OpenDays,
     last: Vec<(VpsId, Counters)>,
+    /// The boot and the uptime of the last reading.
+    #[serde(default)]
+    read_at: Option<(String, Duration)>,
+    /// How far the wall clock has jumped ahead, and for how long it is still doubted.
+    #[serde(default)]
+    doubt: (Duration, Duration),
 }
 
 impl Meter {
+    /// The time of the last reading, less a jump of the clock that is still doubted. Only a day
+    /// that is over by this time may go into the log, where it stays for ever.
+    pub fn proven_time(&self) -> Timestamp {
+        self.open.until.before(self.doubt.0)
+    }
+
+    /// The time that has passed since the last reading. Of a reboot, only the uptime is certain.
+    fn follow(&mut self, clocks: Clocks<'_>) -> Duration {
+        let last = self.read_at.replace((clocks.boot.to_owned(), clocks.uptime));
+        let passed = match last {
+            _ if self.open.until == Timestamp::ZERO => return Duration::ZERO,
+            Some((boot, uptime)) if boot == clocks.boot => clocks.uptime.saturating_sub(uptime),
+            Some(_) | None => clocks.wall.since(self.open.until).min(clocks.uptime),
+        };
+        let (lead, (known, left)) = (clocks.wall.since(self.proven_time().after(passed)), self.doubt);
+        let has_jumped = known + CLOCK_TOLERANCE < lead;
+        let left = if has_jumped { lead.min(LONGEST_DOUBT) } else { left.saturating_sub(passed) };
+        self.doubt =
+            if CLOCK_TOLERANCE < lead && !left.is_zero() { (lead, left) } else { Default::default() };
+        passed
+    }
+
     /// Adds what was used since the last call. The first call only notes the counters, whose past is
     /// unknown. What was used before `first_open` counts for that day: the log has the earlier ones.
-    pub fn advance(&mut self, readings: &[Reading], now: Timestamp, first_open: Day) {
+    pub fn advance(
+        &mut self,
+        readings: &[Reading],
+        clocks: Clocks<'_>,
+        (calendar, first_open): (Calendar, Day),
+    ) {
         let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
-        let is_first = self.open.until == Timestamp::ZERO;
-        // A clock that went back makes no time pass.
-        let from = if is_first { now } else { self.open.until.min(now) };
-        let shares = shares(from, now, first_open);
+        let (is_first, now) = (self.open.until == Timestamp::ZERO, clocks.wall);
+        let from = now.before(self.follow(clocks));
+        self.open.take_back_after(calendar.day_of(now).max(first_open).0, now);
+        let shares = shares(from, now, (calendar, first_open));
         for (day, _) in &shares {
             self.open.days.entry(*day).or_default();
         }
@@ -190,11 +246,11 @@ impl Share {
 }
 
 /// The days between two moments, each with its share of that time.
-fn shares(from: Timestamp, now: Timestamp, first_open: Day) -> Vec<(u32, Share)> {
-    let day_of = |at: Timestamp| u32::try_from(u128::from(at.nanos()) / DAY.as_nanos()).unwrap_or(u32::MAX);
+fn shares(from: Timestamp, now: Timestamp, (calendar, first_open): (Calendar, Day)) -> Vec<(u32, Share)> {
+    let day_of = |at: Timestamp| calendar.day_of(at).0;
     let (today, whole) = (day_of(now).max(first_open.0), now.since(from).as_nanos().max(1));
     let first = day_of(from).max(first_open.0).max(today.saturating_sub(MAX_DAYS));
-    let passed = |day: u32| Timestamp::ZERO.after(DAY * day).since(from).as_nanos().min(whole);
+    let passed = |day: u32| calendar.start_of(Day(day)).since(from).as_nanos().min(whole);
     let share = |day: u32| Share {
         from: if day == first { 0 } else { passed(day) },
         until: if day == today { whole } else { passed(day + 1) },

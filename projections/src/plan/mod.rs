@@ -2,6 +2,7 @@
 
 mod boot;
 pub mod firewall;
+pub mod fuzzing;
 pub mod isolation;
 pub mod lapses;
 pub mod leases;
@@ -11,4 +12,5 @@ pub mod partitions;
 pub mod reconciler;
 pub mod remote;
 pub mod servers;
+pub mod site_request;
 pub mod state;

@@ -200,7 +200,9 @@ impl Reconciler {
         self.actions.retain(|name, (known, stage)| {
             let (wanted, is_power) = (by_name.get(name), matches!(name, ActionKey::Power(_)));
             match stage {
-                Stage::Runs if wanted.is_none() && !is_power => {
+                Stage::Runs
+                    if wanted.map_or(!is_power, |wanted| is_shorter_stop(&wanted.action, &known.action)) =>
+                {
                     effects.push(Effect::Abort(name.clone()));
                     false
                 }
@@ -330,4 +332,11 @@ fn action_after_renewal(
         (_, Err(problem)) => planned.report_step(Err(problem)).map(Action::Report),
         (action, Ok(())) => Some(action.clone()),
     }
+}
+
+fn is_shorter_stop(new: &Action, running: &Action) -> bool {
+    matches!(
+        (new, running),
+        (Action::Request(EngineRequest::Stop(_, new), _), Action::Request(EngineRequest::Stop(_, old), _)) if new < old
+    )
 }

@@ -26,8 +26,8 @@ const SCHEDULED_RETRY_DELAYS_SECONDS: [u64; 3] = [30, 120, 300];
 pub enum ActionKey {
     /// An attempt at a step of a job, with the number of earlier failed attempts.
     Step(JobId, Step, u8),
-    /// Starting, stopping or reconfiguring a server. This action is never cancelled, since its
-    /// answer says how a stop went.
+    /// Starting, stopping or reconfiguring a server. Its answer says how a stop went, so only a
+    /// stop with less grace cancels it.
     Power(VpsId),
     /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
@@ -296,7 +296,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::CheckTarget | Step::RecheckTarget, _) => {
             EngineRequest::Check(target_requirements(compute, job, vps()?)?)
         }
-        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, vps()?.profile.grace_seconds),
+        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, vps()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
         (Step::Start, _) if vps()?.is_on => return Some(Action::StartLeased(start_request(compute, vps()?))),
@@ -336,6 +336,14 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _) => return None,
     };
     Some(Action::Request(order, None))
+}
+
+/// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
+/// may shorten them.
+fn grace_in(compute: &Compute, job: &Job, vps: &Vps) -> u32 {
+    let is_for_owner = matches!(job.work, JobKind::Restart | JobKind::Rollback { .. });
+    let usual = if is_for_owner { vps.profile.grace_seconds } else { compute.grace_for_provider(vps) };
+    if job.is_switched_off { usual.min(vps.stop_grace) } else { usual }
 }
 
 /// What a live move brings to its target. The source sends a machine only for such a move.
@@ -448,8 +456,8 @@ fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
     // settings.
     let point = compute.point_booted_by(job);
-    let profile = point.map(|point| &point.profile).or(job.profile.as_ref())?;
-    let mut definition = test_boot_config(compute, profile, &job.at.pool);
+    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
+    let mut definition = test_boot_config(compute, &profile, &job.at.pool);
     definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point));
     Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
 }

@@ -1,7 +1,7 @@
 //! Which events make up a cluster's own state, and what they become in a new cluster.
 //!
 //! The state has nothing that depends on the old hosts: no members, servers, images, sessions or
-//! pairings.
+//! pairings. Of a server it has only the settings, against which a manifest is checked.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use log_format::ids::HostId;
 use crate::decide::{Accounts, Compute, SITE_FEED_SCHEME};
 
 /// The kinds whose whole history is part of the state.
-const KEPT: [Kind; 40] = [
+const KEPT: [Kind; 42] = [
     Kind::AddressDenied,
     Kind::AddressAllowed,
     Kind::AddressDelisted,
@@ -56,6 +56,8 @@ const KEPT: [Kind; 40] = [
     Kind::NetworkOffered,
     Kind::QuotasSet,
     Kind::OverbookingSet,
+    Kind::LimitsImposed,
+    Kind::BillingZoneSet,
 ];
 
 /// What an event of the log adds to the state. `accounts`, and the addresses of `servers`, are
@@ -88,14 +90,14 @@ pub fn kept(mut event: Event, accounts: &Accounts, servers: &BTreeSet<IpNet>) ->
     KEPT.contains(&event.kind()).then_some(event)
 }
 
-/// The events that define the datasets and jobs as they are now.
+/// The events that define the datasets and jobs as they are now, and what each server was granted.
 pub fn datasets_and_jobs(compute: &Compute) -> Vec<Event> {
     let datasets = compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into());
     let repositories = compute.repositories().map(|(dataset, state)| {
         RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
     });
     let jobs = compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into());
-    datasets.chain(repositories).chain(jobs).collect()
+    datasets.chain(repositories).chain(jobs).chain(compute.grants()).collect()
 }
 
 /// Why an event of a state has no place in a new cluster.

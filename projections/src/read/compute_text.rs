@@ -71,6 +71,22 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 (counted(recorded.servers.len() as u64, "server"), crate::decide::Day(recorded.day));
             format!("The usage of {servers} of {} on {day} was recorded.", host(recorded.host))
         }
+        ComputeEvent::LimitsImposed(imposed) => {
+            let which = if imposed.vps.is_some() { "a server" } else { "all servers" };
+            format!("The provider set limits for {which} of {}.", named(&imposed.partition))
+        }
+        ComputeEvent::JobCharged(charged) => {
+            format!("The task {:.8} counts for its partition's quotas.", charged.job.to_string())
+        }
+        ComputeEvent::VolumeMeasured(measured) => {
+            format!("The volume of {} has {}.", named(&measured.subject.name), bytes_in_words(measured.bytes))
+        }
+        ComputeEvent::ServerRemembered(known) => {
+            format!("The restored state had the server {}.", named(&known.profile.name))
+        }
+        ComputeEvent::BillingZoneSet(set) => {
+            format!("The months of usage follow the time zone {}.", named(&set.time_zone))
+        }
         ComputeEvent::QuotasSet(set) => {
             let words = |(resource, amount): &(Resource, Option<u64>)| {
                 let amount =

@@ -25,6 +25,7 @@ mod second_steps;
 mod servers;
 mod sites;
 mod snapshots;
+mod tenants;
 mod usage;
 
 use copies::expect;

@@ -118,6 +118,14 @@ impl System {
         self.asked = None;
     }
 
+    /// Forgets all phones and calls, and returns how many there were.
+    pub(super) fn give_up(&mut self, now: Timestamp) -> usize {
+        let held = self.len();
+        self.phones = Phones::default();
+        self.lose(now);
+        held - self.len()
+    }
+
     pub(super) fn restarted(&mut self, now: Timestamp) {
         self.sight.restarted();
         self.calls.end_all();

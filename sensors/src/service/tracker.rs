@@ -32,6 +32,8 @@ const FORMAT: &[u8] = b"phones 1";
 pub struct Server {
     /// What was seen at an address is forgotten when another server gets it.
     pub id: VpsId,
+    /// Its partition, which shares the places for phones with the others.
+    pub partition: String,
     /// All its addresses.
     pub addresses: Vec<IpAddr>,
     /// When it was created; `None` if it has been on another host.
@@ -50,6 +52,9 @@ pub struct Tracker {
     swept_at: Timestamp,
     is_interrupted: bool,
     has_changed: bool,
+    /// The partition of each server. It is not saved, since the host tells it again.
+    #[serde(skip)]
+    partitions: BTreeMap<VpsId, String>,
 }
 
 impl Tracker {
@@ -60,6 +65,7 @@ impl Tracker {
 
     /// Follows these servers and named systems from now on, and forgets all others.
     pub fn follow(&mut self, servers: &[Server], named: &[IpNet], now: Timestamp) {
+        self.partitions = servers.iter().map(|server| (server.id, server.partition.clone())).collect();
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
         let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
@@ -97,6 +103,9 @@ impl Tracker {
         let mut held: usize = self.systems.values().map(System::len).sum();
         for activity in activities {
             self.has_changed |= !activity.facts.is_empty();
+            if MAX_HELD < held + activity.facts.len() {
+                held -= self.take_places_for(activity.system, activity.facts.len(), now);
+            }
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
             system.hear(activity, MAX_HELD.saturating_sub(held), now);
@@ -106,6 +115,22 @@ impl Tracker {
         if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
             self.sweep(now);
         }
+    }
+
+    /// Empties the largest system of the partition that holds most, if that holds more than the
+    /// partition of the system at this address would. Returns the number of freed places.
+    fn take_places_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
+        let partition_of = |system: &System| system.owner.and_then(|id| self.partitions.get(&id));
+        let mut shares = BTreeMap::<Option<&String>, usize>::new();
+        self.systems
+            .values()
+            .for_each(|system| *shares.entry(partition_of(system)).or_default() += system.len());
+        let own = shares.get(&self.systems.get(&address).and_then(partition_of)).copied().unwrap_or(0);
+        let largest =
+            shares.into_iter().max_by_key(|(_, held)| *held).filter(|(_, held)| own + wanted < *held);
+        let Some((loser, _)) = largest else { return 0 };
+        let of_loser = self.systems.values_mut().filter(|system| partition_of(system) == loser);
+        of_loser.max_by_key(|system| system.len()).map_or(0, |system| system.give_up(now))
     }
 
     /// Deals with the time since the last report.

@@ -48,7 +48,12 @@ impl Host {
 
     fn place(&mut self, id: u8, is_new: bool) {
         let created_here = is_new.then_some(self.wire.now);
-        let server = Server { id: VpsId::new([id; 16]), addresses: SYSTEM.to_vec(), created_here };
+        let server = Server {
+            id: VpsId::new([id; 16]),
+            partition: "acme".to_owned(),
+            addresses: SYSTEM.to_vec(),
+            created_here,
+        };
         self.tracker.follow(&[server], &[], self.wire.now);
     }
 

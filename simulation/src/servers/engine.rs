@@ -232,6 +232,7 @@ impl Engine {
             | EngineRequest::BusiestProcesses
             | EngineRequest::Points { .. }
             | EngineRequest::Measure { .. }
+            | EngineRequest::MeasureVolume(_)
             | EngineRequest::Check(_)
             | EngineRequest::Probe(..)
             | EngineRequest::MakePool { .. }
@@ -279,7 +280,8 @@ impl Engine {
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)
             | EngineRequest::Migration(MigrationRequest::Check(..))
-            | EngineRequest::Measure { .. } => return Err(problem(ProblemCode::Invalid)),
+            | EngineRequest::Measure { .. }
+            | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Migration(MigrationRequest::Conclude(fence)) => {
                 let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&fence.epoch);
                 return Ok(EngineResponse::Arrived(self.arrived.get(&fence.vps).filter(is_own).map(|_| 1)));

@@ -50,6 +50,10 @@ pub struct Adopt {
     /// Adopt the servers without a network card
     #[arg(long, conflicts_with = "network")]
     isolated: bool,
+    /// Also keep the servers' partitions, and the settings that loosen a guard, such as an address filter that is off.
+    /// Use it only for a pool that no customer could change
+    #[arg(long)]
+    keep_settings: bool,
     /// Do not start the servers
     #[arg(long)]
     no_start: bool,
@@ -86,6 +90,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             Ok(adopted) => {
                 output::push("adopted", &adopted);
                 println!("{}", format_adopted(&adopted, held));
+                super::archives::print_dropped(&adopted.dropped);
                 started.extend(adopted.server.then_some(held));
             }
             Err(Failure::Refused(why) | Failure::Usage(why)) => {
@@ -162,6 +167,7 @@ impl Adopt {
             network: self.network.clone(),
             isolated: self.isolated,
             start: !self.no_start,
+            keep_settings: self.keep_settings,
             memory_bytes: self.memory.filter(|_| !held.described || self.vps.is_some()),
         };
         if held.described || self.network.is_some() || self.isolated {

@@ -10,13 +10,14 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use api_types::compute::VpsTaskStarted;
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
 use serde::Serialize;
 
-use super::copy::{STANDARD_STREAM, interrupted, send_stream, until_signal};
+use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
 use super::tasks::Wait;
-use super::{NameArguments, query_string, resource_path, shown};
+use super::{NameArguments, parse_size, query_string, resource_path, shown};
 use crate::client::{ClientError, named};
 use crate::print::plain;
 use crate::progress::{Counted, clear_status_line};
@@ -72,13 +73,20 @@ pub struct Import {
     /// Let the server use its trunks although the exported one exists
     #[arg(long)]
     with_trunks: bool,
+    /// Also keep the settings that loosen a guard, such as an address filter that is off. Use it only
+    /// for data that no customer could change
+    #[arg(long)]
+    keep_settings: bool,
+    /// The size of the server's disk, such as 20G [default: the one that it had]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    disk: Option<u64>,
     /// The host that runs the server [default: as for `palisade vps create`]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
     /// The storage pool for the server's volume [default: the host's first]
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// The partition that owns the server [default: the one that it had, if you have that]
+    /// The partition that owns the server [default: that of the exported server, if this cluster knows it]
     #[arg(long, value_name = "NAME")]
     partition: Option<String>,
     /// Do not start the server after importing it
@@ -114,6 +122,7 @@ struct Draft {
 
 impl Draft {
     fn beside(typed: &Path) -> io::Result<Self> {
+        refuse_copied_link(typed)?;
         let destination = fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?;
         let path = destination.with_file_name(format!(".palisade-export-{}.part", std::process::id()));
         let file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
@@ -188,8 +197,20 @@ impl Out {
 }
 
 fn import(arguments: &Import) -> Result<(), Failure> {
-    let Import { file, name, network, address, isolated, with_trunks, on, pool, partition, no_start, host } =
-        arguments;
+    let Import {
+        file,
+        name,
+        network,
+        address,
+        isolated,
+        with_trunks,
+        on,
+        pool,
+        partition,
+        no_start,
+        host,
+        ..
+    } = arguments;
     let opened = if file == STANDARD_STREAM {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -205,6 +226,8 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         ("address", address.as_deref()),
         ("isolated", isolated.then_some("true")),
         ("with_trunks", with_trunks.then_some("true")),
+        ("keep_settings", arguments.keep_settings.then_some("true")),
+        ("disk_bytes", arguments.disk.map(|bytes| bytes.to_string()).as_deref()),
         ("host", on.as_deref()),
         ("pool", pool.as_deref()),
         ("partition", partition.as_deref()),
@@ -217,6 +240,18 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let url = format!("/vps-imports?{query}");
     let started = block_on(send_stream(host, ("POST", &url), file, copy));
     clear_status_line();
-    let task = Wait { no_wait: false }.wait_for_task(host, &started?)?;
+    let started: VpsTaskStarted = started?;
+    print_dropped(&started.dropped);
+    let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
     task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task))
+}
+
+/// Says which settings of a manifest a new server has not got.
+pub(super) fn print_dropped(settings: &[String]) {
+    if !settings.is_empty() {
+        let names = plain(&settings.join(", "));
+        println!(
+            "left out, since a manifest may not choose them: {names}; the provider keeps them with --keep-settings"
+        );
+    }
 }

@@ -1,6 +1,8 @@
 //! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
 
-use api_types::compute::{CheckState, Point, PostRestore, PostSchedule, ScheduleKind, VpsTask};
+use api_types::compute::{
+    CheckState, Point, PostRestore, PostSchedule, ScheduleKind, VpsTask, VpsTaskStarted,
+};
 use clap::{Args, Subcommand};
 
 use super::archives::Out;
@@ -55,6 +57,13 @@ pub enum Command {
         /// Let the server use its trunks although its original exists
         #[arg(long, conflicts_with = "replace")]
         with_trunks: bool,
+        /// Of a backup that was found in a repository or a pool, also keep the settings that loosen a
+        /// guard, such as an address filter that is off
+        #[arg(long, conflicts_with = "replace")]
+        keep_settings: bool,
+        /// The partition that owns the server [default: that of the backup]
+        #[arg(long, value_name = "NAME", conflicts_with = "replace")]
+        partition: Option<String>,
         /// Make no new server: stop the backup's own server and give it this data. Its present data
         /// is kept as a snapshot
         #[arg(long, conflicts_with_all = ["name", "network", "address", "isolated"])]
@@ -146,13 +155,26 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 snapshots::print_rollback(&backup.host, &task)?;
             }
         }
-        Command::Restore { backup, name, network, address, isolated, with_trunks, wait, .. } => {
+        Command::Restore {
+            backup,
+            name,
+            network,
+            address,
+            isolated,
+            with_trunks,
+            keep_settings,
+            partition,
+            wait,
+            ..
+        } => {
             let form = PostRestore {
                 name: name.clone(),
                 network: network.clone(),
                 address: address.clone(),
                 isolated: *isolated,
                 with_trunks: *with_trunks,
+                keep_settings: *keep_settings,
+                partition: partition.clone(),
                 replace: false,
             };
             backup
@@ -179,7 +201,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 impl Backup {
     fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<VpsTask>, Failure> {
         let point = resource_path("points", &self.find(true, |note| println!("{note}"))?);
-        wait.wait_for_task(&self.host, &send(&self.host, "POST", &format!("{point}/restore"), form)?)
+        let started: VpsTaskStarted = send(&self.host, "POST", &format!("{point}/restore"), form)?;
+        super::archives::print_dropped(&started.dropped);
+        wait.wait_for_task(&self.host, &started)
     }
 
     fn check(&self, wait: Wait) -> Result<Option<VpsTask>, Failure> {

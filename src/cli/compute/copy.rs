@@ -17,6 +17,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use self::staging::Staging;
+pub(super) use self::staging::refuse_copied_link;
 use super::resource_path;
 use crate::ask::read_change;
 use crate::client::{ClientError, escaped};

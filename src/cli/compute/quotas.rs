@@ -2,7 +2,8 @@
 //! can give.
 
 use api_types::compute::{
-    Amounts, ClusterCapacity, HostCapacity, PartitionQuotas, PartitionState, PatchPartition, PutCapacity,
+    Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState, PatchPartition,
+    PutCapacity,
 };
 use clap::{Args, Subcommand};
 use engine_protocol::bytes_in_words;
@@ -45,7 +46,7 @@ pub struct Quotas {
     /// The processors of all servers together. A new server without --cpus then gets 1
     #[arg(long, value_name = "N", value_parser = Amount::<f64>::number)]
     cpus: Option<Amount<f64>>,
-    /// The disks of all servers together, such as 200G. A new server without --disk then gets 10G
+    /// The disks and snapshots of all servers together, such as 200G. A new server without --disk then gets 10G
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     disk: Option<Amount<u64>>,
     /// The most IP addresses of all servers together
@@ -57,6 +58,18 @@ pub struct Quotas {
     /// The most roles of the partition's own
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     roles: Option<Amount<u64>>,
+    /// The most processes and threads of each container
+    #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
+    processes: Option<Amount<u32>>,
+    /// The most swap of each container, such as 512M or 0
+    #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
+    swap: Option<Amount<u64>>,
+    /// The most megabytes a second that each server reads, and that it writes
+    #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
+    io_mbps: Option<Amount<u32>>,
+    /// The most megabits a second that each card sends, and that it receives
+    #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
+    bandwidth_mbps: Option<Amount<u32>>,
 }
 
 #[derive(Subcommand)]
@@ -99,6 +112,10 @@ impl Quotas {
             addresses: given(self.addresses),
             users: given(self.users),
             roles: given(self.roles),
+            processes: self.processes.map(|Amount(most)| most),
+            swap_bytes: given(self.swap),
+            io_mbps: self.io_mbps.map(|Amount(most)| most),
+            bandwidth_mbps: self.bandwidth_mbps.map(|Amount(most)| most),
         })
     }
 }
@@ -120,6 +137,17 @@ pub fn show(host: &Host, partition: &str, format: Format) -> Result<(), Failure>
 
 fn print_partition(partition: &PartitionQuotas) {
     QUOTA_TABLE.print_text(&quota_rows(partition));
+    let PartitionLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = partition.limits;
+    let limits = [
+        processes.map(|most| format!("{most} processes")),
+        swap_bytes.map(|most| format!("{} of swap", bytes_in_words(most))),
+        io_mbps.map(|most| format!("{most} MB/s on its disk")),
+        bandwidth_mbps.map(|most| format!("{most} Mbps on each card")),
+    ];
+    let limits = Vec::from_iter(limits.into_iter().flatten());
+    if !limits.is_empty() {
+        println!("\neach server that the customer makes gets at most {}", limits.join(", "));
+    }
     if let Some(since) = &partition.suspended_since {
         let reason = partition.reason.as_deref().filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();

@@ -1,13 +1,14 @@
 //! `palisade usage`: what the servers of customers have used in a month.
 
-use api_types::compute::{MonthUsage, UsageRow};
+use api_types::compute::{MonthUsage, PutUsageTimeZone, UsageRow};
 use clap::{Args, ValueEnum};
 use engine_protocol::bytes_in_words;
 use serde::{Deserialize, Serialize};
 
-use super::query_string;
+use super::{query_string, submit};
 use crate::ask::{Received, get};
 use crate::client::named;
+use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
@@ -28,7 +29,7 @@ const TABLE: Table<UsageRow, 11> = Table {
     row: |row| {
         let most = |most: Option<u32>| most.map(|most| most.to_string()).unwrap_or_default();
         [
-            row.partition.clone(),
+            if row.removed { format!("{} (removed)", row.partition) } else { row.partition.clone() },
             row.server.clone().unwrap_or("(all)".to_owned()),
             format!("{:.2}", row.running_hours),
             format!("{:.2}", row.cpu_seconds / 3_600.0),
@@ -49,9 +50,12 @@ pub struct Arguments {
     /// Only this partition, which may have been removed
     #[arg(long, value_name = "NAME", value_parser = named)]
     partition: Option<String>,
-    /// A month of UTC, such as 2027-01 [default: the present one]
+    /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]
     month: Option<String>,
+    /// First let the days and months of usage follow this time zone from now on, such as Europe/Berlin
+    #[arg(long, value_name = "ZONE")]
+    set_time_zone: Option<String>,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -88,7 +92,10 @@ struct RowOfMonth<'a> {
     closed: bool,
 }
 
-pub fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(Arguments { partition, month, set_time_zone, format, host }: &Arguments) -> Result<(), Failure> {
+    if let Some(time_zone) = set_time_zone.clone() {
+        output::aside(|| submit(host, "PUT", "/usage/time-zone", &PutUsageTimeZone { time_zone }))?;
+    }
     let query = query_string(&[("partition", partition.as_deref()), ("month", month.as_deref())]);
     let answer: Received<WithServers> = get(host, &format!("/usage?{query}"))?;
     let servers = answer.servers.iter().map(|row| row.typed.clone()).collect();
@@ -112,14 +119,15 @@ pub fn run(Arguments { partition, month, format, host }: &Arguments) -> Result<(
 fn print_table(usage: &MonthUsage) {
     let of_partition = |sums: &UsageRow| {
         let mut rows =
-            Vec::from_iter(usage.servers.iter().filter(|row| row.partition == sums.partition).cloned());
+            Vec::from_iter(usage.servers.iter().filter(|row| row.partition_id == sums.partition_id).cloned());
         rows.extend((1 < rows.len()).then(|| sums.clone()));
         rows
     };
     TABLE.print_text(&Vec::from_iter(usage.partitions.iter().flat_map(of_partition)));
     let state = if usage.closed { "is closed" } else { "is open, and can still grow" };
     println!(
-        "{} {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",
-        usage.month
+        "{} ({}) {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",
+        usage.month,
+        plain(&usage.time_zone)
     );
 }

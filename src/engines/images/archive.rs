@@ -7,7 +7,7 @@ mod write;
 
 use log_format::event::Problem;
 
-pub(crate) use self::read::Incoming;
+pub(crate) use self::read::{Incoming, paths_in};
 pub(crate) use self::write::write;
 use crate::guest;
 use crate::stores::{DISK, ISO, RAW_DISK};

@@ -28,10 +28,6 @@ const MAX_BYTES_IN_MEMORY: usize = 128 << 20;
 pub(super) const MAX_DEPTH: usize = 128;
 /// A file is written in pieces of this size.
 const PIECE_BYTES: usize = 256 << 10;
-/// A file system allocates data in blocks of this size.
-const DISK_BLOCK_BYTES: usize = 4 << 10;
-/// The room that is counted for the name and the inode of an entry.
-const METADATA_BYTES: u64 = 1 << 10;
 /// The set-user-id and set-group-id bits of a mode.
 const SET_ID_BITS: u32 = 0o6000;
 const WHITEOUT: &[u8] = b".wh.";
@@ -154,7 +150,7 @@ impl<'a> Unpacker<'a> {
             self.times.push((path.clone(), entry.modified));
         }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
-        self.room.take(METADATA_BYTES)?;
+        self.room.take_entry()?;
         let mut access = entry.access;
         if self.role == Role::Layer {
             match name.as_bytes().strip_prefix(WHITEOUT) {
@@ -169,12 +165,15 @@ impl<'a> Unpacker<'a> {
             self.foreign_entry.get_or_insert_with(|| path.clone());
             access = Access::root(0o700);
         }
+        self.check_depth(folder)?;
         match &entry.kind {
             // A container gets its devices from LXC.
             Kind::Device => return Ok(()),
             Kind::Symlink(target) => return self.root.link(&path, access, target),
             Kind::HardLink(target) => {
-                let original = self.root.resolve(&safe_relative_path(target)?)?;
+                let target = safe_relative_path(target)?;
+                self.check_depth(target.parent().unwrap_or(&target))?;
+                let original = self.root.resolve(&target)?;
                 return fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path);
             }
             Kind::Fifo => {
@@ -213,6 +212,14 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
+    /// Refuses a folder that links put deeper than a path may be.
+    fn check_depth(&self, folder: &Path) -> io::Result<()> {
+        match self.root.is_deeper_through_links(folder, MAX_DEPTH)? {
+            true => Err(bad_data("links make its path too deep")),
+            false => Ok(()),
+        }
+    }
+
     fn set_time(&self, path: &Path, time: Duration) -> io::Result<()> {
         let time = Timespec::try_from(time).unwrap_or_default();
         let times = Timestamps { last_access: time, last_modification: time };
@@ -225,7 +232,7 @@ impl<'a> Unpacker<'a> {
             self.context.check().map_err(io::Error::other)?;
             let (piece, _) = self.piece.split_at_mut((extent.length - done).min(PIECE_BYTES as u64) as usize);
             data.read_exact(piece)?;
-            self.room.take(piece.len().next_multiple_of(DISK_BLOCK_BYTES) as u64)?;
+            self.room.take_data(piece.len())?;
             file.write_all_at(piece, extent.offset + done)?;
         }
         Ok(())

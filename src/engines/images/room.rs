@@ -1,4 +1,5 @@
-//! Stops an unpacking before the pool is full, so that the pool's running servers can still write.
+//! Stops an unpacking before the pool is full, so that the pool's running servers can still write,
+//! and before it has passed the disk of its server.
 
 use std::fs::File;
 use std::io;
@@ -6,13 +7,19 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use crate::problem::IoContext;
+use crate::problem::{IoContext, too_large_for};
 use crate::records;
 use crate::stores::{Capacity, is_on_btrfs};
 use crate::volume::root::Root;
 
 /// The pool is measured again after this many bytes.
 const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
+/// A file system allocates data in blocks of this size.
+const DISK_BLOCK_BYTES: usize = 4 << 10;
+/// The room that is counted for the name and the inode of an entry.
+const METADATA_BYTES: u64 = 1 << 10;
+/// The count may pass a disk by this fraction, so that the export of a full disk fits into it.
+const DISK_TOLERANCE_DIVISOR: u64 = 16;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
 /// data that has reached the disk, so a measurement alone would come too late.
@@ -22,6 +29,8 @@ pub(crate) struct Room {
     written: u64,
     written_at_last_sync: u64,
     next_measurement: u64,
+    /// The size of the server's disk, and the bytes that count against it.
+    disk: Option<(u64, u64)>,
 }
 
 impl Room {
@@ -29,11 +38,38 @@ impl Room {
         let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.doing("measure the pool")?;
         let at_start = Capacity::of(&records::path_of(&folder))?;
-        Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0 })
+        Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0, disk: None })
+    }
+
+    /// The same, for a server with a disk of this size.
+    pub(super) fn within(self, disk_bytes: Option<u64>) -> Self {
+        Self { disk: disk_bytes.map(|bytes| (bytes, 0)), ..self }
+    }
+
+    /// Counts the data of a file, or a piece of it. A file system keeps small files beside their
+    /// names, so the server's quota has counted less for them than a whole block.
+    pub(super) fn take_data(&mut self, bytes: usize) -> io::Result<()> {
+        let blocks = bytes.next_multiple_of(DISK_BLOCK_BYTES) as u64;
+        self.count(blocks, if bytes <= DISK_BLOCK_BYTES / 2 { bytes as u64 } else { blocks })
+    }
+
+    /// Counts the name and the inode of an entry.
+    pub(super) fn take_entry(&mut self) -> io::Result<()> {
+        self.count(METADATA_BYTES, METADATA_BYTES / 2)
     }
 
     /// Counts bytes that are about to be written, and fails if the pool has no room for them.
     pub(crate) fn take(&mut self, bytes: u64) -> io::Result<()> {
+        self.count(bytes, bytes)
+    }
+
+    fn count(&mut self, bytes: u64, for_quota: u64) -> io::Result<()> {
+        if let Some((size, taken)) = &mut self.disk {
+            *taken = taken.saturating_add(for_quota);
+            if size.saturating_add(*size / DISK_TOLERANCE_DIVISOR) < *taken {
+                return Err(io::Error::other(too_large_for(*size)));
+            }
+        }
         self.written = self.written.saturating_add(bytes);
         if self.written < self.next_measurement {
             return Ok(());

@@ -56,6 +56,16 @@ pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, Strin
     (file, cpus.map_or(none.to_owned(), |Cpus(hundredths)| (u64::from(hundredths) * 1_000).to_string()))
 }
 
+/// Limits the processor time of a container's monitor; `None` if that has no cgroup of its own.
+pub(super) fn limit_monitor(monitor: &Process, cpus: Option<Cpus>) -> Option<std::io::Result<()>> {
+    let membership = monitor.read("cgroup")?;
+    let (hierarchy, path) =
+        find_controller(&membership, "cpu").or_else(|| find_controller(&membership, ""))?;
+    let path = path.strip_prefix('/').filter(|path| path.contains("lxc.monitor.palisade-"))?;
+    let (file, value) = cpu_limit(cpus, !hierarchy.is_empty());
+    Some(fs::write(monitor.path("root/sys/fs/cgroup").join(hierarchy).join(path).join(file), value))
+}
+
 /// Whether one of a container's [`Cgroups::freezer_files`] says that it is frozen.
 pub(crate) fn is_frozen(files: &[PathBuf]) -> bool {
     files.iter().any(|file| {

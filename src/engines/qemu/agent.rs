@@ -6,6 +6,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
+use data_encoding::BASE64;
 use log_format::event::Problem;
 use serde_json::{Value, json};
 
@@ -107,7 +108,7 @@ impl Line {
         // The deadline of the reads ends this loop.
         loop {
             line.stream.skip_until(DELIMITER)?;
-            if line.read()?.get("return") == Some(&json!(id)) {
+            if read_line(&mut line.stream)?.get("return") == Some(&json!(id)) {
                 return Ok(line);
             }
         }
@@ -119,23 +120,62 @@ impl Line {
         socket.write_all(format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes())
     }
 
-    /// The next line; null if it is no JSON.
-    fn read(&mut self) -> io::Result<Value> {
-        let mut line = Vec::new();
-        (&mut self.stream).take(MAX_ANSWER_BYTES).read_until(b'\n', &mut line)?;
-        if line.last() != Some(&b'\n') {
-            return Err(io::Error::other("its answer is cut off"));
-        }
-        Ok(serde_json::from_slice(line.rsplit(|byte| *byte == DELIMITER).next().unwrap_or_default())
-            .unwrap_or_default())
-    }
-
     fn ask(&mut self, command: &str, arguments: Value) -> io::Result<Result<Value, String>> {
         self.send(command, arguments)?;
-        let mut answer = self.read()?;
-        let refusal = answer.pointer("/error/desc").and_then(Value::as_str).unwrap_or("no answer").to_owned();
-        Ok(answer.get_mut("return").map(Value::take).ok_or(refusal))
+        read_answer(&mut self.stream)
     }
+}
+
+/// The next line; null if it is no JSON.
+fn read_line(stream: &mut impl BufRead) -> io::Result<Value> {
+    let mut line = Vec::new();
+    stream.take(MAX_ANSWER_BYTES).read_until(b'\n', &mut line)?;
+    if line.last() != Some(&b'\n') {
+        return Err(io::Error::other("its answer is cut off"));
+    }
+    Ok(serde_json::from_slice(line.rsplit(|byte| *byte == DELIMITER).next().unwrap_or_default())
+        .unwrap_or_default())
+}
+
+/// The inner error is the agent's refusal.
+pub(crate) fn read_answer(stream: &mut impl BufRead) -> io::Result<Result<Value, String>> {
+    let mut answer = read_line(stream)?;
+    let refusal = answer.pointer("/error/desc").and_then(Value::as_str).unwrap_or("no answer").to_owned();
+    Ok(answer.get_mut("return").map(Value::take).ok_or(refusal))
+}
+
+/// How a command has ended in the machine.
+#[derive(Default)]
+pub(crate) struct Ending {
+    pub(crate) code: u8,
+    pub(crate) output: Vec<u8>,
+    pub(crate) errors: Vec<u8>,
+    /// Whether the agent has kept only the beginning of the output.
+    pub(crate) is_cut: bool,
+}
+
+impl Ending {
+    /// Reads the answer to `guest-exec-status`; `None`: the command still runs.
+    pub(crate) fn read(told: &Value) -> Result<Option<Self>, Problem> {
+        let is_set = |name| told.get(name) == Some(&json!(true));
+        if !is_set("exited") {
+            return Ok(None);
+        }
+        let number = |name| told.get(name).and_then(Value::as_u64);
+        let code = number("exitcode").or(number("signal").map(|signal| signal.saturating_add(128)));
+        Ok(Some(Self {
+            code: code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX),
+            output: decoded(told, "out-data")?,
+            errors: decoded(told, "err-data")?,
+            is_cut: is_set("out-truncated") || is_set("err-truncated"),
+        }))
+    }
+}
+
+/// The bytes in a member of an answer.
+pub(crate) fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
+    let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
+    BASE64.decode(text.as_bytes()).map_err(|_| failed("the guest agent sends no base64"))
 }
 
 /// Does `work` while the guest's file systems are flushed and frozen. Without an agent that does

@@ -5,7 +5,7 @@
 //! ever opened as root.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::{FileExt, chown, fchown};
 use std::path::Path;
 use std::process::Command;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::image;
 use crate::context::CallContext;
-use crate::problem::{IoContext, invalid, quoted};
+use crate::problem::{IoContext, invalid, quoted, too_large_for};
 use crate::stores::{Capacity, DISK, copy_with_holes};
 use crate::{program, records};
 
@@ -27,6 +27,8 @@ const SOURCE: &str = "source";
 const MAX_MEMBERS: usize = 64;
 /// The limits for reading a header: a small file can claim huge tables.
 const HEADER_LIMITS: [&str; 3] = ["prlimit", "--as=2147483648", "--cpu=60"];
+/// How `qemu-img check` ends if it finds only unused clusters, which do no harm.
+const ONLY_LEAKS: &str = "(exit status: 3)";
 const FORMATS: &str = "give a disk as qcow2, raw, VMDK, VHDX or OVA";
 const ADVICE: &str = "make one file of it with `qemu-img convert -O qcow2 OLD NEW`";
 
@@ -86,7 +88,29 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
         Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).doing(what)?,
     }
     // The user's file may have changed meanwhile, so only the copy counts.
-    let format = format_of(form_of(&copy))?;
+    finish(draft, format_of(form_of(&copy))?, None, context)
+}
+
+/// Makes the disk of a draft from the one with this name and format that an archive or a backup has
+/// put there. Refuses one that is larger than `disk_bytes`.
+pub(crate) fn in_draft(
+    (name, format): (&str, &str),
+    draft: &Path,
+    disk_bytes: Option<u64>,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    let folder = draft.join(FOLDER);
+    let moved = fs::create_dir(&folder).and_then(|()| fs::rename(draft.join(name), folder.join(SOURCE)));
+    moved.doing("move the machine's disk")?;
+    finish(draft, format, disk_bytes, context)
+}
+
+/// Checks and converts the file [`SOURCE`], and removes it.
+fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    let (what, folder) = ("convert the machine's disk", draft.join(FOLDER));
+    let copy = records::open_regular_file(&folder.join(SOURCE)).doing(what)?;
+    // The pool's free space is exact only after a sync.
+    copy.sync_all().doing(what)?;
     if format == "qcow2" {
         image::disk_bytes(&folder.join(SOURCE))?;
     }
@@ -95,10 +119,19 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).doing(what)?;
     fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).doing(what)?;
 
-    check_is_whole(&folder, format, context)?;
+    let told = ask(&folder, &["info", "-f", format], context)?;
+    check_is_one_file(&told)?;
+    let size = told.get("virtual-size").and_then(Value::as_u64).unwrap_or(u64::MAX);
+    if let Some(most) = disk_bytes.filter(|most| *most < size) {
+        return Err(too_large_for(most));
+    }
+    if format == "qcow2" {
+        check_is_whole(&folder, context)?;
+    }
     let measured = ask(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
     let total = measured.get("required").and_then(Value::as_u64);
-    Capacity::of(draft)?.admit("the machine's disk", total.unwrap_or(0))?;
+    Capacity::of(draft)?
+        .admit("the machine's disk, which needs twice its room for a moment,", total.unwrap_or(0))?;
     let mut convert = confined(&folder, &[]);
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
     let report = || context.report(output.metadata().map_or(0, |found| found.len()), total);
@@ -116,7 +149,11 @@ fn format_of(form: Form) -> Result<&'static str, Problem> {
 }
 
 /// Copies the one disk of an OVA. Its description is not read, so it cannot name another file.
-fn unpack(archive: &File, mut target: &File, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn unpack(
+    archive: impl Read + Seek,
+    mut target: impl Write,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let broken = |error: io::Error| invalid(format!("the OVA cannot be read: {error}"));
     let (mut archive, mut disks) = (tar::Archive::new(archive), Vec::new());
     for member in archive.entries_with_seek().map_err(broken)?.take(MAX_MEMBERS) {
@@ -154,8 +191,7 @@ fn unpack(archive: &File, mut target: &File, context: &CallContext) -> Result<()
 }
 
 /// Refuses a disk of which a part is in another file.
-fn check_is_whole(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
-    let told = ask(folder, &["info", "-f", format], context)?;
+fn check_is_one_file(told: &Value) -> Result<(), Problem> {
     let data = |name: &str| told.pointer(&format!("/format-specific/data/{name}"));
     let mut extents = data("extents").and_then(Value::as_array).into_iter().flatten();
     let is_one_file = extents.all(|extent| extent.get("filename") == Some(&json!(SOURCE)))
@@ -170,6 +206,17 @@ fn check_is_whole(folder: &Path, format: &str, context: &CallContext) -> Result<
         return Ok(());
     };
     Err(invalid(format!("the disk {flaw}; {ADVICE}")))
+}
+
+/// Refuses a qcow2 disk whose tables point past its end. A conversion would read zeros there.
+fn check_is_whole(folder: &Path, context: &CallContext) -> Result<(), Problem> {
+    let mut command = confined(folder, &HEADER_LIMITS);
+    match program::run(command.args(["check", "-q", "-f", "qcow2", SOURCE]), context) {
+        Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => Err(invalid(
+            "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
+        )),
+        _ => context.check(),
+    }
 }
 
 /// What `qemu-img` says about the disk.

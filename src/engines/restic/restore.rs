@@ -14,7 +14,8 @@ use super::snapshots::Backup;
 use super::{Repository, sandbox};
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};
-use crate::stores::{Capacity, RAW_DISK};
+use crate::qemu::convert;
+use crate::stores::{Capacity, DISK, RAW_DISK};
 use crate::volume::ROOTFS;
 use crate::volume::root::Root;
 use crate::{program, records};
@@ -42,7 +43,7 @@ impl Repository<'_> {
         let is_container = backup.stored.manifest.engine == EngineKind::Lxc;
         take_top_files(draft, is_container)?;
         if !is_container {
-            return Ok(());
+            return convert::in_draft((DISK, "qcow2"), draft, None, self.context);
         }
         // The only owner outside the container that the sandbox can give a file is the host's root.
         let (mut find, unknown) = (program::command("find"), (FIRST_ID + UNKNOWN_ID).to_string());

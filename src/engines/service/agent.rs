@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::session::Session;
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, failed, invalid};
-use crate::qemu::agent::{Agent, refusal};
+use crate::qemu::agent::{Agent, Ending, refusal};
 use crate::volume::password;
 
 /// The most input of a command. The agent keeps as much of its output.
@@ -25,15 +25,6 @@ const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The exit code of a shell for a program that it cannot find.
 const NOT_FOUND: u8 = 127;
-
-/// How a command has ended.
-#[derive(Default)]
-struct Ending {
-    code: u8,
-    output: Vec<u8>,
-    errors: Vec<u8>,
-    is_cut: bool,
-}
 
 pub(super) fn exec(place: &InstanceDir, exec: &Exec, mut session: &Session) -> Result<u8, Problem> {
     let agent = Agent::find(place)?;
@@ -120,23 +111,10 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
             Err(why) if why.contains("disabled") => continue,
             told => told.map_err(|why| refusal(&why))?,
         };
-        let is_set = |name| told.get(name) == Some(&json!(true));
-        if is_set("exited") {
-            let number = |name| told.get(name).and_then(Value::as_u64);
-            let code = number("exitcode").or(number("signal").map(|signal| signal.saturating_add(128)));
-            return Ok(Ending {
-                code: code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX),
-                output: decoded(&told, "out-data")?,
-                errors: decoded(&told, "err-data")?,
-                is_cut: is_set("out-truncated") || is_set("err-truncated"),
-            });
+        if let Some(ending) = Ending::read(&told)? {
+            return Ok(ending);
         }
     }
-}
-
-fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
-    let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
-    BASE64.decode(text.as_bytes()).map_err(|_| failed("the guest agent sends no base64"))
 }
 
 pub(super) fn set_password(place: &InstanceDir, word: &Password) -> Result<(), Problem> {

@@ -39,7 +39,10 @@ impl Service {
     pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, fence) => self.import(&pool, fence, session),
+            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, session),
+            ArchiveSession::ImportWithin(pool, fence, bytes) => {
+                self.import((&pool, Some(bytes)), fence, session)
+            }
         }
     }
 

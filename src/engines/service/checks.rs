@@ -71,6 +71,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::BusiestProcesses
         | EngineRequest::Points { .. }
         | EngineRequest::Measure { .. }
+        | EngineRequest::MeasureVolume(_)
         | EngineRequest::MakePool { .. }
         | EngineRequest::ChangePool(..)
         | EngineRequest::Capacity(_)

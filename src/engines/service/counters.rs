@@ -35,8 +35,10 @@ impl Service {
         let read = |vps: &VpsId| {
             let running =
                 guest(&self.places.of(*vps)).map(|guest| of_guest(guest.as_ref(), &links, &traffic));
-            let disk_bytes = self.meters.last_size(*vps).and_then(|(_, bytes)| bytes);
-            (*vps, Counters { disk_bytes, ..running.unwrap_or_default() })
+            let volume = self.meters.last_size(*vps).and_then(|(_, volume)| volume);
+            let (disk_bytes, volume_bytes) =
+                (volume.and_then(|own| own.size.referenced_bytes), volume.map(|own| own.for_quota));
+            (*vps, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
         };
         let counters = servers.iter().map(read).collect();
         let _left_for_the_next_request = spawn_background(self, move |service| service.count_disks(&servers));
@@ -71,6 +73,7 @@ fn of_guest(guest: &dyn Guest, links: &[Link], traffic: &BTreeMap<u32, Traffic>)
         cpu_micros: guest.processor_time().and_then(|time| time.as_micros().try_into().ok()),
         memory_bytes: guest.memory_bytes(),
         disk_bytes: None,
+        volume_bytes: None,
         received_bytes: sum(|port| port.sent_bytes),
         sent_bytes: sum(|port| port.received_bytes),
     }

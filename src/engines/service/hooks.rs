@@ -14,8 +14,8 @@ use crate::engine::InstanceDir;
 use crate::lxc::attach::{self, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::problem::{IoContext, failed};
-use crate::records;
 use crate::volume::launch::Launch;
+use crate::{console, records};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
 /// The marker in a server's folder that exists from the start of the hook's `before` run to the end
@@ -25,8 +25,8 @@ const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
 const DEFAULT_LIMIT_SECONDS: u32 = 30;
 /// The file in the service's folder in which root can set another limit, as a number of seconds.
 const LIMIT_FILE: &str = "snapshot-hook-seconds";
-/// How many bytes from the end of a hook's output an error quotes.
-const QUOTED_BYTES: usize = 300;
+/// How many bytes from the end of a failed hook's output are added to the server's output.
+const KEPT_BYTES: usize = 4_096;
 /// The most bytes that are read from a hook's output at once.
 const PIECE_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
@@ -83,7 +83,7 @@ impl Service {
         let (mut output, streams) = HookOutput::new(&invocation).doing("make a pipe")?;
         let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
         let failure = |what: String, output: &HookOutput| {
-            failed(format!("the snapshot hook `{HOOK} {phase}` {what}{}", output.quote()))
+            failed(format!("the snapshot hook `{HOOK} {phase}` {what}{}", output.keep(place, phase)))
         };
         // An early return drops `hook`, which kills its processes.
         let mut is_open = true;
@@ -137,16 +137,16 @@ impl HookOutput {
     /// Reads what is in the pipe, and returns whether more can come.
     fn read(&mut self) -> bool {
         let result = (&self.pipe).take(PIECE_BYTES).read_to_end(&mut self.tail);
-        self.tail.drain(..self.tail.len().saturating_sub(QUOTED_BYTES));
+        self.tail.drain(..self.tail.len().saturating_sub(KEPT_BYTES));
         !matches!(result, Ok(0))
     }
 
-    /// The hook's output on one line, for the end of an error message; empty if there was none.
-    fn quote(&self) -> String {
-        let text = String::from_utf8_lossy(&self.tail).replace(char::is_control, " ");
-        match text.trim() {
-            "" => String::new(),
-            text => format!(": {text}"),
-        }
+    /// Adds the hook's output to that of its server, and returns the end of an error that says so.
+    /// It may hold passwords, so only who may enter the server reads it.
+    fn keep(&self, place: &InstanceDir, phase: &str) -> &'static str {
+        let text = String::from_utf8_lossy(&self.tail);
+        let lines = format!("\n--- `{HOOK} {phase}` has failed, and printed: ---\n{}\n", text.trim_end());
+        let is_kept = !text.trim().is_empty() && console::append(&place.folder, lines.as_bytes()).is_ok();
+        if is_kept { "; `palisade vps logs` shows what it has printed" } else { "" }
     }
 }

@@ -19,7 +19,7 @@ use crate::images::catalogue;
 use crate::network::bridges;
 use crate::network::filter::PortFiles;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
-use crate::process::since_boot;
+use crate::process::{since_boot, wait_for};
 use crate::qemu::virtualization;
 use crate::stores::{Pools, manifests};
 use crate::{lxc, records};
@@ -49,6 +49,9 @@ impl Service {
             EngineRequest::Measure { vps, pool, point } => {
                 self.full_stream_bytes(vps, &pool, point, context).map(EngineResponse::Bytes)
             }
+            EngineRequest::MeasureVolume(vps) => {
+                self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
+            }
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::Probe(vps, card) => {
                 Ok(EngineResponse::Tried { answers_sip: self.probe(vps, card.as_ref()) })
@@ -75,9 +78,7 @@ impl Service {
             EngineRequest::TestBoot(fence, definition) => self.run_test_boot(fence, definition, context),
             EngineRequest::Stop(fence, seconds) => self.stop(fence, Duration::from_secs(seconds.into())),
             EngineRequest::SetMac(fence, mac) => self.set_mac(fence, mac, context).map(started),
-            EngineRequest::Isolate(isolation) => {
-                self.filters.isolate(&isolation).map(EngineResponse::Filtered)
-            }
+            EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
             EngineRequest::Wipe(fence) => self.wipe(fence, context).map(done),
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::DropSnapshot { vps, pool, point } => {
@@ -249,6 +250,7 @@ impl Service {
         fs::create_dir_all(&place.folder).doing("make the server's folder")?;
         self.shutdown.allow_start()?;
         self.deadlines.prepare(&place)?;
+        self.floods.watch(&place);
         self.record_limits(&place, definition)?;
         health::record_bridges(&place, None)?;
         let _starting = self.filters.prepare(&place, definition)?;
@@ -269,9 +271,16 @@ impl Service {
 
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
+        let place = self.places.of(fence.vps);
+        self.fences.admit(fence)?;
+        // An earlier stop with more grace has signalled the server, and holds the lock.
+        let stopping = guest(&place).filter(|_| self.runs.is_stopping(fence.vps));
+        let hastened = stopping
+            .map(|guest| guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended())))
+            .transpose()?;
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
-        migration::take_back(&self.places.of(fence.vps), fence)?;
-        self.stop_locked(&self.places.of(fence.vps), grace).map(EngineResponse::Stopped)
+        migration::take_back(&place, fence)?;
+        self.stop_locked(&place, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
     }
 
     /// Stops a server whose power lock the caller holds; `None` if it was not running.

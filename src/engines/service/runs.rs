@@ -144,6 +144,11 @@ impl Runs {
         held(&self.table).entry(vps).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
     }
 
+    /// Whether the service is ending a server's run.
+    pub(super) fn is_stopping(&self, vps: VpsId) -> bool {
+        held(&self.table).get(&vps).is_some_and(|entry| entry.is_stopping)
+    }
+
     /// Forgets a server that was stopped or wiped.
     pub(super) fn forget(&self, place: &InstanceDir) {
         held(&self.table).remove(&place.vps);

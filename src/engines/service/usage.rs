@@ -2,6 +2,7 @@
 //! answer has the last figures.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -15,7 +16,7 @@ use crate::engine::Load;
 use crate::problem::missing;
 use crate::process::{millis, wait_for};
 use crate::records::held;
-use crate::stores::VolumeSize;
+use crate::stores::{DISK, VolumeSize};
 
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The most servers whose figures are kept. Beyond it, those not being measured are forgotten.
@@ -29,7 +30,15 @@ pub(super) struct Meters(Mutex<BTreeMap<VpsId, Arc<Meter>>>);
 #[derive(Default)]
 struct Meter {
     load: Mutex<Gauge<Load>>,
-    size: Mutex<Gauge<Option<Result<VolumeSize, Problem>>>>,
+    size: Mutex<Gauge<Option<Result<Measured, Problem>>>>,
+}
+
+/// The size of a volume.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Measured {
+    pub(super) size: VolumeSize,
+    /// A container's data, or a machine's whole disk with the files beside it.
+    pub(super) for_quota: u64,
 }
 
 #[derive(Default)]
@@ -48,11 +57,11 @@ impl Meters {
         Arc::clone(meters.entry(vps).or_default())
     }
 
-    /// When a server's volume was last counted, and the bytes of data that were found.
-    pub(super) fn last_size(&self, vps: VpsId) -> Option<(Instant, Option<u64>)> {
+    /// When a server's volume was last counted, and what was found.
+    pub(super) fn last_size(&self, vps: VpsId) -> Option<(Instant, Option<Measured>)> {
         let meter = self.of(vps);
         let size = held(&meter.size);
-        Some((size.measured?, size.value.as_ref().and_then(|size| size.as_ref().ok()?.referenced_bytes)))
+        Some((size.measured?, size.value.as_ref().and_then(|size| size.as_ref().ok().copied())))
     }
 
     pub(super) fn forget(&self, vps: VpsId) {
@@ -68,7 +77,11 @@ impl Service {
             |meter| &meter.load,
             move |service| guest(&service.places.of(vps)).map(|guest| guest.load()).unwrap_or_default(),
         )?;
-        self.measure(&meter, |meter| &meter.size, move |service| Some(service.size(vps)))?;
+        self.measure(
+            &meter,
+            |meter| &meter.size,
+            move |service| Some(service.measure_volume(vps, &CallContext::default())),
+        )?;
         let is_fresh = |measured: Option<Instant>| measured.is_some_and(|at| at >= start);
         wait_for(MEASUREMENT_TIMEOUT, || {
             is_fresh(held(&meter.load).measured) && is_fresh(held(&meter.size).measured)
@@ -77,7 +90,7 @@ impl Service {
         let stale = [load.measured, size.measured].into_iter().filter(|measured| !is_fresh(*measured));
         let volume = match size.value.clone() {
             Some(Err(problem)) if is_fresh(size.measured) => return Err(problem),
-            other => other.and_then(Result::ok).unwrap_or_default(),
+            other => other.and_then(Result::ok).unwrap_or_default().size,
         };
         Ok(Usage {
             provisioned_bytes: volume.provisioned_bytes,
@@ -91,7 +104,7 @@ impl Service {
 
     /// Counts a server's volume now. A volume that is not there yet is left for the next time.
     pub(super) fn count_size(&self, vps: VpsId) {
-        let size = self.size(vps);
+        let size = self.measure_volume(vps, &CallContext::default());
         if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {
             let meter = self.meters.of(vps);
             let mut gauge = held(&meter.size);
@@ -99,12 +112,24 @@ impl Service {
         }
     }
 
-    fn size(&self, vps: VpsId) -> Result<VolumeSize, Problem> {
-        let (store, _) =
+    pub(super) fn measure_volume(&self, vps: VpsId, context: &CallContext) -> Result<Measured, Problem> {
+        let (store, folder) =
             self.pools.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        let size = store.size(vps, &CallContext::default())?;
-        let limit = self.disk_limit(vps).filter(|_| store.kind().engine() == EngineKind::Lxc);
-        Ok(VolumeSize { provisioned_bytes: limit.unwrap_or(size.provisioned_bytes), ..size })
+        let size = store.size(vps, context)?;
+        if store.kind().engine() == EngineKind::Qemu {
+            let beside =
+                fs::read_dir(folder).into_iter().flatten().flatten().filter(|file| file.file_name() != DISK);
+            let beside = beside.filter_map(|file| Some(file.metadata().ok()?.len()));
+            return Ok(Measured {
+                size,
+                for_quota: beside.fold(size.provisioned_bytes, u64::saturating_add),
+            });
+        }
+        let provisioned_bytes = self.disk_limit(vps).unwrap_or(size.provisioned_bytes);
+        Ok(Measured {
+            size: VolumeSize { provisioned_bytes, ..size },
+            for_quota: size.referenced_bytes.unwrap_or(0),
+        })
     }
 
     /// Starts a measurement in the background, unless one is already running.

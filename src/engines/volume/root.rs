@@ -15,7 +15,7 @@ use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
 
 use crate::engine::{FIRST_ID, IDS};
-use crate::problem::IoContext;
+use crate::problem::{IoContext, quoted};
 use crate::records;
 
 /// The most attempts at one path lookup. `openat2` returns `EAGAIN` if something was renamed or
@@ -86,7 +86,16 @@ impl Root {
             walked.push(part);
             folder = match self.find(&walked, OFlags::DIRECTORY) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    rustix::fs::mkdirat(&folder, part, Mode::RWXU)?;
+                    rustix::fs::mkdirat(&folder, part, Mode::RWXU).map_err(|error| match error {
+                        Errno::EXIST => {
+                            let why = format!(
+                                "{} is a link to nothing",
+                                quoted(Path::new("/").join(&walked).display())
+                            );
+                            io::Error::new(io::ErrorKind::AlreadyExists, why)
+                        }
+                        other => other.into(),
+                    })?;
                     let made = self.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
                     Access::root(0o755).apply(&records::path_of(&made).join("."))?;
                     made
@@ -95,6 +104,28 @@ impl Root {
             };
         }
         Ok(folder)
+    }
+
+    /// Whether a folder's path leads through a link, and then to more than so many levels. In that
+    /// case the folder is made if needed.
+    pub(crate) fn is_deeper_through_links(&self, path: &Path, levels: usize) -> io::Result<bool> {
+        let (flags, plain) =
+            (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS);
+        if !matches!(
+            openat2(&self.0, Path::new("./").join(path), flags, Mode::empty(), plain),
+            Err(Errno::LOOP)
+        ) {
+            return Ok(false);
+        }
+        let identity = |folder: &OwnedFd| rustix::fs::fstat(folder).map(|found| (found.st_dev, found.st_ino));
+        let (top, mut folder) = (identity(&self.0)?, self.folder(path)?);
+        for _ in 0..levels {
+            if identity(&folder)? == top {
+                return Ok(false);
+            }
+            folder = rustix::fs::openat(&folder, "..", flags, Mode::empty())?;
+        }
+        Ok(true)
     }
 
     /// Resolves a path to a name in an open folder. The folder is made if needed.

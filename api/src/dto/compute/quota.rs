@@ -1,7 +1,9 @@
 //! API responses about the quotas of a partition and the capacity of the hosts.
 
-use api_types::compute::{Amounts, ClusterCapacity, HostCapacity, PartitionQuotas, PartitionState};
-use log_format::event::Resource;
+use api_types::compute::{
+    Amounts, ClusterCapacity, HostCapacity, PartitionLimits, PartitionQuotas, PartitionState,
+};
+use log_format::event::{Resource, VpsOption};
 use log_format::ids::HostId;
 
 use super::customer::partition_contents;
@@ -25,8 +27,16 @@ impl ComputeView<'_> {
         let set = Resource::ALL
             .into_iter()
             .filter(|resource| self.compute.own_quota(partition, *resource).is_some());
+        let limits = self.compute.limits_of(partition);
         PartitionQuotas {
             name: partition.to_owned(),
+            id: self.compute.usage().customer_named(partition).map_or(0, |customer| customer.id),
+            limits: PartitionLimits {
+                processes: VpsOption::processes(limits.options()).copied(),
+                swap_bytes: VpsOption::swap_bytes(limits.options()).and_then(|swap| swap.0),
+                io_mbps: VpsOption::io_mbps(limits.options()).copied(),
+                bandwidth_mbps: VpsOption::bandwidth_mbps(limits.options()).copied(),
+            },
             quota: amounts(|resource| self.compute.quota(partition, resource)),
             used: amounts(used).unwrap_or_default(),
             set: set.map(|resource| resource.name().to_owned()).collect(),

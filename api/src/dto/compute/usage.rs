@@ -1,15 +1,19 @@
 //! What the servers of partitions have used in a month.
 
 use api_types::compute::{MonthUsage, UsageRow};
-use log_format::event::{ServerUsage, Usage};
+use log_format::event::{ServerUsage, Subject, Usage};
+use projections::decide::UsageBook;
 
 const KIB_SECONDS_A_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 
-fn usage_row(partition: &str, usage: Usage) -> UsageRow {
+fn usage_row(book: &UsageBook, of: &Subject, usage: Usage) -> UsageRow {
+    let customer = book.customer_of(of);
     // Nine decimals keep the seconds of a small server, and spare a spreadsheet the rest.
     let rounded = |amount: u64, unit: f64| (amount as f64 / unit * 1e9).round() / 1e9;
     UsageRow {
-        partition: partition.to_owned(),
+        partition: of.partition.clone(),
+        partition_id: customer.map_or(0, |customer| customer.id),
+        removed: customer.is_some_and(|customer| customer.is_removed),
         server: None,
         server_id: None,
         running_hours: rounded(usage.running_millis, 3_600_000.0),
@@ -25,12 +29,12 @@ fn usage_row(partition: &str, usage: Usage) -> UsageRow {
     }
 }
 
-fn row_of_server(ServerUsage { subject, usage, .. }: &ServerUsage) -> UsageRow {
+fn row_of_server(book: &UsageBook, ServerUsage { subject, usage, .. }: &ServerUsage) -> UsageRow {
     let (server, server_id) = (Some(subject.name.clone()), Some(subject.id.to_string()));
-    UsageRow { server, server_id, ..usage_row(&subject.partition, *usage) }
+    UsageRow { server, server_id, ..usage_row(book, subject, *usage) }
 }
 
-fn row_of_partition(rows: &[ServerUsage]) -> Option<UsageRow> {
+fn row_of_partition(book: &UsageBook, rows: &[ServerUsage]) -> Option<UsageRow> {
     let sum = |most: fn(&Usage) -> Option<u32>| {
         rows.iter().filter_map(|row| most(&row.usage)).reduce(u32::saturating_add)
     };
@@ -40,15 +44,19 @@ fn row_of_partition(rows: &[ServerUsage]) -> Option<UsageRow> {
         most_calls: sum(|usage| usage.most_calls),
         ..usage
     };
-    Some(usage_row(&rows.first()?.subject.partition, usage))
+    Some(usage_row(book, &rows.first()?.subject, usage))
 }
 
-/// Takes rows in the order of their partitions.
-pub(crate) fn with_rows(month: MonthUsage, rows: &[ServerUsage]) -> MonthUsage {
-    let by_partition = rows.chunk_by(|one, other| one.subject.partition == other.subject.partition);
+/// Takes rows in the order of their customers.
+pub(crate) fn with_rows(book: &UsageBook, month: MonthUsage, rows: &[ServerUsage]) -> MonthUsage {
+    let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
+    let by_customer = rows.chunk_by(|one, other| {
+        one.subject.partition == other.subject.partition && id_of(one) == id_of(other)
+    });
     MonthUsage {
-        partitions: by_partition.filter_map(row_of_partition).collect(),
-        servers: rows.iter().map(row_of_server).collect(),
+        time_zone: book.calendar().name().to_owned(),
+        partitions: by_customer.filter_map(|rows| row_of_partition(book, rows)).collect(),
+        servers: rows.iter().map(|row| row_of_server(book, row)).collect(),
         ..month
     }
 }

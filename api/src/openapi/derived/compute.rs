@@ -74,6 +74,7 @@ pub(super) const REQUESTS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PostPartitionRemoval>,
     SchemaGenerator::subschema_for::<compute::PutPartitionCountries>,
     SchemaGenerator::subschema_for::<compute::PatchPartition>,
+    SchemaGenerator::subschema_for::<compute::PutUsageTimeZone>,
     SchemaGenerator::subschema_for::<compute::PutCapacity>,
     SchemaGenerator::subschema_for::<compute::PatchDataset>,
     SchemaGenerator::subschema_for::<compute::PutVpsRootPassword>,

@@ -8,15 +8,16 @@ use http::StatusCode;
 use log_format::event::{
     BackupExclusion, LeftoverKind, OwnRules, PoolRef, Privilege, SnapshotPurpose, VpsSpec,
 };
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{ClusterId, PointId, VpsId};
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundCopy, Newcomer, NicRequest, Refused,
-    RemoteCommand, SYSTEM,
+    RemoteCommand, SYSTEM, Trusted,
 };
+use projections::plan::manifests::Manifests;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::card_for;
+use super::archives::{card_for, dropped};
 use super::entering::api_error;
 use super::{is_name, named_or_local_host, need_all_partitions, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
@@ -206,13 +207,14 @@ impl<'a> Found<'a> {
     }
 
     /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
-    fn copies(self, usual: &VpsSpec) -> Vec<FoundCopy> {
+    fn copies(self, usual: &VpsSpec, cluster: ClusterId) -> Vec<FoundCopy> {
+        let manifests = Manifests { compute: self.compute, cluster };
         let found = self.new_copies().map(|(point, HeldCopy { made_at, manifest, .. })| FoundCopy {
             vps: self.held.vps,
             point,
             taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
             label: manifest.as_ref().and_then(|manifest| manifest.label.clone()),
-            spec: manifest.as_ref().map_or_else(|| usual.clone(), Manifest::spec),
+            spec: manifest.as_ref().map_or_else(|| usual.clone(), |manifest| manifests.spec_in(manifest)),
             bytes: None,
         });
         let mut copies = Vec::from_iter(found);
@@ -222,7 +224,8 @@ impl<'a> Found<'a> {
 }
 
 async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
-    let PostHolding { host, name, memory_bytes, network, isolated, start } = call.json().await?;
+    let PostHolding { host, name, memory_bytes, network, isolated, start, keep_settings } =
+        call.json().await?;
     let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
     let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
     let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
@@ -239,13 +242,22 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         let card =
             card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
         let new = Newcomer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
-        let command = RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new));
+        let command = match keep_settings {
+            true => RemoteCommand::KeepSettings(Trusted::Adopt(
+                place.clone(),
+                held.vps,
+                held.epoch,
+                Box::new(new),
+            )),
+            false => RemoteCommand::AdoptServer(place.clone(), held.vps, held.epoch, Box::new(new)),
+        };
         index = write.submit(&app.ports, body(command)).await?;
     }
+    let given = spec.clone();
     let copies = {
         let compute = &app.ports.reads.views().compute;
         spec = compute.vps(held.vps).map_or(spec, |vps| vps.profile.clone());
-        Found { compute, place: &place, held }.copies(&spec)
+        Found { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
     };
     for chunk in copies.chunks(FoundCopy::MAX) {
         let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
@@ -256,7 +268,13 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let name = escape_for_display(&spec.name);
     respond::json(
         StatusCode::OK,
-        &HoldingAdopted { log_index: index.get(), name, server: is_new_server, ..listed },
+        &HoldingAdopted {
+            log_index: index.get(),
+            name,
+            server: is_new_server,
+            dropped: dropped(&given, &spec, false),
+            ..listed
+        },
     )
 }
 

@@ -9,10 +9,11 @@ use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
-use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
+use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
 use log_format::ids::JobId;
 use projections::decide::{
-    CommandBody, ComputeCommand, NewImport, Newcomer, NicRequest, Refused, RemoteCommand, plain_name,
+    CommandBody, ComputeCommand, NewImport, Newcomer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
+    dropped_settings, plain_name,
 };
 use projections::plan::manifests::Manifests;
 use serde::Deserialize;
@@ -23,6 +24,7 @@ use super::entering::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::vps::parse_nic_request;
 use super::{find_host, find_point, start_task};
+use crate::app::App;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::route::Route;
@@ -101,6 +103,9 @@ struct ImportQuery {
     start: Option<bool>,
     #[serde(default)]
     with_trunks: bool,
+    #[serde(default)]
+    keep_settings: bool,
+    disk_bytes: Option<u64>,
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
@@ -131,14 +136,27 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {
-    let ImportQuery { name, network, address, isolated, host, pool, partition, start, with_trunks } =
-        call.query()?;
+    let ImportQuery {
+        name,
+        network,
+        address,
+        isolated,
+        host,
+        pool,
+        partition,
+        start,
+        with_trunks,
+        keep_settings,
+        disk_bytes,
+    } = call.query()?;
     let wanted = parse_nic_request(network, address.as_deref(), None)?;
     let host = host.map(|typed| find_host(&call.app, "host", &typed)).transpose()?;
     let place = call.stream_place()?;
     let (manifest, first_bytes) = read_manifest(parts).await?;
+    let (mut given, has_partition) = (manifest.spec(), partition.is_some());
+    disk_bytes.into_iter().for_each(|bytes| given.set(VpsOption::Disk(bytes)));
     let new = Newcomer {
-        spec: manifest.spec(),
+        spec: given.clone(),
         name,
         partition: partition.as_deref().map(plain_name),
         card: card_for(!manifest.cards.is_empty(), wanted, isolated)?,
@@ -147,9 +165,14 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
     let (app, write) = (call.app.clone(), call.write()?);
-    let import = NewImport { new, host, pool, original: Some(manifest.id), with_trunks };
-    let command = ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)));
-    let started = start_task(&app, &write, command).await?;
+    let import = Box::new(NewImport { new, host, pool, original: Some(manifest.id), with_trunks });
+    let command = if keep_settings {
+        RemoteCommand::KeepSettings(Trusted::Import(import))
+    } else {
+        RemoteCommand::ImportCopy(import)
+    };
+    let mut started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
+    started.dropped = dropped_in(&app, &started, &given, has_partition || !call.rights()?.reaches(SYSTEM));
     let job = started.task.as_deref().and_then(JobId::parse);
     let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     drop(place);
@@ -162,6 +185,25 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
         return Err(error);
     }
     Ok(started)
+}
+
+/// The settings in a manifest that the server of a new task has not got.
+pub(super) fn dropped_in(
+    app: &App,
+    started: &VpsTaskStarted,
+    given: &VpsSpec,
+    is_owner_chosen: bool,
+) -> Vec<String> {
+    let compute = &app.ports.reads.views().compute;
+    let job = started.task.as_deref().and_then(JobId::parse).and_then(|job| compute.job(job));
+    job.and_then(|job| job.profile.as_ref())
+        .map(|made| dropped(given, made, is_owner_chosen))
+        .unwrap_or_default()
+}
+
+pub(super) fn dropped(given: &VpsSpec, made: &VpsSpec, is_owner_chosen: bool) -> Vec<String> {
+    let owner = (!is_owner_chosen && given.partition != made.partition).then_some("partition");
+    owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
 }
 
 /// Reads the manifest from the start of the body, and returns the bytes that it has taken.
@@ -177,17 +219,19 @@ async fn read_manifest(parts: &mut BodyParts) -> Result<(Manifest, Vec<u8>), Api
 }
 
 async fn send_archive(call: &mut Call, job: JobId, body: &mut BodyParts) -> Result<(), ApiError> {
-    let found = call
-        .app
-        .ports
-        .reads
-        .views()
-        .compute
-        .job(job)
-        .and_then(|job| Some((job.subject.clone()?, job.at.clone(), job.epoch)));
-    let (subject, at, epoch) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
+    let found = {
+        let compute = &call.app.ports.reads.views().compute;
+        compute.job(job).and_then(|job| {
+            Some((job.subject.clone()?, job.at.clone(), job.epoch, compute.import_limit(job)))
+        })
+    };
+    let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", job.to_string()))?;
     let visit = ServerAccess::new(call, subject.id, subject.partition, at.host)?.needing(Privilege::VpsEdit);
-    let request = ArchiveSession::Import(at.pool, Fence { vps: subject.id, epoch });
+    let fence = Fence { vps: subject.id, epoch };
+    let request = match limit {
+        Some(bytes) => ArchiveSession::ImportWithin(at.pool, fence, bytes),
+        None => ArchiveSession::Import(at.pool, fence),
+    };
     let session = visit.open(SessionRequest::Archive(request)).await?;
     send_body(&visit, session, body).await?.map_err(|problem| {
         // A damaged file is the caller's input, and no failure of the host.

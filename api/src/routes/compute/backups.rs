@@ -6,10 +6,11 @@ use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
 use log_format::event::{Dataset, Point, PoolRef, Privilege, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::decide::{CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
 
+use super::archives::dropped_in;
 use super::repositories::{self, NewRepository};
 use super::vps::parse_nic_request;
 use super::{find_point, named_or_local_host, paginate};
@@ -147,9 +148,10 @@ async fn point_from_path(call: &mut Call) -> Result<PointId, ApiError> {
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    let PostRestore { name, network, address, isolated, replace, with_trunks } = call.json().await?;
+    let PostRestore { name, network, address, isolated, replace, with_trunks, keep_settings, partition } =
+        call.json().await?;
     if replace {
-        if isolated || with_trunks || name.or(network).or(address).is_some() {
+        if isolated || with_trunks || keep_settings || name.or(network).or(address).or(partition).is_some() {
             return Err(ApiError::invalid_field(
                 "replace",
                 "a replaced server keeps its name and its addresses",
@@ -161,7 +163,19 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
     let card = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
-    call.submit_task(ComputeCommand::Restore { point, name, card, with_trunks }).await
+    let (app, partition) = (call.app.clone(), partition.as_deref().map(plain_name));
+    let given =
+        app.ports.reads.views().compute.points().find(|own| own.id == point).map(|own| own.profile.clone());
+    let command = match (keep_settings, NewRestore { point, name, card, with_trunks, partition }) {
+        (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
+        (false, NewRestore { partition: None, name, card, .. }) => {
+            ComputeCommand::Restore { point, name, card, with_trunks }
+        }
+        (false, new) => ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),
+    };
+    let mut started = call.start_task(command).await?;
+    started.dropped = given.map(|given| dropped_in(&app, &started, &given, true)).unwrap_or_default();
+    super::accepted(&started, &started)
 }
 
 async fn check_point(mut call: Call) -> Result<Response, ApiError> {

@@ -31,7 +31,8 @@ const MAX_TIME_WITHOUT_LEADER: Duration = Duration::from_secs(60);
 pub(super) struct ServerAccess {
     pub(super) app: Arc<App>,
     vps: VpsId,
-    /// The server's partition. The session ends if the caller loses access to it.
+    /// The server's partition at the start. The session ends if the caller loses access to it, or the
+    /// server goes to one that he does not reach.
     partition: String,
     /// The host of the server, or of the snapshot that is read.
     host: HostId,
@@ -135,6 +136,17 @@ impl ServerAccess {
                     ),
                 );
             };
+            let is_handed_over = self
+                .app
+                .ports
+                .reads
+                .views()
+                .compute
+                .vps(self.vps)
+                .is_some_and(|vps| !rights.reaches(&vps.profile.partition));
+            if is_handed_over {
+                return ApiError::new(Code::NotFound, "the server is no longer yours");
+            }
             if rights.user.is_some() && MAX_TIME_WITHOUT_LEADER <= self.app.ports.reads.cluster().staleness {
                 return ApiError::new(
                     Code::NoLeader,

@@ -23,7 +23,7 @@ use projections::decide::{
 use projections::read::ReadModels;
 use warp::reply::Response;
 
-use super::quotas::parse_quotas;
+use super::quotas::{limits_command, parse_quotas};
 use super::schedules::DEFAULT_RECOVERY_POINTS_KEPT;
 use super::setup::{new_accounts, seal_setup};
 use super::{LONGEST_NAME, await_task, find_host, start_task};
@@ -65,11 +65,12 @@ impl Steps {
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostPartition { name, quota, admin, server } = call.json().await?;
+    let limits = quota.as_ref().and_then(|form| limits_command(&plain_name(&name), form));
     let quotas = quota.map(parse_quotas).transpose()?.unwrap_or_default();
     let steps = Steps { app: call.app.clone(), write: call.write()?, partition: plain_name(&name) };
     let created = || CommandBody::account(PartitionCreated { partition: steps.partition.clone() });
     let mut index = steps.write.submit(&steps.app.ports, created()).await?;
-    let is_more = !quotas.is_empty() || admin.is_some() || server.is_some();
+    let is_more = !quotas.is_empty() || limits.is_some() || admin.is_some() || server.is_some();
     if is_more && !steps.app.ports.reads.views().accounts.has_partition(&steps.partition) {
         let applied = steps.app.ports.reads.views().applied();
         index = steps.submit(&format!("again {applied}"), created()).await?;
@@ -85,6 +86,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
                     CommandBody::compute(ComputeCommand::SetQuotas(steps.partition.clone(), quotas)),
                 )
                 .await?;
+        }
+        if let Some(limits) = limits {
+            steps.submit("limits", CommandBody::compute(limits)).await?;
         }
         if let Some(admin) = admin {
             added.admin = Some(add_user(&steps, admin).await.map_err(|error| error.within("admin"))?);

@@ -2,8 +2,8 @@
 
 use api_types::compute::{PatchPartition, PutCapacity};
 use http::StatusCode;
-use log_format::event::{Privilege, Resource};
-use projections::decide::{ComputeCommand, Refused, plain_name};
+use log_format::event::{Privilege, Resource, Swap, VpsOption};
+use projections::decide::{CommandBody, ComputeCommand, PartitionCommand, Refused, plain_name};
 use warp::reply::Response;
 
 use crate::dto::compute::ComputeView;
@@ -37,7 +37,7 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
 
 /// The quotas that are given.
 pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
-    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles } = form;
+    let PatchPartition { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles, .. } = form;
     if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
         let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
         return Err(ApiError::invalid_field("cpus", advice));
@@ -56,9 +56,27 @@ pub(super) fn parse_quotas(form: PatchPartition) -> Result<Vec<(Resource, Option
 }
 
 async fn set_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let quotas = parse_quotas(call.json().await?)?;
-    let command = ComputeCommand::SetQuotas(plain_name(call.path_value("partition")), quotas);
-    call.submit_compute(StatusCode::OK, command).await
+    let (form, partition): (PatchPartition, _) =
+        (call.json().await?, plain_name(call.path_value("partition")));
+    let (limits, quotas) = (limits_command(&partition, &form), parse_quotas(form)?);
+    // The limits come first, since only they can have a wrong value.
+    if let Some(limits) = limits {
+        call.write()?.part(1).submit(&call.app.ports, CommandBody::compute(limits)).await?;
+    }
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetQuotas(partition, quotas)).await
+}
+
+/// The command for the limits that are given, if any is.
+pub(super) fn limits_command(partition: &str, form: &PatchPartition) -> Option<ComputeCommand> {
+    let limits = [
+        form.processes.map(|most| VpsOption::Processes(most.unwrap_or(0))),
+        form.swap_bytes.map(|most| VpsOption::Swap(Swap(most))),
+        form.io_mbps.map(|most| VpsOption::Io(most.unwrap_or(0))),
+        form.bandwidth_mbps.map(|most| VpsOption::Bandwidth(most.unwrap_or(0))),
+    ];
+    let limits = Vec::from_iter(limits.into_iter().flatten());
+    (!limits.is_empty())
+        .then(|| ComputeCommand::Partition(partition.to_owned(), PartitionCommand::SetLimits(limits)))
 }
 
 async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {

@@ -1,12 +1,13 @@
-//! The route that shows what servers have used in a month.
+//! The routes that show what servers have used in a month, and choose where months begin.
 
 use std::collections::BTreeMap;
 
-use api_types::compute::MonthUsage;
+use api_types::compute::{MonthUsage, PutUsageTimeZone};
 use futures_util::future::join_all;
+use http::StatusCode;
 use log_format::event::{Privilege, ServerUsage};
 use log_format::ids::HostId;
-use projections::decide::{Month, quoted};
+use projections::decide::{ComputeCommand, Month, quoted};
 use projections::plan::meter::OpenDays;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -19,8 +20,10 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 use crate::routes::users::present;
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::VpsRead)];
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call))).may(Privilege::PartitionEdit),
+];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,6 +34,12 @@ struct Query {
     format: Option<String>,
 }
 
+async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
+    super::need_all_partitions(call.rights()?)?;
+    let PutUsageTimeZone { time_zone } = call.json().await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone)).await
+}
+
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let Query { month, partition, format } = call.query()?;
@@ -38,8 +47,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_parameter("format", "choose json or csv"));
     }
     let (app, rights, now) = (call.app.clone(), call.rights()?.clone(), context.now());
-    let month = month.as_deref().map_or(Ok(Month::at(now)), |typed| {
-        let advice = || format!("{} is not a month such as {}", quoted(typed), Month::at(now));
+    let present = context.view(|views| views.compute.usage().month_at(now));
+    let month = month.as_deref().map_or(Ok(present), |typed| {
+        let advice = || format!("{} is not a month such as {present}", quoted(typed));
         Month::parse(typed).ok_or_else(|| ApiError::invalid_parameter("month", advice()))
     })?;
     // A host that is behind would show a closed month without its last day.
@@ -61,12 +71,16 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let further =
             days.filter(|(day, _)| book.month_for(*day, now) == month).flat_map(|(_, rows)| rows.to_vec());
         let mut rows = book.month_with(month, further);
-        // What is older than a partition belongs to a removed one of the same name.
-        let is_seen = |ServerUsage { subject, until, .. }: &ServerUsage| {
+        // A name means the last customer who has had it. The provider finds earlier ones in the whole list.
+        let is_seen = |ServerUsage { subject, .. }: &ServerUsage| {
             let name = &subject.partition;
-            partition.as_ref().is_none_or(|asked| asked == name)
-                && (rights.reaches_all()
-                    || (rights.reaches(name) && accounts.partition_since(name) <= *until))
+            let ids = [book.customer_of(subject), book.customer_named(name)]
+                .map(|found| found.map(|customer| customer.id));
+            let is_last = matches!(ids, [own, last] if own == last);
+            match &partition {
+                None if rights.reaches_all() => true,
+                asked => is_last && rights.reaches(name) && asked.as_ref().is_none_or(|asked| asked == name),
+            }
         };
         rows.retain(is_seen);
         if let Some(name) = partition
@@ -83,6 +97,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             .map(|vps| vps.place.host);
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(
+            book,
             MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() },
             &rows,
         ))

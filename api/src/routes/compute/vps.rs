@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use api_types::compute::{
     self as dto, PatchVps, PostVps, PostVpsClone, PostVpsStop, PostWhenIdle, PutVpsMac, VpsProtection,
 };
-use engine_protocol::GuestSetup;
+use engine_protocol::{GuestSetup, bytes_in_words};
 use http::StatusCode;
 use log_format::event::{
     BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
 };
-use log_format::ids::LogIndex;
+use log_format::ids::{LogIndex, VpsId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, VpsChange, plain_name, quoted,
+    ComputeCommand, IdleWork, NewClone, NewVps, NicRequest, Refused, Rights, SYSTEM, Vps, VpsChange,
+    plain_name, quoted,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -62,8 +63,14 @@ async fn list_vps(mut call: Call) -> Result<Response, ApiError> {
         let mut own: Vec<_> =
             views.compute.servers().filter(|vps| rights.reaches(&vps.profile.partition)).collect();
         own.sort_by_key(|vps| &vps.profile.name);
-        paginate(shown, own, page, |vps| shown.vps(vps))
+        paginate(shown, own, page, |vps| dto::Vps { check: check_for(rights, vps), ..shown.vps(vps) })
     }))
+}
+
+/// A server's check. The line of a command may hold a password.
+fn check_for(rights: &Rights, vps: &Vps) -> String {
+    let check = VpsOption::check(&vps.profile.options).cloned().unwrap_or_default();
+    if rights.has(Privilege::VpsEnter) { check.with_line() } else { check.to_string() }
 }
 
 #[derive(Deserialize)]
@@ -89,7 +96,7 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
         None => None,
     };
     let health = fetch_health(&app, |other| Some(*other) == host).await;
-    let may_read_output = call.rights()?.has(Privilege::VpsEnter);
+    let rights = call.rights()?;
     let staleness = context.live(async { app.ports.reads.cluster().staleness }).await;
     let shown = context.view(|views| {
         let (view, vps) = (
@@ -97,7 +104,8 @@ async fn show_vps(mut call: Call) -> Result<Response, ApiError> {
             views.compute.vps(id)?,
         );
         let mut shown = view.vps_with_usage(vps, usage.as_ref());
-        if may_read_output && shown.vps.endings.is_some() {
+        shown.vps.check = check_for(rights, vps);
+        if rights.has(Privilege::VpsEnter) && shown.vps.endings.is_some() {
             shown.vps.endings = view.health_of(vps).and_then(|seen| seen.endings.clone());
         }
         Some(shown)
@@ -217,9 +225,31 @@ fn parse_own_rules(form: VpsProtection) -> Result<OwnRules, ApiError> {
     Ok(OwnRules { modes, bad_registrations_per_minute: form.bad_registrations_per_minute })
 }
 
+/// A smaller disk frees a customer's quota, so the data must fit into it. Only its host knows that.
+async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>) -> Result<(), ApiError> {
+    let Some(wanted) = wanted.filter(|bytes| 0 < *bytes) else { return Ok(()) };
+    let shrinks = |vps: &&Vps| {
+        vps.profile.engine == EngineKind::Lxc
+            && VpsOption::disk_bytes(&vps.profile.options).is_none_or(|had| wanted < *had)
+    };
+    let host = call.app.ports.reads.views().compute.vps(id).filter(shrinks).map(|vps| vps.place.host);
+    let is_provider = call.rights()?.reaches(SYSTEM);
+    let Some(host) = host.filter(|_| !is_provider) else { return Ok(()) };
+    let usage = call.app.ports.engines.usage(host, id).await.filter(|usage| usage.stale_millis.is_none());
+    let why = match usage.and_then(|usage| usage.referenced_bytes) {
+        Some(data) if data <= wanted => return Ok(()),
+        Some(data) => format!("is less than the server's data, {}; remove files first", bytes_in_words(data)),
+        None => {
+            "may be less than the server's data, which its host has not counted yet; try again".to_owned()
+        }
+    };
+    Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", bytes_in_words(wanted))))
+}
+
 async fn change_vps(mut call: Call) -> Result<Response, ApiError> {
     let vps = call.vps().await?;
     let form: PatchVps = call.json().await?;
+    refuse_disk_below_data(&mut call, vps, form.disk_bytes).await?;
     let change = VpsChange {
         name: form.name,
         memory_bytes: form.memory_bytes,

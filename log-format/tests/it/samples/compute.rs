@@ -301,7 +301,7 @@ fn guests() -> Vec<Event> {
     ];
     let entered = accesses.map(|access| VpsEntered { subject: subject(), access }.into());
     let (plain, keeper) = (profile(BackupExclusion::Never), SnapshotPurpose::Labelled(text("monday")));
-    let after = VpsSpec { options: vec![VpsOption::TimeZone(text("Europe/Berlin"))], ..plain.clone() };
+    let after = VpsSpec { options: vec![VpsOption::TimeZone("Europe/Berlin".to_owned())], ..plain.clone() };
     let services = NetworkServices { name_servers: vec![[10, 1, 0, 53].into()], has_nat: true };
     let offer = ImageOffer::Partitions(vec![text("city-bank")]);
     let others = [
@@ -561,6 +561,18 @@ fn sequences() -> Vec<Event> {
         VpsChanged { vps: VPS, after, before, is_live: false }.into(),
         PowerAtSiteSet { site: site(), subject: subject(), is_on: false }.into(),
         VpsImported { subject: subject(), original: settings.ancestor }.into(),
+        LimitsImposed {
+            partition: "acme".to_owned(),
+            vps: Some(VPS),
+            limits: vec![VpsOption::Io(5)],
+            grace_seconds: Some(90),
+        }
+        .into(),
+        JobCharged { job: JOB }.into(),
+        JobStepDone { job: JOB, step: Step::Snapshot, output: Output::Measured(1 << 30) }.into(),
+        VolumeMeasured { subject: subject(), bytes: 1 << 30 }.into(),
+        ServerRemembered { vps: VPS, profile: profile(BackupExclusion::Never) }.into(),
+        BillingZoneSet { time_zone: "Europe/Berlin".to_owned() }.into(),
     ];
     [&told[..], &others].concat()
 }

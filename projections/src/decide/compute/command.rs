@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::partition::{NetworkOffer, PartitionCommand, UsageReport};
 pub use self::remote::{
-    FoundCopy, NewImport, NewInvitation, Newcomer, Pairing, RemoteCommand, RemoteReport, SourceChange,
-    ToldServer,
+    FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
+    SourceChange, ToldServer, Trusted,
 };
 use self::wire::WireCommand;
 
@@ -263,6 +263,8 @@ pub enum Report {
     FailOver(VpsId),
     /// The usage of a day that is over.
     Usage(UsageReport),
+    /// The size of the volume of a server on the reporting host, as a quota counts it.
+    VolumeSize(VpsId, u64),
 }
 
 /// A command about virtual servers.
@@ -389,6 +391,8 @@ pub enum ComputeCommand {
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
     MoveLive(VpsId, HostId),
+    /// Let the days and months of usage follow the time zone with this name.
+    SetBillingZone(String),
 }
 
 impl ComputeCommand {
@@ -431,7 +435,11 @@ impl ComputeCommand {
             self,
             Self::Create(..)
                 | Self::Clone(_)
-                | Self::Remote(RemoteCommand::Import(..) | RemoteCommand::ImportCopy(_))
+                | Self::Remote(
+                    RemoteCommand::Import(..)
+                        | RemoteCommand::ImportCopy(_)
+                        | RemoteCommand::KeepSettings(Trusted::Import(_))
+                )
         )
     }
 }

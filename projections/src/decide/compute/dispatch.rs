@@ -3,7 +3,8 @@
 use log_format::event::{Event, PoolRef};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewImport, PartitionCommand, RemoteCommand, RemoteReport,
+    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, RemoteCommand, RemoteReport,
+    Trusted,
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
@@ -18,7 +19,8 @@ pub(in crate::decide) fn decide(
     let credential = command.by.credential.as_ref();
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
-    let rules = Rules { model, compute: &model.compute, rights, command, now };
+    let keeps_settings = matches!(asked, ComputeCommand::Remote(RemoteCommand::KeepSettings(_)));
+    let rules = Rules { model, compute: &model.compute, rights, command, now, keeps_settings };
     let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
     let is_resumption = matches!(asked, ComputeCommand::Partition(_, PartitionCommand::Resume));
     let mut events = dispatch(&rules, asked)?;
@@ -58,6 +60,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         }
         ComputeCommand::ChangePool(place, change) => rules.change_pool(place, change),
         ComputeCommand::SetQuotas(partition, quotas) => rules.set_quotas(partition, quotas),
+        ComputeCommand::SetBillingZone(zone) => rules.set_billing_zone(&zone),
         ComputeCommand::SetOverbooking(percent) => rules.set_overbooking(percent),
         ComputeCommand::AddNetwork(network, services, policy) => rules.add_network(network, services, policy),
         ComputeCommand::ChangeNetwork(name, change, policy) => rules.change_network(&name, change, policy),
@@ -73,7 +76,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::RemoveImage(name) => rules.remove_image(&name),
         ComputeCommand::Clone(new) => rules.clone_vps(new),
         ComputeCommand::Restore { point, name, card, with_trunks } => {
-            rules.restore(point, name, card, with_trunks)
+            rules.restore(NewRestore { point, name, card, with_trunks, partition: None })
         }
         ComputeCommand::Change(vps, change, options) => rules.change(vps, change, options),
         ComputeCommand::AddAddress(vps, request) => rules.add_address(vps, request),
@@ -108,6 +111,15 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
             rules.import(NewImport { new: *new, host, pool, original: None, with_trunks: false })
         }
         RemoteCommand::ImportCopy(new) => rules.import(*new),
+        RemoteCommand::RestoreInto(new) => rules.restore(new),
+        RemoteCommand::KeepSettings(trusted) => {
+            allow(rules.is_provider(), "only the provider keeps settings that loosen a guard")?;
+            match trusted {
+                Trusted::Import(new) => rules.import(*new),
+                Trusted::Restore(new) => rules.restore(new),
+                Trusted::Adopt(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
+            }
+        }
         RemoteCommand::AdoptPool(place, path) => rules.adopt_pool(place, path),
         RemoteCommand::AdoptServer(place, vps, epoch, new) => rules.adopt_server(place, vps, epoch, *new),
         RemoteCommand::AdoptPoints(place, found) => rules.adopt_points(&place, found),

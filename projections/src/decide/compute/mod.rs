@@ -23,7 +23,7 @@ pub use command::{
     Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
     SealedSetup, SourceChange, ToldServer, VpsChange,
 };
-pub use command::{NetworkOffer, PartitionCommand, UsageReport};
+pub use command::{NetworkOffer, NewRestore, PartitionCommand, Trusted, UsageReport};
 pub use copies::protection::ProtectionGap;
 pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use copies::repositories::check_repository_location;
@@ -38,6 +38,7 @@ pub use failover::drain::DrainState;
 pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
+pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
@@ -49,6 +50,7 @@ pub use state::job::{Job, Run, RunState, StepResult, Tally};
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
 pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
-pub use state::usage::{Month, UsageBook};
+pub use state::terms::Limits;
+pub use state::usage::{Customer, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{DEFAULT_GRACE, MAX_GRACE};

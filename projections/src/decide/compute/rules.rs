@@ -12,7 +12,7 @@ use super::state::{Compute, Vps};
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rights, SYSTEM, Times};
 
 /// The number of running jobs at which further requests for a job are refused.
-const MAX_OPEN_JOBS: usize = 1_024;
+pub(super) const MAX_OPEN_JOBS: usize = 1_024;
 
 /// The events that follow from a command, or why it is refused.
 pub(super) type Decided = Result<Vec<Event>, Refused>;
@@ -24,6 +24,8 @@ pub(super) struct Rules<'a> {
     pub(super) rights: Rights,
     pub(super) command: &'a Command,
     pub(super) now: Times,
+    /// Whether the provider vouches for the settings that a manifest brings.
+    pub(super) keeps_settings: bool,
 }
 
 impl<'a> Rules<'a> {
@@ -35,10 +37,10 @@ impl<'a> Rules<'a> {
     pub(super) fn check_quotas_for(&self, event: &Event) -> Result<(), Refused> {
         let Event::Compute(event) = event else { return Ok(()) };
         if let ComputeEvent::VpsAdded(added) = &**event {
-            self.check_quotas(None, &added.profile)
+            self.check_quotas(added.vps, None, &added.profile)
         } else if let ComputeEvent::VpsChanged(changed) = &**event {
             let before = Some(&changed.before).filter(|before| before.partition == changed.after.partition);
-            self.check_quotas(before, &changed.after)
+            self.check_quotas(changed.vps, before, &changed.after)
         } else {
             Ok(())
         }
@@ -120,9 +122,11 @@ impl<'a> Rules<'a> {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
         }
+        self.need_share_of_tasks(subject.as_ref())?;
+        let charged = self.job_charged_event(&work);
         let started = self.job_started_event(subject, at, work);
         let planned = self.job_planned_event(&started);
-        Ok([started.into()].into_iter().chain(planned).collect())
+        Ok([started.into()].into_iter().chain(planned).chain(charged).collect())
     }
 
     /// Queues mails to the recipients of notifications, if there are any.

@@ -9,6 +9,7 @@ pub(super) mod networks;
 pub(super) mod partition_lists;
 pub(super) mod servers;
 pub(super) mod sites;
+pub(super) mod terms;
 pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,6 +34,7 @@ use self::networks::Bridges;
 use self::partition_lists::AllLists;
 use self::servers::{AddedImage, ServiceFacts};
 use self::sites::Sites;
+use self::terms::Terms;
 use self::usage::UsageBook;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
@@ -178,14 +180,23 @@ pub struct ScheduleState {
 }
 
 impl ScheduleState {
-    /// The run that has not ended.
-    pub fn open_run(&self) -> Option<&Run> {
-        self.runs.iter().rfind(|run| run.ended_at.is_none())
+    /// The runs that have not ended, the oldest first. A slow server keeps its run open, while later
+    /// runs copy the others.
+    pub fn open_runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
+        self.runs.iter().filter(|run| run.ended_at.is_none())
     }
 
-    /// Whether the last two runs were skipped because the one before was still running.
+    /// The newest run that has not ended.
+    pub fn open_run(&self) -> Option<&Run> {
+        self.open_runs().next_back()
+    }
+
+    /// Whether the last two times have come while an earlier run left nothing to copy, or had
+    /// servers that still wait.
     pub fn is_cycle_too_short(&self) -> bool {
+        let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
         2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning)).count()
+            || 2 <= since_waiting.filter(|run| run.slot.is_some()).count()
     }
 
     /// Whether the schedule replicates to a host or a site, rather than making backups.
@@ -278,6 +289,7 @@ pub struct Compute {
     /// The partitions that are being removed.
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
+    pub(super) terms: Terms,
     /// The log's level, for the features that the fold asks for.
     level: Level,
     /// The number of events applied to this state.

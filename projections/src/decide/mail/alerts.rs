@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::{AlertKind, fits_an_event};
-use crate::decide::{Model, Refused};
+use crate::decide::{Model, Refused, SYSTEM};
 
 /// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.
 const MAX_OPEN_ALERTS: usize = 4_096;
@@ -19,13 +19,18 @@ const MAX_OPEN_ALERTS: usize = 4_096;
 const MAX_ENDED_ALERTS: usize = 500;
 /// The longest silence: 30 days.
 pub const MAX_SILENCE_SECONDS: u32 = 30 * 86_400;
+/// The mails about one customer's servers within [`RATION_TIME`], after which no further alert
+/// about them is told. The end of an alert that was told is always told.
+pub const ALERT_MAILS_PER_CUSTOMER: usize = 8;
+const RATION_TIME: Duration = Duration::from_secs(3_600);
 
 /// An alert that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAlert {
     /// The alert.
     pub alert: Alert,
-    /// Whether it has been silenced from its beginning, so that no message has gone out.
+    /// Whether no message has gone out: it has been silenced from its beginning, or its customer's
+    /// ration was used up.
     pub is_untold: bool,
 }
 
@@ -37,6 +42,8 @@ pub struct Alerts {
     ended: VecDeque<(Alert, Timestamp)>,
     /// The end of each silence, by the alert's id. It also holds if the alert ends and comes back.
     silences: BTreeMap<String, Timestamp>,
+    /// When the last mails about each customer's servers were queued, the oldest first.
+    told: BTreeMap<String, VecDeque<Timestamp>>,
 }
 
 impl Alerts {
@@ -60,19 +67,50 @@ impl Alerts {
         self.silences.get(id).copied().filter(|until| now < *until)
     }
 
-    /// Whether raising the alert with this id changes something: it is not open, or it has
-    /// outlasted a silence that kept its beginning from being told.
+    /// Whether raising the alert with this id changes something: it is not open, or what kept its
+    /// beginning from being told is over.
     pub fn is_news(&self, id: &str, now: Timestamp) -> bool {
-        self.get(id).is_none_or(|open| open.is_untold && self.silenced_until(id, now).is_none())
+        self.get(id).is_none_or(|open| open.is_untold && !self.is_held_back(&open.alert, now))
     }
 
-    pub(super) fn apply_raised(&mut self, AlertsRaised { alerts, is_silenced }: &AlertsRaised) {
+    /// The customers whose ration of alert mails is used up.
+    pub fn rationed(&self, now: Timestamp) -> impl Iterator<Item = &String> {
+        self.told.keys().filter(move |customer| self.is_rationed(customer, now))
+    }
+
+    fn is_rationed(&self, customer: &str, now: Timestamp) -> bool {
+        let told = self.told.get(customer).filter(|told| ALERT_MAILS_PER_CUSTOMER <= told.len());
+        told.and_then(VecDeque::front)
+            .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATION_TIME)
+    }
+
+    fn is_held_back(&self, alert: &Alert, now: Timestamp) -> bool {
+        self.silenced_until(&alert.id, now).is_some()
+            || customer_of(alert).is_some_and(|own| self.is_rationed(own, now))
+    }
+
+    fn count_mail(&mut self, alerts: &[Alert], at: Timestamp) {
+        self.told.retain(|_, told| told.back().is_some_and(|last| at.since(*last) < RATION_TIME));
+        for customer in BTreeSet::from_iter(alerts.iter().filter_map(customer_of)) {
+            let told = self.told.entry(customer.to_owned()).or_default();
+            told.push_back(at);
+            told.drain(..told.len().saturating_sub(ALERT_MAILS_PER_CUSTOMER));
+        }
+    }
+
+    pub(super) fn apply_raised(
+        &mut self,
+        AlertsRaised { alerts, is_silenced }: &AlertsRaised,
+        at: Timestamp,
+    ) {
+        self.count_mail(if *is_silenced { &[] } else { alerts }, at);
         for alert in alerts {
             self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_untold: *is_silenced });
         }
     }
 
     pub(super) fn apply_ended(&mut self, ended: &AlertsEnded, at: Timestamp) {
+        self.count_mail(if ended.is_silenced { &[] } else { &ended.alerts }, at);
         let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
         self.ended.extend(closed.map(|open| (open.alert, at)));
         self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
@@ -82,6 +120,12 @@ impl Alerts {
         self.silences.insert(silenced.alert.clone(), at.after(Duration::from_secs(silenced.seconds.into())));
         self.silences.retain(|_, until| at < *until);
     }
+}
+
+/// The customer who can cause an alert at will, since it is about a server of his.
+fn customer_of(alert: &Alert) -> Option<&str> {
+    let server = alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server)?;
+    Some(server.partition.as_str()).filter(|partition| *partition != SYSTEM)
 }
 
 /// Raises those of a host's alerts that are news. A host repeats them until they are in the log.
@@ -98,8 +142,7 @@ pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Ti
     for alert in &mut alerts {
         alert.since = known.get(&alert.id).map_or(alert.since.min(now), |open| open.alert.since);
     }
-    let is_silenced = |alert: &Alert| known.silenced_until(&alert.id, now).is_some();
-    with_messages(model, alerts, is_silenced, true)
+    with_messages(model, alerts, |alert| known.is_held_back(alert, now), true)
 }
 
 /// Ends those of these alerts that are open, and that the host may end.

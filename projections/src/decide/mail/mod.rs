@@ -13,7 +13,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use alerts::{Alerts, MAX_SILENCE_SECONDS, OpenAlert};
+pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
 pub use outbox::{ATTEMPTS_IN_ORDER, Channel, Claim, MAX_DEFERRAL, MAX_WAITING, Message, Outbox, Queue};

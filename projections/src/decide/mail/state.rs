@@ -212,7 +212,7 @@ impl Mail {
             MailEvent::Failed(failed) => self.outbox.record_failure(failed, at),
             MailEvent::Deferred(deferred) => self.outbox.record_deferral(deferred, at),
             MailEvent::Retried(_) => self.outbox.retry(at),
-            MailEvent::AlertsRaised(raised) => self.alerts.apply_raised(raised),
+            MailEvent::AlertsRaised(raised) => self.alerts.apply_raised(raised, at),
             MailEvent::AlertsEnded(ended) => self.alerts.apply_ended(ended, at),
             MailEvent::AlertSilenced(silenced) => self.alerts.apply_silenced(silenced, at),
         }

@@ -59,6 +59,7 @@ fn reports() -> Vec<Report> {
                 usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
             }],
         }),
+        Report::VolumeSize(VPS, 1 << 30),
     ]
 }
 
@@ -255,6 +256,13 @@ fn remote_commands() -> Vec<RemoteCommand> {
     };
     let import =
         NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(VPS), with_trunks: true };
+    let restore = NewRestore {
+        point: POINT,
+        name: None,
+        card: None,
+        with_trunks: false,
+        partition: Some(text("acme")),
+    };
     vec![
         RemoteCommand::Import(new.clone(), Some(TWO), Some(text("main"))),
         RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
@@ -271,6 +279,8 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::FailBack(VPS),
         RemoteCommand::FailBackTo(VPS, TWO),
         RemoteCommand::ImportCopy(Box::new(import)),
+        RemoteCommand::RestoreInto(restore.clone()),
+        RemoteCommand::KeepSettings(Trusted::Restore(restore)),
     ]
 }
 
@@ -319,6 +329,7 @@ fn partition_commands() -> Vec<ComputeCommand> {
         PartitionCommand::Remove,
         PartitionCommand::TakeServer(VPS),
         PartitionCommand::OfferNetwork(text("lan")),
+        PartitionCommand::SetLimits(vec![VpsOption::Io(5)]),
     ];
     commands.map(|command| ComputeCommand::Partition(text("acme"), command)).into()
 }
@@ -346,6 +357,7 @@ fn commands() -> Vec<ComputeCommand> {
                 with_trunks: true,
             }),
             ComputeCommand::Restore { point: POINT, name: None, card: None, with_trunks: true },
+            ComputeCommand::SetBillingZone(text("UTC")),
         ],
     ]
     .concat()

@@ -7,6 +7,7 @@ const DRAWN: Option<&str> = None;
 const REPORT: Option<&str> = Some("hosts send it, and no person");
 const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no address");
 const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other commands");
+const ONLY_LIMITS: Option<&str> = Some("it only lowers limits, which no simulated engine keeps");
 const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
 const OLD_FORM: Option<&str> = Some("only hosts of version 0.1.0 send it; it has the rule of ImportCopy");
 
@@ -63,10 +64,13 @@ commands! {
     "RemoveImage": Asked::RemoveImage(_) => DRAWN;
     "SetQuotas": Asked::SetQuotas(..) => ONLY_REFUSES;
     "SetOverbooking": Asked::SetOverbooking(_) => ONLY_REFUSES;
+    "SetBillingZone": Asked::SetBillingZone(_) => NO_SERVER;
     "Drain": Asked::Drain(..) => DRAWN;
     "Undrain": Asked::Undrain(..) => DRAWN;
     "Import": Asked::Remote(RemoteCommand::Import(..)) => OLD_FORM;
     "ImportCopy": Asked::Remote(RemoteCommand::ImportCopy(_)) => DRAWN;
+    "RestoreInto": Asked::Remote(RemoteCommand::RestoreInto(_)) => DRAWN;
+    "KeepSettings": Asked::Remote(RemoteCommand::KeepSettings(_)) => DRAWN;
     "AdoptPool": Asked::Remote(RemoteCommand::AdoptPool(..)) => ADOPTION;
     "AdoptServer": Asked::Remote(RemoteCommand::AdoptServer(..)) => ADOPTION;
     "AdoptPoints": Asked::Remote(RemoteCommand::AdoptPoints(..)) => ADOPTION;
@@ -85,6 +89,7 @@ commands! {
     "RemovePartition": Asked::Partition(_, PartitionCommand::Remove) => DRAWN;
     "TakeServer": Asked::Partition(_, PartitionCommand::TakeServer(_)) => DRAWN;
     "OfferNetworkTo": Asked::Partition(_, PartitionCommand::OfferNetwork(_)) => ONLY_REFUSES;
+    "SetLimits": Asked::Partition(_, PartitionCommand::SetLimits(_)) => ONLY_LIMITS;
     "Unblock": Asked::Partition(_, PartitionCommand::Unblock(_)) => NO_SERVER;
     "List": Asked::Partition(_, PartitionCommand::List { .. }) => NO_SERVER;
     "Delist": Asked::Partition(_, PartitionCommand::Delist(..)) => NO_SERVER;

@@ -7,8 +7,8 @@ use engine_protocol::RunConfig;
 use log_format::event::{BackupExclusion, Point, Trunks, VpsOption};
 use log_format::ids::{HostId, PointId, VpsId};
 use projections::decide::{
-    Compute, ComputeCommand, NewClone, NewImport, Newcomer, NicRequest, RemoteCommand, RemoteReport,
-    VpsChange,
+    Compute, ComputeCommand, NewClone, NewImport, NewRestore, Newcomer, NicRequest, RemoteCommand,
+    RemoteReport, Trusted, VpsChange,
 };
 
 use super::link::{SITE, SOURCE};
@@ -90,13 +90,30 @@ pub(super) fn clone(original: VpsId, name: String, with_trunks: bool) -> Compute
     })
 }
 
+/// A restore with the options that choose its form. The point's id decides, so that they take no
+/// number from a seed.
 pub(super) fn restore(
-    point: PointId,
+    point: &Point,
     name: String,
     card: Option<NicRequest>,
     with_trunks: bool,
-) -> ComputeCommand {
-    ComputeCommand::Restore { point, name: Some(name), card, with_trunks }
+) -> (ComputeCommand, String) {
+    let new = NewRestore { point: point.id, name: Some(name), card, with_trunks, partition: None };
+    let partition = &point.profile.partition;
+    match point.id.get().first().map(|byte| byte % 3) {
+        Some(0) => (
+            ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
+            " --keep-settings".to_owned(),
+        ),
+        Some(1) => {
+            let new = NewRestore { partition: Some(partition.clone()), ..new };
+            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --partition {partition}"))
+        }
+        _ => (
+            ComputeCommand::Restore { point: new.point, name: new.name, card: new.card, with_trunks },
+            String::new(),
+        ),
+    }
 }
 
 pub(super) fn import(new: Newcomer, original: VpsId, with_trunks: bool) -> ComputeCommand {

@@ -110,10 +110,10 @@ impl World {
         (is_isolated, with_trunks): (bool, bool),
     ) -> Option<Server> {
         let options = option("isolated", is_isolated) + &option("with-trunks", with_trunks);
-        let line = format!("backup restore {} --as {name}{options}", describe(point));
-        let card = (!is_isolated).then(NicRequest::default);
-        let server =
-            self.add(side, (&name, &line), messages::restore(point.id, name.clone(), card, with_trunks))?;
+        let (command, form) =
+            messages::restore(point, name.clone(), (!is_isolated).then(NicRequest::default), with_trunks);
+        let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
+        let server = self.add(side, (&name, &line), command)?;
         self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
         self.give_up_left_behind(side, point);
         Some(server)

@@ -1,12 +1,32 @@
 //! Unpacks a download beside its destination, and moves it there once it is whole. A guest has
-//! chosen the names in the archive, so none of them decides where anything lands.
+//! chosen the names and the links in the archive, so none of them decides where anything lands: not
+//! in this copy, and not in a later one.
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, BufReader, Read};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 use tar::EntryType;
+
+/// The time, in seconds since 1970, that marks a link as a guest's.
+const COPIED_LINK_TIME: i64 = 86_400;
+
+/// Refuses a destination whose path leads through a link that an earlier copy has brought.
+pub(crate) fn refuse_copied_link(typed: &Path) -> io::Result<()> {
+    let is_copied = |path: &&Path| {
+        fs::symlink_metadata(path).is_ok_and(|found| found.is_symlink() && found.mtime() == COPIED_LINK_TIME)
+    };
+    // Without a slash at its end, which would follow a link.
+    let path = PathBuf::from_iter(std::path::absolute(typed)?.components());
+    path.ancestors().find(is_copied).map_or(Ok(()), |link| {
+        Err(io::Error::other(format!(
+            "'{}' is a link that was copied out of a server; remove it first",
+            link.display()
+        )))
+    })
+}
 
 /// A private folder beside the destination. Dropping it removes what is left in it.
 pub(super) struct Staging {
@@ -17,8 +37,13 @@ pub(super) struct Staging {
 impl Staging {
     /// As with `cp`, a destination that is a folder gets the copy inside, under the typed name.
     pub(super) fn beside(typed: &Path, guest_path: &Path) -> io::Result<Self> {
+        refuse_copied_link(typed)?;
         let destination = match guest_path.file_name() {
-            _ if !typed.is_dir() => fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?,
+            // Version 0.1.0 did not mark its links.
+            _ if typed.is_symlink() && typed.is_file() => {
+                return Err(io::Error::other("it is a link; remove it, or name the file that it leads to"));
+            }
+            _ if !typed.is_dir() => std::path::absolute(typed)?,
             Some(name) => typed.join(name),
             None => return Err(io::Error::other("it exists; name a new folder for this copy")),
         };
@@ -46,7 +71,27 @@ impl Staging {
                 self.make_writable(&entry.path()?)?;
             }
         }
-        io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
+        io::copy(&mut archive.into_inner(), &mut io::sink())?;
+        self.mark_links()
+    }
+
+    fn mark_links(&self) -> io::Result<()> {
+        let time = Timespec { tv_sec: COPIED_LINK_TIME, tv_nsec: 0 };
+        let (times, mut folders) =
+            (Timestamps { last_access: time, last_modification: time }, vec![self.folder.clone()]);
+        while let Some(folder) = folders.pop() {
+            for entry in fs::read_dir(folder)? {
+                let entry = entry?;
+                match entry.file_type()? {
+                    kind if kind.is_symlink() => {
+                        utimensat(CWD, entry.path(), &times, AtFlags::SYMLINK_NOFOLLOW)?
+                    }
+                    kind if kind.is_dir() => folders.push(entry.path()),
+                    _ => {}
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled,
@@ -65,8 +110,8 @@ impl Staging {
     /// Moves the archive's top entry to the destination.
     pub(super) fn commit(&self) -> io::Result<()> {
         let tops: Vec<_> = fs::read_dir(&self.folder)?.take(2).collect::<Result<_, _>>()?;
-        let [top] = tops.as_slice() else {
-            return Err(io::Error::other("the host has sent no single file or folder"));
+        let ([top], true) = (tops.as_slice(), tops.iter().all(|top| !top.path().is_symlink())) else {
+            return Err(io::Error::other("the server has sent no single file or folder"));
         };
         let is_folder = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
         // Folders that exist are merged. A link is replaced, and never followed.
@@ -129,6 +174,11 @@ mod tests {
         copy(&[top, link, (EntryType::Regular, "../up", "1"), (EntryType::Regular, "named-by-guest/a", "2")])
             .unwrap();
         assert!(copy(&[top, through_link]).is_err(), "the link of the first copy is not followed");
+        for later in ["conf/out", "conf/out/", "conf/out/x"] {
+            let refused = Staging::beside(&here.join(later), Path::new("/etc/x")).err().unwrap();
+            assert!(refused.to_string().contains("copied out of a server"), "{later}: {refused}");
+        }
+        assert!(copy(&[(EntryType::Symlink, "top", other.to_str().unwrap())]).is_err(), "a link is no copy");
         assert_eq!(fs::metadata(here.join("conf/a")).unwrap().permissions().mode() & 0o7777, 0o555);
         assert_eq!([fs::read_dir(&other).unwrap().count(), fs::read_dir(&here).unwrap().count()], [0, 2]);
         fs::remove_dir_all(here).unwrap();

@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Cursor, Read};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 use engine_protocol::Manifest;
@@ -16,7 +15,8 @@ use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
 use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
 use crate::images::{Room, close_volume, finish_volume, image_problem};
 use crate::problem::{IoContext, invalid};
-use crate::stores::{Capacity, DISK, RAW_DISK, convert_disk};
+use crate::qemu::convert;
+use crate::stores::{DISK, RAW_DISK};
 use crate::volume::ROOTFS;
 use crate::volume::launch::{self, Launch};
 use crate::volume::root::Root;
@@ -58,15 +58,21 @@ impl<'a> Incoming<'a> {
     }
 
     /// Fills an empty draft. It succeeds only after the input has ended, and its checksums hold.
-    pub(crate) fn unpack(mut self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
-        self.fill(draft, context).map_err(|problem| reworded(problem, SUBJECT))
+    /// `disk_bytes` is the most that the server may need.
+    pub(crate) fn unpack(
+        mut self,
+        draft: &Path,
+        disk_bytes: Option<u64>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
+        self.fill(draft, disk_bytes, context).map_err(|problem| reworded(problem, SUBJECT))
     }
 
-    fn fill(&mut self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+    fn fill(&mut self, draft: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
         close_volume(draft)?;
         let is_container = self.manifest.engine == EngineKind::Lxc;
         let root = if is_container { Root::create(&draft.join(ROOTFS)) } else { Root::open(draft) }?;
-        let mut room = Room::around(&root)?;
+        let mut room = Room::around(&root)?.within(disk_bytes);
         let (mut unpacker, mut has_root_files) =
             (Unpacker::new(Role::Server, &root, &mut room, context), false);
         while let Some(entry) = self.archive.next_entry().map_err(unreadable)? {
@@ -82,7 +88,7 @@ impl<'a> Incoming<'a> {
             added.map_err(|error| entry_problem(&name, error))?;
         }
         if !is_container {
-            return finish_machine(draft, context);
+            return finish_machine(draft, disk_bytes, context);
         }
         if !has_root_files || !draft.join(launch::FILE).exists() {
             return Err(invalid(format!("the archive lacks launch.json or the files in rootfs; {REPACK}")));
@@ -141,6 +147,16 @@ impl<'a> Incoming<'a> {
     }
 }
 
+/// Reads an unpacked archive as an import does, and returns the paths that it would write.
+pub(crate) fn paths_in(plain: &[u8]) -> Result<Vec<PathBuf>, Problem> {
+    let (mut archive, mut paths) = (Reader::new(plain, Ending::Marked), Vec::new());
+    read_manifest(&mut archive)?;
+    while let Some(entry) = archive.next_entry().map_err(unreadable)? {
+        paths.push(safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path)).map_err(unreadable)?);
+    }
+    Ok(paths)
+}
+
 /// Reads the first entry, or the second if the first is the folder `./`.
 fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
     let is_named =
@@ -169,18 +185,11 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
     serde_json::from_slice(without_mark(&bytes)).map_err(damaged)
 }
 
-/// Turns a raw disk into a qcow2 file. No program reads a qcow2 file that came in the archive.
-fn finish_machine(draft: &Path, context: &CallContext) -> Result<(), Problem> {
-    let (raw, disk) = (draft.join(RAW_DISK), draft.join(DISK));
-    match (fs::metadata(&raw), disk.exists()) {
-        (Err(_), true) => Ok(()),
-        (Ok(found), false) => {
-            File::open(&raw).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
-            let what = "the machine's disk, which needs twice its room during an import,";
-            Capacity::of(draft)?.admit(what, found.blocks() * 512)?;
-            convert_disk(("raw", &raw), ("qcow2", &disk), context)?;
-            fs::remove_file(raw).doing("remove the raw disk")
-        }
+/// Makes the machine's disk from the one that came in the archive.
+fn finish_machine(draft: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    match [RAW_DISK, DISK].map(|name| draft.join(name).exists()) {
+        [true, false] => convert::in_draft((RAW_DISK, "raw"), draft, disk_bytes, context),
+        [false, true] => convert::in_draft((DISK, "qcow2"), draft, disk_bytes, context),
         _ => Err(invalid(format!("the archive of a virtual machine needs either {RAW_DISK} or {DISK}"))),
     }
 }

@@ -16,6 +16,8 @@ pub(crate) struct Access<'a> {
     /// The networks that the server reaches although they are private.
     pub(super) open: Vec<IpNet>,
     pub(super) reaches_console: bool,
+    /// Whether the server may send nothing at all.
+    pub(super) is_unplugged: bool,
 }
 
 impl<'a> Access<'a> {
@@ -29,7 +31,8 @@ impl<'a> Access<'a> {
             open.extend(private.iter().filter(|network| network.contains(&own.addr())));
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
-        Self { isolation, private, open: IpNet::aggregate(&open), reaches_console }
+        let is_unplugged = isolation.unplugged.contains(&vps);
+        Self { isolation, private, open: IpNet::aggregate(&open), reaches_console, is_unplugged }
     }
 
     /// The ports of the hosts that the server must not reach.

@@ -227,6 +227,7 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
     let to_closed = Family::BOTH.into_iter().filter_map(|family| family.closed("daddr", access));
     let unless_console = if access.reaches_console { "" } else { "th dport != @console_ports" };
     vec![
+        ("$IF_UNPLUGGED", if access.is_unplugged { "meta length > 0 drop" } else { "" }.to_owned()),
         ("$TO_CLOSED", to_closed.map(|test| test + " jump $ID_closed\n").collect()),
         ("$UNLESS_CONSOLE", unless_console.to_owned()),
         ("$IF_CLOSED", if mode == AddressFilter::Observe { "" } else { "drop" }.to_owned()),

@@ -9,10 +9,10 @@ use engine_protocol::session::GuestPath;
 use log_format::event::Problem;
 use serde_json::{Value, json};
 
-use super::{decoded, run};
+use super::run;
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
-use crate::qemu::agent::Agent;
+use crate::qemu::agent::{Agent, decoded};
 use crate::service::session::Session;
 
 /// The bytes of a file that one command of the agent carries.

@@ -68,10 +68,16 @@ impl Imports {
 }
 
 impl Service {
-    pub(super) fn import(&self, pool: &str, fence: Fence, session: &Session) -> Result<(), Problem> {
+    /// `disk_bytes` is the most that the server may need.
+    pub(super) fn import(
+        &self,
+        (pool, disk_bytes): (&str, Option<u64>),
+        fence: Fence,
+        session: &Session,
+    ) -> Result<(), Problem> {
         self.imports.open(fence)?;
         let result = self.while_wanted(fence, session, |context| {
-            let result = self.receive_volume(pool, fence, session, context);
+            let result = self.receive_volume((pool, disk_bytes), fence, session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
                 // An upload cannot be repeated from here, but the user's next one finds this room.
                 self.evict_cached_images(pool, 0);
@@ -158,7 +164,7 @@ impl Service {
 
     fn receive_volume(
         &self,
-        pool: &str,
+        (pool, disk_bytes): (&str, Option<u64>),
         fence: Fence,
         session: &Session,
         context: &CallContext,
@@ -183,7 +189,7 @@ impl Service {
         self.fences.record_volume(fence, Some(pool))?;
         let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: None })?;
         let draft = store.draft(vps, None, context)?;
-        archive.unpack(&draft, context)?;
+        archive.unpack(&draft, disk_bytes, context)?;
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
             contents: &Contents::Point { of: vps, point: PointId::default() },

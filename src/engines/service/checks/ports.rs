@@ -28,10 +28,10 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
-    let Isolation { hosts, peer_ports, console_ports, private_networks, servers } = isolation;
+    let Isolation { hosts, peer_ports, console_ports, private_networks, servers, unplugged } = isolation;
     let open = servers.iter().filter_map(|reach| reach.networks.as_ref()).map(Vec::len);
     let lengths = [hosts.len(), peer_ports.len(), console_ports.len(), private_networks.len(), servers.len()];
-    if open.chain(lengths).any(|length| length > MAX_ENTRIES) {
+    if open.chain(lengths).chain([unplugged.len()]).any(|length| length > MAX_ENTRIES) {
         return Err(invalid(format!(
             "a list of hosts, ports, networks or servers has more than {MAX_ENTRIES} entries"
         )));

@@ -233,7 +233,13 @@ fn a_snapshot_hook_runs_after_every_before() {
     assert_eq!(host.download_from(1, "/runs", point(1)), b"before\n");
 
     set_hook(&host, "echo the database is busy >&2; exit 3", "true");
-    host.refuses(snapshot(2), EngineFailed, "snapshot-hook before` ended with code 3: the database is busy");
+    host.refuses(
+        snapshot(2),
+        EngineFailed,
+        "snapshot-hook before` ended with code 3; `palisade vps logs` shows",
+    );
+    let output = fs::read_to_string(host.client.directory().join(format!("servers/{}/console.log", vps(1))));
+    assert!(output.unwrap().contains("the database is busy"));
     assert!(has_run_twice(&host));
     let EngineResponse::Points(points) =
         host.ok(EngineRequest::Points { vps: vps(1), pool: POOL.to_owned() })
@@ -243,7 +249,7 @@ fn a_snapshot_hook_runs_after_every_before() {
     assert_eq!(points.len(), 1);
 
     set_hook(&host, "true", "echo still locked; false");
-    host.refuses(snapshot(3), EngineFailed, "snapshot-hook after` ended with code 1: still locked");
+    host.refuses(snapshot(3), EngineFailed, "snapshot-hook after` ended with code 1");
 
     set_hook(&host, "sleep 7001", "true");
     let client = host.client.clone();

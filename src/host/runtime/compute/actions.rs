@@ -60,6 +60,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report_step(Ok(Output::Done))
         }
     }?;
+    let report = with_size(engines, report).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
     for _ in 0..if matches!(planned.name, ActionKey::Power(_)) { MAX_STATE_REPORT_ATTEMPTS } else { u32::MAX }
@@ -70,6 +71,27 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
     }
     Some(report)
+}
+
+/// Adds the size of what a step has made to its report, if a quota depends on that.
+async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
+    if let Report::Step { job, step, result: result @ Ok(Output::Done), .. } = &mut report {
+        let question = {
+            let compute = &engines.host.views().compute;
+            compute
+                .job(*job)
+                .filter(|job| job.step() == Some(*step))
+                .and_then(|job| compute.measurement_for(job))
+        };
+        let Some(question) = question else { return report };
+        match engines.client.order(question).await {
+            Ok(EngineResponse::Bytes(bytes)) => *result = Ok(Output::Measured(bytes)),
+            // A service that was not restarted after an upgrade cannot measure.
+            Err(problem) if !problem.detail.starts_with(engines::UNKNOWN_REQUEST) => *result = Err(problem),
+            Ok(_) | Err(_) => {}
+        }
+    }
+    report
 }
 
 fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progress) {
@@ -198,7 +220,10 @@ async fn send_engine_request(
             return Ok(EngineResponse::Done);
         }
         Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
-        Err(problem) => tracing::warn!(%problem, "an order to the engine service failed"),
+        // The text may quote a guest.
+        Err(problem) => {
+            tracing::warn!(problem = %api::escape_for_display(&problem.to_string()), "an order to the engine service failed")
+        }
     }
     answer
 }

@@ -9,7 +9,7 @@ use engine_protocol::{EngineRequest, EngineResponse, RepositoryAccess, Repositor
 use log_format::event::{Output, Problem, ProblemCode};
 use log_format::ids::JobId;
 use projections::decide::{FoundCopy, RemoteReport};
-use projections::plan::manifests::found_copy;
+use projections::plan::manifests::{Manifests, found_copy};
 use tokio::time::timeout;
 
 use super::host::EngineHost;
@@ -91,8 +91,17 @@ impl EngineHost {
             let own = compute.points().filter(|point| compute.repository_of(point) == Some(&dataset));
             own.map(|point| point.id).collect()
         };
-        let found =
-            Vec::from_iter(stored.iter().filter_map(|backup| found_copy(&backup.manifest, backup.bytes)));
+        let found = {
+            let manifests =
+                Manifests { compute: &self.host.views().compute, cluster: self.host.identity.cluster };
+            let copy = |backup: &StoredBackup| {
+                Some(FoundCopy {
+                    spec: manifests.spec_in(&backup.manifest),
+                    ..found_copy(&backup.manifest, backup.bytes)?
+                })
+            };
+            Vec::from_iter(stored.iter().filter_map(copy))
+        };
         let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
         let new = Vec::from_iter(found.into_iter().filter(|copy| !known.contains(&copy.point)));
         for some in new.chunks(FoundCopy::MAX) {

@@ -16,10 +16,9 @@ use log_format::event::{HostRole, SnapshotPurpose, Subject};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Calendar, Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport,
-    VpsState,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport, VpsState,
 };
-use projections::plan::meter::{Meter, OpenDays, READ_EVERY, Reading};
+use projections::plan::meter::{Clocks, Meter, OpenDays, READ_EVERY, Reading};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -61,6 +60,8 @@ pub(crate) struct UsageTask {
     read_at: Option<Duration>,
     saved_at: Option<Duration>,
     problem: Option<String>,
+    /// The kernel's id of this boot.
+    boot: String,
 }
 
 impl BackgroundTask for UsageTask {
@@ -97,7 +98,9 @@ impl UsageTask {
             Saved::default()
         });
         let copies = BTreeMap::from_iter(copies);
-        let task = Self { shared, health, data, meter, copies, read_at: None, saved_at: None, problem: None };
+        let boot = engines::boot_id();
+        let task =
+            Self { shared, health, data, meter, copies, read_at: None, saved_at: None, problem: None, boot };
         task.shared.publish_usage(task.open_days());
         task
     }
@@ -136,6 +139,7 @@ impl UsageTask {
             host.views().compute.servers().filter(|vps| vps.place.host == this).map(|vps| vps.id),
         );
         let Some(counters) = self.counters(own).await else { return };
+        self.report_volumes(&counters).await;
         let (health, views) = (self.health.own_report(), host.views());
         let mut readings = readings(&views.compute, this, &counters);
         for reading in &mut readings {
@@ -145,8 +149,25 @@ impl UsageTask {
         }
         let book = views.compute.usage();
         self.meter.open.forget_recorded(this, book);
-        // This clock does not step, so a wrong setting of the system's bills no hours.
-        self.meter.advance(&readings, host.clocks.now().wall, book.next_day(this));
+        let clocks = Clocks { wall: host.clocks.now().wall, boot: &self.boot, uptime: engines::since_boot() };
+        self.meter.advance(&readings, clocks, (book.calendar(), book.next_day(this)));
+    }
+
+    /// Tells the log of one volume that is larger than its customer's quota has counted, or is no longer.
+    async fn report_volumes(&self, counters: &BTreeMap<VpsId, Counters>) {
+        let news = {
+            let compute = &self.shared.host.views().compute;
+            let mut sizes =
+                counters.iter().filter_map(|(id, own)| Some((compute.vps(*id)?, own.volume_bytes?)));
+            sizes
+                .find(|(vps, bytes)| compute.is_size_news(vps, *bytes))
+                .map(|(vps, bytes)| Report::VolumeSize(vps.id, bytes))
+        };
+        if let Some(report) = news {
+            let command = CommandBody::compute(ComputeCommand::Report(report));
+            // The next reading finds it again.
+            drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
+        }
     }
 
     async fn counters(&self, servers: Vec<VpsId>) -> Option<BTreeMap<VpsId, Counters>> {
@@ -207,22 +228,22 @@ impl UsageTask {
 
     fn due_reports(&self) -> Vec<UsageReport> {
         let (host, views) = (&self.shared.host, self.shared.host.views());
-        let (book, now) = (views.compute.usage(), host.clocks.now().wall);
+        let (book, now) = (views.compute.usage(), self.meter.proven_time());
+        let calendar = book.calendar();
         // A day is whole only after a reading behind its end.
-        let own =
-            self.meter.open.report(host.identity.host, book, Calendar::UTC.day_of(self.meter.open.until));
+        let own = self.meter.open.report(host.identity.host, book, calendar.day_of(now));
+        // A host without servers reads nothing.
+        let now = if now == Timestamp::ZERO { host.clocks.now().wall } else { now };
         let of_others = self.copies.iter().filter_map(|(of, days)| match views.hosts.get(*of)?.state {
             HostState::Active => None,
-            HostState::Inactive { .. } => {
-                days.report(*of, book, Calendar::UTC.day_of(now.before(STAND_IN_AFTER)))
-            }
-            HostState::Removed => days.report(*of, book, Calendar::UTC.day_of(now).next()),
+            HostState::Inactive { .. } => days.report(*of, book, calendar.day_of(now.before(STAND_IN_AFTER))),
+            HostState::Removed => days.report(*of, book, calendar.day_of(now).next()),
         });
         own.into_iter().chain(of_others).collect()
     }
 }
 
-/// The servers of a host, and those of which it has backups.
+/// The servers of a host, and those of which it has backups or snapshots.
 fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters>) -> Vec<Reading> {
     let nothing = |subject| Reading {
         subject,
@@ -245,7 +266,7 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters
     };
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
     for point in compute.points().filter(|point| point.place.host == host) {
-        if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+        if matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) {
             let (name, partition) = (point.profile.name.clone(), point.profile.partition.clone());
             let subject = compute
                 .vps(point.vps)

@@ -68,6 +68,7 @@ impl ServiceState {
             let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
             let servers = own.map(|vps| Server {
                 id: vps.id,
+                partition: vps.profile.partition.clone(),
                 addresses: vps.profile.addresses().map(|own| own.address).collect(),
                 created_here: vps.former_place.is_none().then_some(vps.created_at),
             });

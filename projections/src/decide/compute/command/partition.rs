@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text};
+use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,8 @@ pub enum PartitionCommand {
     TakeServer(VpsId),
     /// Offer it the network with this name, besides the partitions that have the offer.
     OfferNetwork(String),
+    /// Set limits for all its servers. One with its default value is lifted.
+    SetLimits(Vec<VpsOption>),
 }
 
 /// The partitions to which the network with this name is offered.

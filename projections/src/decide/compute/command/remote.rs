@@ -19,7 +19,7 @@ pub struct Newcomer {
     pub spec: VpsSpec,
     /// Its name; `None`: the one that it brings.
     pub name: Option<String>,
-    /// Its partition; `None`: the one that it brings if the caller has that, or else the caller's.
+    /// Its partition; `None`: the one that the log knows it in, or else the caller's.
     pub partition: Option<String>,
     /// Its primary network card; `None`: it gets no network.
     pub card: Option<NicRequest>,
@@ -40,6 +40,32 @@ pub struct NewImport {
     pub original: Option<VpsId>,
     /// Whether it may use its trunks although that server exists.
     pub with_trunks: bool,
+}
+
+/// A server to be made from a backup or a recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewRestore {
+    /// The backup or recovery point.
+    pub point: PointId,
+    /// The server's name; `None`: the original's.
+    pub name: Option<String>,
+    /// Its primary network card; `None`: it gets no network.
+    pub card: Option<NicRequest>,
+    /// Whether it may use its trunks although its original exists.
+    pub with_trunks: bool,
+    /// Its partition; `None`: that of the point.
+    pub partition: Option<String>,
+}
+
+/// A new server whose manifest the provider vouches for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Trusted {
+    /// As [`RemoteCommand::ImportCopy`].
+    Import(Box<NewImport>),
+    /// As [`RemoteCommand::RestoreInto`].
+    Restore(NewRestore),
+    /// As [`RemoteCommand::AdoptServer`].
+    Adopt(PoolRef, VpsId, Epoch, Box<Newcomer>),
 }
 
 /// What a source tells its site of one server. It is also a part of their protocol, in JSON.
@@ -152,6 +178,10 @@ pub enum RemoteCommand {
     FailBackTo(VpsId, HostId),
     /// Make a server from an archive that the caller sends next.
     ImportCopy(Box<NewImport>),
+    /// Make a server from a backup, perhaps for another partition.
+    RestoreInto(NewRestore),
+    /// Make a server with all the settings of its manifest, also those that loosen a guard.
+    KeepSettings(Trusted),
 }
 
 /// What a host has learnt from a repository or from another cluster. Ids are this cluster's.

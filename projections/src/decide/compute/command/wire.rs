@@ -111,6 +111,7 @@ pub(super) enum WireCommand {
         name: Option<String>,
         card: Option<NicRequest>,
     },
+    SetBillingZone(String),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -153,6 +154,7 @@ macro_rules! convert {
             RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
+            SetBillingZone(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

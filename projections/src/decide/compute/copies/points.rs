@@ -86,14 +86,19 @@ impl Compute {
         self.job(JobId::new(point.get()))
     }
 
-    pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point) {
+    pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point, at: Timestamp) {
+        self.usage.note_server(&point.profile.partition, point.vps, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
         let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
         let is_unseen = point.keeper == SnapshotPurpose::Diverged
             || self.job_that_created(point.id).is_some_and(Job::is_failback);
         let is_outdated =
             matches!(point.keeper, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.vps).is_some();
-        let facts = PointFacts { order, answered_sip, is_unseen, is_outdated, ..PointFacts::default() };
+        let is_at_work = |job: &Job| job.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
+        let is_found = matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
+            && !self.job_that_created(point.id).is_some_and(is_at_work);
+        let facts =
+            PointFacts { order, answered_sip, is_unseen, is_outdated, is_found, ..PointFacts::default() };
         self.facts.entry(point.id).or_insert(facts);
         let (gives_new_purpose, points) =
             (self.has(Feature::PointAfterMove), self.points.entry(point.vps).or_default());

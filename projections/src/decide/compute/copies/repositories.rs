@@ -83,7 +83,7 @@ impl Compute {
     /// Whether a job or a run uses the repository of a dataset now.
     pub fn is_repository_busy(&self, dataset: &str) -> bool {
         let runs = |plan: &ScheduleState| {
-            plan.open_run().is_some_and(|run| {
+            plan.open_runs().any(|run| {
                 matches!(&run.settings.0, log_format::event::Destination::Dataset(name) if name == dataset)
             })
         };

@@ -1,13 +1,14 @@
 //! The rules for runs of schedules: each scheduled time (slot) starts at most one run, which copies
-//! a few of its servers at a time.
+//! a few of its servers at a time. A server whose copy is slow holds up only itself.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
     ProblemCode, RunClaimed, Skip, SnapshotPurpose, VpsChanged, VpsSpec,
 };
-use log_format::ids::{HostId, RunId};
+use log_format::ids::{HostId, RunId, VpsId};
 use log_format::time::Timestamp;
 
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
@@ -15,7 +16,7 @@ use super::slots::Slots;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::{Job, Run};
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
-use crate::decide::{CLOCK_TOLERANCE, Refused};
+use crate::decide::{CLOCK_TOLERANCE, Refused, SYSTEM};
 
 /// How far back missed run times are counted.
 const MISSED_SLOTS_WINDOW: Duration = Duration::from_secs(31 * 86_400);
@@ -30,6 +31,12 @@ const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
 const MAX_COPIES_PER_HOST: usize = 4;
 /// The most copies that go to one site at once, which is less than a site accepts.
 const MAX_COPIES_PER_SITE: usize = 4;
+/// Of those, the most that are of one customer.
+const MAX_COPIES_PER_CUSTOMER: usize = 3;
+/// After so long, or after half of its job's cycle, a copy lets other copies begin beside it.
+const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
+/// The most runs of a schedule that are open at once.
+const MAX_OPEN_RUNS: usize = 16;
 
 impl Compute {
     /// Whether a run or a job may need a decision now, so that the leader should submit
@@ -48,8 +55,35 @@ impl Compute {
             || self.untidy_dataset().is_some()
     }
 
+    /// The servers that the open runs of a schedule copy, or have yet to copy.
+    fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<VpsId> {
+        let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
+        waiting.chain(self.open_copies_of(plan).filter_map(Job::vps)).collect()
+    }
+
+    pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Job> {
+        self.open_jobs().filter(|job| plan.open_runs().any(|run| job.run() == Some(run.id)))
+    }
+
+    /// The servers that a new run of a schedule would copy.
+    fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Vps> {
+        let pending = self.pending_in(plan);
+        self.servers().filter(move |vps| {
+            plan.selects(vps)
+                && self.copies(plan, vps)
+                && !self.awaits_move(vps)
+                && !pending.contains(&vps.id)
+        })
+    }
+
+    /// Whether the open runs of a schedule leave nothing for another one.
+    fn is_still_running(&self, plan: &ScheduleState) -> bool {
+        let open = plan.open_runs().count();
+        MAX_OPEN_RUNS <= open || (0 < open && self.servers_for_run(plan).next().is_none())
+    }
+
     /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
-    /// server out, since an open run makes its schedule skip the next times for all servers.
+    /// server out.
     pub(super) fn awaits_move(&self, vps: &Vps) -> bool {
         self.open_jobs().any(|job| job.vps() == Some(vps.id) && job.changes_host() && job.deadline.is_some())
     }
@@ -78,7 +112,7 @@ impl ScheduleState {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
-        if plan.open_run().is_some() {
+        if self.compute.is_still_running(plan) {
             return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
         let mut selected = self.compute.servers().filter(|vps| plan.selects(vps));
@@ -96,23 +130,24 @@ impl Rules<'_> {
             self.compute.plans().find(is_ahead).map(|plan| self.reset_slots(&plan.schedule.name, None));
         reset.map(|reset| vec![reset]).or_else(|| {
             self.compute.plans().find_map(|plan| {
-                self.claim_slot(plan).or_else(|| match plan.open_run() {
-                    Some(run) => self.next_copy(plan, run),
-                    None => self.claim_run_for_first_copies(plan),
-                })
+                self.claim_slot(plan)
+                    .or_else(|| plan.open_runs().find_map(|run| self.next_copy(plan, run)))
+                    .or_else(|| self.claim_run_for_first_copies(plan))
             })
         })
     }
 
     fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
-        let servers = Vec::from_iter(self.compute.awaiting_first_copy(plan).map(|vps| vps.id));
+        let pending = self.compute.pending_in(plan);
+        let awaiting = self.compute.awaiting_first_copy(plan).map(|vps| vps.id);
+        let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
-        (!servers.is_empty())
+        (!servers.is_empty() && plan.open_runs().count() < MAX_OPEN_RUNS)
             .then(|| vec![RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()])
     }
 
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
-    /// missed. The run is skipped if the previous one is still going, or the next one is due soon.
+    /// missed. The run is skipped if earlier ones still have all servers, or the next one is due soon.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let (slots, now) = (Slots::of(&plan.schedule), self.now.clock);
         plan.next_slot().filter(|slot| *slot <= now)?;
@@ -121,7 +156,11 @@ impl Rules<'_> {
             .take_while(|slot| *slot <= now);
         let (missed, slot) = (0..).zip(passed).last()?;
         let is_late = slots.cycle() * 3 / 4 <= now.since(slot);
-        let skip = plan.open_run().map(|_| Skip::StillRunning).or(is_late.then_some(Skip::TooLate));
+        let skip = self
+            .compute
+            .is_still_running(plan)
+            .then_some(Skip::StillRunning)
+            .or(is_late.then_some(Skip::TooLate));
         Some(self.run_claimed_events(plan, Some(slot), missed, skip))
     }
 
@@ -142,9 +181,7 @@ impl Rules<'_> {
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
-        let mut servers: Vec<&Vps> = selected()
-            .filter(|vps| self.compute.copies(plan, vps) && !self.compute.awaits_move(vps))
-            .collect();
+        let mut servers = Vec::from_iter(self.compute.servers_for_run(plan).take_while(|_| skip.is_none()));
         servers.sort_by_cached_key(newest);
         let (run, schedule) = (RunId::new(self.unique_bytes(b"run")), plan.schedule.name.clone());
         let servers = servers.into_iter().map(|vps| vps.id).collect();
@@ -170,22 +207,30 @@ impl Rules<'_> {
                 || !self.compute.open_jobs().any(|job| job.vps() == Some(vps.id) && is_in_the_way(job))
         };
         let (destination, limit_mbps) = &run.settings;
-        // Copies side by side would each use the whole of a limited rate.
-        let waiting = (run.is_idle() || limit_mbps.is_none()).then_some(&run.waiting)?;
-        if let Destination::Site(site, _) = destination {
-            let open = self.compute.open_jobs().filter(|job| job.site.as_ref() == Some(site));
-            (open.count() < MAX_COPIES_PER_SITE).then_some(())?;
-        }
-        let mut free = waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free);
+        // Copies side by side would each use the whole of a limited rate. So only the changes of
+        // one server go beside a slow copy, and no first copy.
+        let own = Vec::from_iter(self.compute.open_copies_of(plan).take_while(|_| limit_mbps.is_some()));
+        let waiting = own.iter().all(|job| self.is_slow(job)).then_some(&run.waiting)?;
+        let keeper = purpose_of(plan, destination);
+        let fits_limit = |vps: &&Vps| {
+            own.is_empty() || self.compute.points_of(vps.id).iter().any(|point| point.keeper == keeper)
+        };
+        let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
+        let to_site = Vec::from_iter(
+            self.compute.open_jobs().filter(|job| site.is_some() && job.site.as_ref() == site),
+        );
+        (to_site.len() < MAX_COPIES_PER_SITE).then_some(())?;
+        let mut free =
+            waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free).filter(fits_limit);
         let (vps, (to, problem)) = free.find_map(|vps| {
-            self.has_turn(|job| Some(job.at.host), vps.place.host).then_some(())?;
+            (has_share(&to_site, vps) && self.has_turn(|job| Some(job.at.host), vps.place.host, vps))
+                .then_some(())?;
             let target = self.target_of(plan, vps, destination)?;
-            self.has_turn(|job| Some(job.work.target()?.host), target.0.host).then_some((vps, target))
+            self.has_turn(|job| Some(job.work.target()?.host), target.0.host, vps).then_some((vps, target))
         })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
-        let work =
-            JobKind::Copy { run: run.id, to, keeper: purpose_of(plan, destination), limit_mbps: *limit_mbps };
+        let work = JobKind::Copy { run: run.id, to, keeper, limit_mbps: *limit_mbps };
         let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);
@@ -195,12 +240,22 @@ impl Rules<'_> {
         Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
     }
 
-    /// Whether a host may send or receive a further copy. `side` says which of the two.
-    fn has_turn(&self, side: impl Fn(&Job) -> Option<HostId>, host: HostId) -> bool {
+    fn is_slow(&self, copy: &Job) -> bool {
+        let plan = copy.run().and_then(|run| self.compute.run(run)).map(|(plan, _)| plan);
+        let half_cycle =
+            plan.map_or(SLOW_AFTER, |plan| Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30));
+        SLOW_AFTER.min(half_cycle) <= copy.duration(self.now.log)
+    }
+
+    /// Whether a host may send or receive a further copy of a server. `side` says which of the two.
+    /// As many slow copies as it may have do not count.
+    fn has_turn(&self, side: impl Fn(&Job) -> Option<HostId>, host: HostId, vps: &Vps) -> bool {
         let copies = self.compute.open_jobs().filter(|job| job.run().is_some() && side(job) == Some(host));
         #[cfg(bug = "copies_unbounded")]
         let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
-        copies.count() < MAX_COPIES_PER_HOST
+        let copies = Vec::from_iter(copies);
+        let slow = copies.iter().filter(|job| self.is_slow(job)).count();
+        copies.len() < MAX_COPIES_PER_HOST + slow.min(MAX_COPIES_PER_HOST) && has_share(&copies, vps)
     }
 
     /// How many copies have shared a copy's link, itself included.
@@ -268,6 +323,13 @@ impl Rules<'_> {
         };
         is_news.then(|| LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into())
     }
+}
+
+/// Whether a server's customer may have a further copy beside these.
+fn has_share(copies: &[&Job], vps: &Vps) -> bool {
+    let partition = &vps.profile.partition;
+    partition == SYSTEM
+        || copies.iter().filter(|job| job.is_of_partition(partition)).count() < MAX_COPIES_PER_CUSTOMER
 }
 
 pub(super) fn purpose_of(plan: &ScheduleState, destination: &Destination) -> SnapshotPurpose {

@@ -178,8 +178,7 @@ impl<'a> Rules<'a> {
         let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
-        let run = plan.open_run().map(|run| run.id);
-        let at_work = self.compute.open_jobs().filter(|job| run.is_some() && job.run() == run);
+        let at_work = self.compute.open_copies_of(plan);
         events.extend(at_work.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor()))));
         Ok(events)
     }
@@ -228,7 +227,7 @@ impl<'a> Rules<'a> {
         let destination = Destination::Dataset(name.to_owned());
         let uses = |plan: &ScheduleState| {
             plan.schedule.destination == destination
-                || plan.open_run().is_some_and(|run| run.settings.0 == destination)
+                || plan.open_runs().any(|run| run.settings.0 == destination)
         };
         if self.compute.plans().any(uses) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));

@@ -55,6 +55,7 @@ impl Rules<'_> {
             return Err(Refused::Exists("snapshot", label));
         }
         self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
+        self.need_quota_for_snapshot(vps)?;
         self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
         self.need_active_host(vps.place.host)?;
         self.start(Some(vps.subject()), vps.place.clone(), JobKind::Snapshot { label })
@@ -92,6 +93,7 @@ impl Rules<'_> {
         self.need_active_host(vps.place.host)?;
         self.need_active_host(from.host)?;
         let label = self.label_for_replaced_data(vps, "before-rollback-")?;
+        self.need_quota_for_snapshot(vps)?;
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         let work = JobKind::Rollback { point: id, from: from.clone(), label };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);

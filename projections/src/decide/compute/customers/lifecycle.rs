@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Leftover, LeftoverKind, PartitionRemoved,
+    AccountEvent, ApiTokensRevoked, ComputeEvent, Event, Feature, Leftover, LeftoverKind, PartitionRemoved,
     PartitionResumed, PartitionSuspended, Point, Privilege, Role, RoleRemoved, Selection, SessionEnd,
     SessionsEnded, UserChanged, UserRemoved, VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
 };
@@ -109,7 +109,16 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn evolve_partition(&mut self, event: &AccountEvent) {
-        if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
+        if let AccountEvent::PartitionCreated(created) = event {
+            self.usage.add_customer(&created.partition);
+            self.terms.with_share.extend(self.has(Feature::CustomerTerms).then(|| created.partition.clone()));
+        } else if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
+            self.usage.remove_customer(partition);
+            self.terms.of_partitions.remove(partition);
+            self.terms.of_deleted.remove(partition);
+            self.terms.with_share.remove(partition);
+            self.terms.suspended.remove(partition);
+            self.terms.remembered.retain(|_, spec| spec.partition != *partition);
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
             self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
@@ -119,8 +128,10 @@ impl Compute {
             self.removals.remove(partition);
         } else if let AccountEvent::PartitionSuspended(suspended) = event {
             self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
+            self.terms.suspended.insert(suspended.partition.clone());
         } else if let AccountEvent::PartitionResumed(resumed) = event {
             self.removals.remove(&resumed.partition);
+            self.terms.suspended.remove(&resumed.partition);
         }
     }
 }
@@ -140,6 +151,7 @@ impl Rules<'_> {
             PartitionCommand::SetCountries(geo) => self.set_countries_for(&partition, geo),
             PartitionCommand::Suspend(reason) => self.suspend(partition, Some(reason)),
             PartitionCommand::Resume => self.resume(partition),
+            PartitionCommand::SetLimits(limits) => self.set_limits(partition, limits),
             PartitionCommand::Remove => self.begin_removal(partition),
             PartitionCommand::TakeServer(vps) => self.give_server(partition, vps),
             PartitionCommand::OfferNetwork(network) => self.offer_network_to(partition, &network),
@@ -194,7 +206,7 @@ impl Rules<'_> {
             PartitionSuspended { partition, reason: reason.unwrap_or_default(), running, is_removed };
         Ok([suspended.into()]
             .into_iter()
-            .chain(on.into_iter().filter(|vps| vps.is_on).map(|vps| power(vps, false)))
+            .chain(on.into_iter().filter(|vps| vps.is_on).map(|vps| self.power(vps, false)))
             .chain(ended)
             .collect())
     }
@@ -222,7 +234,7 @@ impl Rules<'_> {
                 && self.refuse_if_at_site(vps).is_ok()
         };
         let ran = suspension.running.iter().filter_map(|id| self.compute.vps(*id)).filter(may_start);
-        let started = Vec::from_iter(ran.map(|vps| power(vps, true)));
+        let started = Vec::from_iter(ran.map(|vps| self.power(vps, true)));
         Ok([vec![PartitionResumed { partition }.into()], started].concat())
     }
 
@@ -299,40 +311,55 @@ impl Rules<'_> {
         Some(self.mark_for_removal(None, leftovers.collect())).filter(|events| !events.is_empty())
     }
 
-    fn give_server(&self, partition: String, id: VpsId) -> Decided {
-        let vps = self.vps(id, Privilege::VpsEdit)?;
+    pub(in crate::decide::compute) fn need_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
         if self.rights.need(Privilege::PartitionEdit).is_err() {
             return Err(Refused::Forbidden(
                 "only the provider moves a server to another partition".to_owned(),
             ));
         }
-        self.check_partition(&partition)?;
+        self.check_partition(to)
+    }
+
+    /// Refuses a server with an address in the network of another customer.
+    pub(in crate::decide::compute) fn refuse_foreign_network(
+        &self,
+        spec: &VpsSpec,
+        advice: &str,
+    ) -> Result<(), Refused> {
+        let is_foreign =
+            |network: &&VpsNetwork| ![SYSTEM, &spec.partition].contains(&network.partition.as_str());
+        self.compute.networks_of(spec).find(is_foreign).map_or(
+            Ok(()),
+            |VpsNetwork { name, partition, .. }| {
+                let detail =
+                    format!("{} has an address in {name}, a network of {partition}; {advice}", spec.name);
+                Err(Refused::Conflict("still_in_use", detail))
+            },
+        )
+    }
+
+    fn give_server(&self, partition: String, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        self.need_right_to_hand_over(&partition)?;
         if vps.profile.partition == partition {
             return Ok(Vec::new());
         }
         self.refuse_if_busy(vps, |_| true)?;
         self.refuse_if_at_site(vps)?;
-        let is_foreign = |network: &&VpsNetwork| ![SYSTEM, &partition].contains(&network.partition.as_str());
-        if let Some(VpsNetwork { name, partition: owner, .. }) =
-            self.compute.networks_of(&vps.profile).find(is_foreign)
-        {
-            let detail = format!(
-                "{} has an address in {name}, a network of {owner}; first give it one in a network of the partition \
-                 system, with `palisade vps address change`",
-                vps.profile.name
-            );
-            return Err(Refused::Conflict("still_in_use", detail));
-        }
         let mut after = VpsSpec { partition, ..vps.profile.clone() };
+        let advice =
+            "first give it one in a network of the partition system, with `palisade vps address change`";
+        self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
+        self.add_customers_limits(&mut after, &vps.place, None);
         let named = name_all_endpoints(&after);
         Ok([vec![VpsChanged { vps: id, after, before: vps.profile.clone(), is_live: false }.into()], named]
             .concat())
     }
-}
-
-fn power(vps: &Vps, is_on: bool) -> Event {
-    VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: vps.profile.grace_seconds }.into()
+    fn power(&self, vps: &Vps, is_on: bool) -> Event {
+        VpsPowerSet { subject: vps.subject(), is_on, grace_seconds: self.compute.grace_for_provider(vps) }
+            .into()
+    }
 }
 
 /// Removes a user who has no other partition, and else takes this one away.

@@ -1,6 +1,9 @@
 //! Partitions as customers: their quotas, usage, own lists, suspension and removal.
 
 pub(super) mod lifecycle;
+mod limits;
 pub(super) mod partition_lists;
 pub(super) mod quotas;
+mod tasks;
 mod usage;
+mod volumes;

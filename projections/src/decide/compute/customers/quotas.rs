@@ -6,6 +6,7 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{
     AccountEvent, Cpus, EngineKind, Event, Privilege, QuotasSet, Resource, VpsOption, VpsSpec,
 };
+use log_format::ids::VpsId;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -15,8 +16,10 @@ use crate::decide::{Accounts, Model, Refused, SYSTEM};
 const NOMINAL_CPUS: Cpus = Cpus(100);
 /// The bytes of disk with which a server without a limit is counted.
 const NOMINAL_DISK_BYTES: u64 = 10 << 30;
+/// A customer without a quota of memory may book the cluster's memory divided by this number.
+const MEMORY_SHARE_DIVISOR: u64 = 4;
 
-/// The quota of a partition for which the provider has set none.
+/// The quota of a partition for which the provider has set none, before its share of memory.
 pub const fn default_quota(resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 100,
@@ -39,7 +42,7 @@ pub fn amount_in_words(resource: Resource, amount: u64) -> String {
 }
 
 /// How much of a resource one server takes.
-fn taken_by(spec: &VpsSpec, resource: Resource) -> u64 {
+pub(super) fn taken_by(spec: &VpsSpec, resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 1,
         Resource::Memory => spec.memory_bytes,
@@ -58,7 +61,12 @@ impl Compute {
 
     /// A partition's quota; `None` for the partition system, which has none.
     pub fn quota(&self, partition: &str, resource: Resource) -> Option<u64> {
-        (partition != SYSTEM).then(|| self.own_quota(partition, resource).unwrap_or(default_quota(resource)))
+        let has_share = resource == Resource::Memory && self.terms.with_share.contains(partition);
+        let of_hosts =
+            self.engine_hosts().filter(|_| has_share).filter_map(|host| self.bookable_memory(host));
+        let share = of_hosts.reduce(u64::saturating_add).map_or(u64::MAX, |all| all / MEMORY_SHARE_DIVISOR);
+        (partition != SYSTEM)
+            .then(|| self.own_quota(partition, resource).unwrap_or(default_quota(resource).min(share)))
     }
 
     /// How much of a resource a partition uses.
@@ -70,9 +78,26 @@ impl Compute {
             }
             Resource::Roles => accounts.roles().filter(|role| role.partition == partition).count() as u64,
             Resource::Servers | Resource::Memory | Resource::Cpus | Resource::Disk | Resource::Addresses => {
-                let own = self.servers().filter(|vps| vps.profile.partition == partition);
-                own.map(|vps| taken_by(&vps.profile, resource)).fold(0, u64::saturating_add)
+                self.used_by_servers(partition, resource)
             }
+        }
+    }
+
+    /// What a partition's servers take, with their snapshots and the test boots that it has asked for.
+    pub(super) fn used_by_servers(&self, partition: &str, resource: Resource) -> u64 {
+        let own = self.servers().filter(|vps| vps.profile.partition == partition);
+        let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
+        let checks =
+            self.charged_checks().filter(|(job, _)| is_taken_by_checks && job.is_of_partition(partition));
+        own.map(|vps| self.taken_by_server(vps.id, &vps.profile, resource))
+            .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
+            .fold(0, u64::saturating_add)
+    }
+
+    fn taken_by_server(&self, id: VpsId, spec: &VpsSpec, resource: Resource) -> u64 {
+        match resource == Resource::Disk {
+            true => self.disk_of(id, spec).saturating_add(self.snapshot_bytes_of(id)),
+            false => taken_by(spec, resource),
         }
     }
 
@@ -132,6 +157,7 @@ impl Rules<'_> {
     /// past one already can still shrink.
     pub(in crate::decide::compute) fn check_quotas(
         &self,
+        id: VpsId,
         before: Option<&VpsSpec>,
         after: &VpsSpec,
     ) -> Result<(), Refused> {
@@ -142,14 +168,23 @@ impl Rules<'_> {
             return Err(Refused::invalid(limit.name(), "0", advice));
         }
         Resource::ALL.into_iter().try_for_each(|resource| {
-            let had = before.map_or(0, |before| taken_by(before, resource));
-            check_growth(
-                self.model,
+            let taken = |spec| self.compute.taken_by_server(id, spec, resource);
+            self.check_growth(
                 &after.partition,
                 resource,
-                taken_by(after, resource).saturating_sub(had),
+                taken(after).saturating_sub(before.map_or(0, taken)),
             )
         })
+    }
+
+    /// The default share of memory binds only what a customer asks for himself. So it keeps no
+    /// provider from restoring his servers on the one host that is left.
+    pub(super) fn check_growth(&self, partition: &str, resource: Resource, more: u64) -> Result<(), Refused> {
+        let quota = self.compute.quota(partition, resource).map(|quota| match self.is_provider() {
+            true => self.compute.own_quota(partition, resource).unwrap_or(default_quota(resource)),
+            false => quota,
+        });
+        check_growth(self.model, (partition, resource, quota), more)
     }
 }
 
@@ -169,13 +204,19 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
                 continue;
             };
         let mut joined = after.iter().filter(|partition| !before.contains(partition));
-        joined.try_for_each(|partition| check_growth(model, partition, resource, 1))?;
+        joined.try_for_each(|partition| {
+            check_growth(model, (partition, resource, model.compute.quota(partition, resource)), 1)
+        })?;
     }
     Ok(())
 }
 
-fn check_growth(model: &Model, partition: &str, resource: Resource, more: u64) -> Result<(), Refused> {
-    let Some(quota) = model.compute.quota(partition, resource).filter(|_| 0 < more) else { return Ok(()) };
+fn check_growth(
+    model: &Model,
+    (partition, resource, quota): (&str, Resource, Option<u64>),
+    more: u64,
+) -> Result<(), Refused> {
+    let Some(quota) = quota.filter(|_| 0 < more) else { return Ok(()) };
     let used = model.compute.amount_used(&model.accounts, partition, resource);
     if used.saturating_add(more) <= quota {
         return Ok(());

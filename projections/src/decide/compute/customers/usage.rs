@@ -3,13 +3,13 @@
 //! A month closes when every host has recorded its last day, and two hours after its end at the
 //! latest. A day that comes later counts for the first month that is open.
 
-use log_format::event::{Event, UsageRecorded};
+use log_format::event::{BillingZoneSet, Event, Privilege, UsageRecorded};
 
 use crate::decide::compute::command::UsageReport;
-use crate::decide::compute::rules::Rules;
+use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::usage::{Month, UsageBook};
-use crate::decide::{Calendar, Day};
+use crate::decide::{Calendar, Day, Refused};
 
 impl Compute {
     /// The usage that is in the log.
@@ -19,16 +19,27 @@ impl Compute {
 }
 
 impl Rules<'_> {
+    pub(in crate::decide::compute) fn set_billing_zone(&self, typed: &str) -> Decided {
+        self.rights.need(Privilege::PartitionEdit)?;
+        self.need_all_partitions()?;
+        let advice = "is not a time zone; use a name such as Europe/Berlin";
+        let name = Calendar::named(typed).ok_or_else(|| Refused::invalid("time_zone", typed, advice))?.name();
+        let is_new = name != self.compute.usage.calendar().name();
+        Ok(Vec::from_iter(is_new.then(|| BillingZoneSet { time_zone: name.to_owned() }.into())))
+    }
+
     /// A day is recorded once, when it is over. Only a host that does not answer is spoken for.
     pub(in crate::decide::compute) fn record_usage(&self, report: UsageReport) -> Option<Vec<Event>> {
         let UsageReport { host, day, skipped, is_last, servers } = report;
         let (book, activity) = (&self.compute.usage, self.model.host_is_active(host));
         let may_speak =
             host == self.command.origin.host || (activity != Some(true) && self.model.knows_host(host));
-        let today = Calendar::UTC.day_of(self.now.clock);
+        // Neither the leader's clock nor the reporter's may close a month by itself.
+        let now = self.now.clock.min(self.command.observed_at);
+        let today = book.calendar().day_of(now);
         let is_over = Day(day) < today || (Day(day) == today && activity.is_none());
         let is_next = book.next_day(host) <= Day(day) && book.servers_recorded(host, Day(day)) == skipped;
-        let Month(month) = book.month_for(Day(day), self.now.clock);
+        let Month(month) = book.month_for(Day(day), now);
         (may_speak && is_over && is_next && servers.len() <= UsageRecorded::MAX_SERVERS)
             .then(|| vec![UsageRecorded { host, day, month, is_last, servers }.into()])
     }

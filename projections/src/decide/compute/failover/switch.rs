@@ -126,6 +126,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn start_test_boot(&self, point: &Point) -> Decided {
         let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
+        self.need_room_for_check(point, &place)?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
     }
 

@@ -46,6 +46,7 @@ impl Rules<'_> {
             Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
             Report::FailOver(vps) => self.fail_over(vps),
             Report::Usage(report) => self.record_usage(report),
+            Report::VolumeSize(vps, bytes) => self.record_volume_size(vps, bytes),
             Report::Due => self
                 .compute
                 .open_jobs()
@@ -111,7 +112,7 @@ impl Rules<'_> {
         if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
             return None;
         }
-        Some(match result {
+        Some(match result.and_then(|output| self.within_quota(job, output)) {
             Ok(output) => self.step_done_events(job, step, output),
             Err(Problem { code, detail }) => {
                 let problem = Problem::new(code, detail);
@@ -143,8 +144,9 @@ impl Rules<'_> {
     pub(super) fn step_done_events(&self, job: &Job, step: Step, output: Output) -> Vec<Event> {
         let mut done = job.clone();
         done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
+        let size = self.size_event(job, &output);
         let mut events = vec![JobStepDone { job: job.id, step, output }.into()];
-        events.extend(self.keep_labelled_snapshot(job, step));
+        events.extend(self.keep_labelled_snapshot(job, step).into_iter().chain(size));
         match self.outcome_after_step(&done, step) {
             Some(ending) => events.extend(self.end(&done, ending)),
             None => events.extend(self.events_after_move_step(&done, step)),

@@ -162,7 +162,12 @@ impl Rules<'_> {
     }
 
     /// Refuses to raise a server's memory from `had` to `bytes` if its host lacks that much.
-    pub(super) fn need_memory(&self, host: HostId, bytes: u64, had: u64) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn need_memory(
+        &self,
+        host: HostId,
+        bytes: u64,
+        had: u64,
+    ) -> Result<(), Refused> {
         let (Some(capacity), Some(bookable)) =
             (self.compute.capacity_of(host), self.compute.bookable_memory(host))
         else {

@@ -8,7 +8,7 @@ use log_format::event::{
 use log_format::ids::{PointId, VpsId};
 
 use super::placement::Needs;
-use crate::decide::compute::command::{NewClone, NewVps, NicRequest, SealedSetup, VpsChange};
+use crate::decide::compute::command::{NewClone, NewRestore, NewVps, NicRequest, SealedSetup, VpsChange};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -55,6 +55,8 @@ impl<'a> Rules<'a> {
         self.give_first_address(&mut profile, &new.card)?;
         profile.set(VpsOption::AddressFilter(AddressFilter::On));
         let iso = self.iso_option(&new.source, &profile, &options)?;
+        let imposed =
+            self.limits_imposed_event((self.new_id(), &profile.partition), &options, new.grace_seconds);
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         self.check_allowed_addresses(None, &profile)?;
         let needs =
@@ -68,6 +70,7 @@ impl<'a> Rules<'a> {
         self.need_image_on_active_host(&new.source)?;
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
+        events.extend(imposed);
         events.extend(
             setup.map(|setup| GuestSetupSealed { job: self.new_job_id(), setup: setup.sealed }.into()),
         );
@@ -145,18 +148,21 @@ impl<'a> Rules<'a> {
         Ok(self.schedule_defined_events(schedule, None))
     }
 
-    pub(in crate::decide::compute) fn restore(
-        &self,
-        point: PointId,
-        name: Option<String>,
-        card: Option<NicRequest>,
-        with_trunks: bool,
-    ) -> Decided {
+    pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
+        let NewRestore { point, name, card, with_trunks, partition } = new;
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
-        let old = VpsSpec { name, ..point.profile.clone() };
+        let partition = partition.unwrap_or_else(|| point.profile.partition.clone());
+        if partition != point.profile.partition {
+            self.need_right_to_hand_over(&partition)?;
+        }
+        let mut then = VpsSpec { partition, ..point.profile.clone() };
+        if self.compute.facts(point).is_some_and(|facts| facts.is_found) {
+            then = self.admitted(&then, Some(point.vps))?;
+        }
+        let old = VpsSpec { name, ..then.clone() };
         let mut profile = match card {
             Some(card) => self.spec_with_copied_cards(
                 &self.compute.with_own_networks(old),
@@ -166,9 +172,13 @@ impl<'a> Rules<'a> {
             None => VpsSpec { nics: Vec::new(), ..old },
         };
         let present = self.compute.vps(point.vps).map(|vps| &vps.profile);
-        profile.options = self.restored_options(&point.profile, present);
+        profile.options = self.restored_options(&then, present);
         self.compute.set_apart(&mut profile, point.vps, with_trunks);
         let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        if profile.partition != point.profile.partition {
+            self.refuse_foreign_network(&profile, "choose another with --network")?;
+        }
+        self.add_customers_limits(&mut profile, &place, Some(point.vps));
         self.add_server(profile, place, true, JobKind::Restore { of: point.vps, point: point.id })
     }
 
@@ -238,6 +248,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
+        self.add_customers_limits(&mut profile, &place, None);
         let subject =
             Subject { id: self.new_id(), name: profile.name.clone(), partition: profile.partition.clone() };
         let added = VpsAdded { vps: subject.id, profile, place: place.clone(), is_on };
@@ -261,6 +272,7 @@ impl<'a> Rules<'a> {
         }
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
         self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
+        let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.check_allowed_addresses(Some(&before), &after)?;
         let new = after.options.iter().filter(|option| !before.options.contains(option));
@@ -284,7 +296,11 @@ impl<'a> Rules<'a> {
         // its end.
         let is_renamed = after.name != before.name && state != VpsState::Creating;
         let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
-        Ok([VpsChanged { vps: id, after, before, is_live }.into()].into_iter().chain(named).collect())
+        Ok([VpsChanged { vps: id, after, before, is_live }.into()]
+            .into_iter()
+            .chain(named)
+            .chain(imposed)
+            .collect())
     }
 
     /// Gives the primary card a MAC address.
@@ -312,7 +328,9 @@ impl<'a> Rules<'a> {
         grace: Option<u32>,
     ) -> Decided {
         let vps = self.vps(id, Privilege::VpsOperate)?;
-        let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
+        let usual =
+            if self.is_provider() { self.compute.grace_for_provider(vps) } else { vps.profile.grace_seconds };
+        let grace_seconds = grace.map_or(Ok(usual), checked_grace)?;
         if is_on {
             self.refuse_if_at_site(vps)?;
         } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {

@@ -4,7 +4,7 @@ mod capacity;
 mod guests;
 mod images;
 pub(super) mod lifecycle;
-mod options;
+pub(super) mod options;
 pub(super) mod placement;
 mod pools;
 pub(super) mod service;

@@ -32,9 +32,7 @@ impl Rules<'_> {
         options: Vec<VpsOption>,
     ) -> Result<(), Refused> {
         for option in options.into_iter().map(normalised) {
-            if let Some(flaw) = flaw_of(&option, spec.engine).filter(|_| !option.is_default()) {
-                return Err(Refused::invalid(option.name(), &value_in_words(&option), flaw));
-            }
+            check_option(&option, spec.engine)?;
             self.check_disk_of_machine(spec, &option)?;
             if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
             {
@@ -89,32 +87,12 @@ impl Rules<'_> {
         spec.options
     }
 
-    /// Whether an option gives a server more of what it shares with its neighbours. Memory,
-    /// processors and disk are bounded by the partition's quotas instead.
-    pub(in crate::decide::compute) fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
-        let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
-        let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
-        match option {
-            VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
-            VpsOption::Check(_)
-            | VpsOption::RestartWhenSilent(_)
-            | VpsOption::Uefi(_)
-            | VpsOption::Trunks(_)
-            | VpsOption::Iso(_) => false,
-            VpsOption::Priority(priority) => spec.priority() < *priority,
-            VpsOption::Processes(count) => {
-                VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
-            }
-            VpsOption::Swap(_) => {
-                VpsOption::swap_limit(had, spec.memory_bytes) < VpsOption::swap_limit(new, spec.memory_bytes)
-            }
-            VpsOption::Io(mbps) => lifts(VpsOption::io_mbps(had), *mbps),
-            VpsOption::Bandwidth(mbps) => lifts(VpsOption::bandwidth_mbps(had), *mbps),
-            VpsOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
-            VpsOption::AllowedAddresses(AllowedAddresses(addresses)) => {
-                addresses.iter().any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
-            }
-        }
+    /// Like [`is_looser`], but a caller may allow the addresses of his own networks.
+    fn loosens(&self, spec: &VpsSpec, option: &VpsOption) -> bool {
+        let VpsOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
+            return is_looser(spec, option);
+        };
+        addresses.iter().any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
     }
 
     /// Whether an address lies in one of the caller's own networks.
@@ -123,6 +101,43 @@ impl Rules<'_> {
         self.compute
             .networks()
             .any(|network| network.range.contains(range) && self.rights.reaches(&network.partition))
+    }
+}
+
+/// Refuses an option that a server of this engine cannot have.
+pub(in crate::decide::compute) fn check_option(
+    option: &VpsOption,
+    engine: EngineKind,
+) -> Result<(), Refused> {
+    let flaw = flaw_of(option, engine).filter(|_| !option.is_default());
+    flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_in_words(option), flaw)))
+}
+
+/// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
+/// and disk are bounded by the partition's quotas instead.
+pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) -> bool {
+    let (had, new) = (spec.options.as_slice(), std::slice::from_ref(option));
+    let lifts = |had: Option<&u32>, new: u32| had.is_some_and(|had| new == 0 || *had < new);
+    match option {
+        VpsOption::Cpus(_) | VpsOption::TimeZone(_) | VpsOption::Disk(_) => false,
+        VpsOption::Check(_)
+        | VpsOption::RestartWhenSilent(_)
+        | VpsOption::Uefi(_)
+        | VpsOption::Trunks(_)
+        | VpsOption::Iso(_) => false,
+        VpsOption::Priority(priority) => spec.priority() < *priority,
+        VpsOption::Processes(count) => {
+            VpsOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
+        }
+        VpsOption::Swap(_) => {
+            VpsOption::swap_limit(had, spec.memory_bytes) < VpsOption::swap_limit(new, spec.memory_bytes)
+        }
+        VpsOption::Io(mbps) => lifts(VpsOption::io_mbps(had), *mbps),
+        VpsOption::Bandwidth(mbps) => lifts(VpsOption::bandwidth_mbps(had), *mbps),
+        VpsOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
+        VpsOption::AllowedAddresses(AllowedAddresses(addresses)) => {
+            addresses.iter().any(|new| !spec.allowed_addresses().contains(new))
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Other clusters: paired sites, and servers that come from outside. See docs/internals/sites.md.
 
 mod failback;
+pub(super) mod guards;
 mod newcomers;
 pub(super) mod pairing;
 pub(super) mod points;

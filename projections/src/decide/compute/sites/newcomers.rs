@@ -2,8 +2,8 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    AddressFilter, AllowedAddresses, Dataset, DatasetDefined, Feature, JobKind, OwnRules, PointKept, PoolRef,
-    Privilege, Retention, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
+    Dataset, DatasetDefined, Feature, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention,
+    ServiceCheck, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, VpsId};
 
@@ -12,6 +12,7 @@ use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::options::check_option;
 use crate::decide::compute::servers::placement::Needs;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::{
@@ -76,49 +77,67 @@ impl Rules<'_> {
         spec.nics.retain(|card| !card.addresses.is_empty());
         spec.nics.sort_by_key(|card| card.number);
         spec.nics.dedup_by_key(|card| card.number);
-        if self.rights.need(Privilege::SettingsEdit).is_err() {
-            spec.rules = OwnRules::default();
+        for option in &given.options {
+            check_option(option, spec.engine)?;
+            spec.set(option.clone());
         }
-        let mut options = given.options.clone();
-        if !self.is_provider() {
-            spec.set(VpsOption::AddressFilter(AddressFilter::On));
-            options.retain(|option| !self.loosens(&spec, option));
-        }
-        self.set_options(&mut spec, options).map(|()| spec)
+        Ok(spec)
     }
 
-    /// The same for the settings of another cluster that this one need not trust. They loosen no
-    /// filter and no rule of protection.
+    /// The same for the settings of another cluster, which loosen no guard here.
     pub(super) fn checked_spec_of_source(
         &self,
         given: &VpsSpec,
         partition: &str,
     ) -> Result<VpsSpec, Refused> {
-        let mut spec = VpsSpec { rules: OwnRules::default(), ..self.checked_foreign_spec(given, partition)? };
-        for default in [
-            VpsOption::AllowedAddresses(AllowedAddresses::default()),
-            VpsOption::Priority(0),
-            VpsOption::Processes(0),
-        ] {
-            spec.set(default);
+        Ok(self.compute.guarded(&self.checked_foreign_spec(given, partition)?, None))
+    }
+
+    /// What the cluster has granted to the server that a manifest names. A customer gets only what
+    /// that server has now, since the provider may have taken something back after a backup.
+    fn granted_to_original(&self, original: Option<VpsId>) -> Option<&VpsSpec> {
+        let original = original.filter(|id| self.is_provider() || self.compute.vps(*id).is_some())?;
+        self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.partition))
+    }
+
+    /// The partition of a newcomer for which the caller names none. A manifest chooses only among a
+    /// customer's own, or if the provider vouches for it.
+    fn partition_for<'b>(&'b self, brought: &'b str, granted: Option<&'b VpsSpec>) -> &'b str {
+        let brought = Some(brought).filter(|_| self.keeps_settings || !self.is_provider());
+        let mut known = granted.map(|spec| spec.partition.as_str()).into_iter().chain(brought);
+        known.find(|name| self.check_partition(name).is_ok()).unwrap_or_else(|| self.usual_partition())
+    }
+
+    /// Settings from a manifest, as far as the new server may have them.
+    pub(in crate::decide::compute) fn admitted(
+        &self,
+        given: &VpsSpec,
+        original: Option<VpsId>,
+    ) -> Result<VpsSpec, Refused> {
+        let spec = if self.keeps_settings {
+            given.clone()
+        } else {
+            self.compute.guarded(given, self.granted_to_original(original))
+        };
+        if self.keeps_settings && spec.rules != OwnRules::default() {
+            self.rights.need(Privilege::SettingsEdit)?;
         }
-        spec.set(VpsOption::AddressFilter(AddressFilter::On));
         Ok(spec)
     }
 
-    /// The partition that a server brings if the caller has it, or else the caller's usual one.
-    pub(super) fn partition_for<'b>(&'b self, brought: &'b str) -> &'b str {
-        if self.check_partition(brought).is_ok() { brought } else { self.usual_partition() }
-    }
-
     /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
-    fn spec_of(&self, new: Newcomer) -> Result<VpsSpec, Refused> {
+    fn spec_of(&self, new: Newcomer, original: Option<VpsId>) -> Result<VpsSpec, Refused> {
         let Newcomer { spec: given, name, partition, card, is_on: _ } = new;
-        let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition).to_owned());
+        let granted = self.granted_to_original(original);
+        let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition, granted).to_owned());
         self.check_partition(&partition)?;
         let named = VpsSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
         self.check_name_is_free(&named.name)?;
-        let old = self.compute.with_own_networks(self.checked_foreign_spec(&named, &partition)?);
+        if matches!(VpsOption::check(&named.options), Some(ServiceCheck::Command(_))) {
+            self.rights.need(Privilege::VpsEnter)?;
+        }
+        let old = self.admitted(&self.checked_foreign_spec(&named, &partition)?, original)?;
+        let old = self.compute.with_own_networks(old);
         let Some(card) = card else { return Ok(VpsSpec { nics: Vec::new(), ..old }) };
         let is_unknown = |network: &str| self.former_network(network, &partition).is_none();
         if let Some(first) = old.addresses().next()
@@ -150,7 +169,8 @@ impl Rules<'_> {
         let NewImport { new, host, pool, original, with_trunks } = import;
         self.rights.need(Privilege::VpsEdit)?;
         let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
-        let mut spec = self.spec_of(new)?;
+        let mut spec = self.spec_of(new, original)?;
+        self.refuse_second_unsized_import(&spec)?;
         self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
         let needs = Needs { pool: pool.as_deref(), ..Needs::with_capacity(&spec) };
         let place = match (host, &pool) {
@@ -168,7 +188,9 @@ impl Rules<'_> {
         };
         let subject =
             Subject { id: self.new_id(), name: spec.name.clone(), partition: spec.partition.clone() };
-        let original = original.filter(is_own).filter(|_| self.compute.has(Feature::ImportOrigin));
+        let original = original.filter(is_own);
+        self.add_customers_limits(&mut spec, &place, original);
+        let original = original.filter(|_| self.compute.has(Feature::ImportOrigin));
         let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
         events.extend(original.map(|original| VpsImported { subject, original }.into()));
         Ok(events)
@@ -203,11 +225,12 @@ impl Rules<'_> {
             return Err(Refused::Conflict("already_exists", detail));
         }
         let is_on = new.is_on;
-        let mut profile = self.spec_of(new)?;
+        let mut profile = self.spec_of(new, Some(id))?;
         self.compute.set_apart(&mut profile, id, false);
         self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
         self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
+        self.add_customers_limits(&mut profile, &place, None);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let named = name_all_endpoints(&profile);
         let added = VpsAdded { vps: id, profile, place, is_on };
@@ -270,9 +293,12 @@ impl Rules<'_> {
         if self.compute.is_point_of_another(copy.point, copy.vps) {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
         }
-        // A manifest must not hand the copies of a living server to another partition.
-        let own = self.compute.vps(copy.vps).map(|vps| vps.profile.partition.as_str());
-        let partition = own.unwrap_or_else(|| self.partition_for(&copy.spec.partition));
+        // A manifest must not hand the copies of a known server to another partition. And a copy
+        // that is older than its partition is of a removed customer of the same name.
+        let (accounts, named) = (&self.model.accounts, &copy.spec.partition);
+        let is_of_named = accounts.has_partition(named) && accounts.partition_since(named) <= copy.taken_at;
+        let known = self.compute.granted_to(copy.vps).map(|spec| &spec.partition);
+        let partition = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
         let spec = self.checked_foreign_spec(&copy.spec, partition)?;
         Ok(FoundCopy { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
     }

@@ -34,6 +34,8 @@ pub struct PointFacts {
     pub is_outdated: bool,
     /// Whether the snapshot holds data left behind at which no person has looked.
     pub is_unseen: bool,
+    /// Whether its settings come from a manifest, and not from this cluster's log.
+    pub is_found: bool,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use log_format::event::{
-    ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature, HostEvent,
-    HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone, LeftoverKind,
-    LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule, Selection,
-    Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, FailoverPolicy, Feature,
+    HostEvent, HostSurveyed, JobEnded, JobKind, JobOutcome, JobPlanned, JobStarted, JobStepDone,
+    LeftoverKind, LeftoversNoted, MembershipEvent, NetworkServicesSet, Output, PoolRef, RunClaimed, Schedule,
+    Selection, Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, JobId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -41,8 +41,18 @@ impl Compute {
             self.silent.remove(&active.host);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
+            let had_terms = self.has(Feature::CustomerTerms);
             self.level = self.level.max(raised.level);
+            if !had_terms && self.has(Feature::CustomerTerms) {
+                Vec::from_iter(self.servers.keys().copied())
+                    .into_iter()
+                    .for_each(|id| self.take_limits_as_imposed(id));
+            }
         } else if let Event::Account(event) = event {
+            // A suspension unplugs servers.
+            let is_news =
+                matches!(**event, AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_));
+            self.revision += u64::from(is_news);
             self.evolve_partition(event);
         }
     }
@@ -58,6 +68,17 @@ impl Compute {
             ComputeEvent::PartitionCountriesSet(set) => self.lists.apply_countries(set, at),
             ComputeEvent::NetworkOffered(offered) => self.apply_network_offered(offered),
             ComputeEvent::UsageRecorded(recorded) => self.usage.apply(recorded),
+            ComputeEvent::BillingZoneSet(set) => self.usage.set_zone(&set.time_zone),
+            ComputeEvent::LimitsImposed(imposed) => self.apply_limits_imposed(imposed),
+            ComputeEvent::JobCharged(charged) => {
+                self.jobs.entry(charged.job).and_modify(|job| job.is_charged = true);
+            }
+            ComputeEvent::VolumeMeasured(measured) => {
+                self.terms.volumes.insert(measured.subject.id, measured.bytes);
+            }
+            ComputeEvent::ServerRemembered(known) => {
+                self.terms.remembered.insert(known.vps, known.profile.clone());
+            }
             ComputeEvent::LeaseTermsSet(set) => self.apply_lease_terms(set, at),
             ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
             ComputeEvent::FailoverSet(set) => {
@@ -128,6 +149,10 @@ impl Compute {
                 self.note_holder(changed.vps, Some(&changed.after), at);
                 self.hand_over_copies(changed);
                 self.apply_vps_changed(changed);
+                if changed.before.partition != changed.after.partition {
+                    self.usage.note_server(&changed.after.partition, changed.vps, at);
+                    self.take_limits_as_imposed(changed.vps);
+                }
             }
             ComputeEvent::VpsPowerSet(set) => self.apply_power_set(set),
             ComputeEvent::VpsObserved(observed) => self.apply_vps_observed(observed, at),
@@ -153,7 +178,7 @@ impl Compute {
             ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
             ComputeEvent::LeftoverRemoved(removed) => self.forget_leftover(&removed.leftover),
-            ComputeEvent::PointKept(kept) => self.keep_point(&kept.point),
+            ComputeEvent::PointKept(kept) => self.keep_point(&kept.point, at),
             ComputeEvent::PointLost(lost) => {
                 self.forget_points(lost.subject.id, |point| {
                     point.id == lost.point && point.place == lost.place
@@ -280,6 +305,8 @@ impl Compute {
         self.retired.retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);
+        self.usage.note_server(&profile.partition, *id, at);
+        self.terms.remembered.remove(id);
         self.servers.insert(*id, vps);
     }
 
@@ -377,6 +404,8 @@ impl Compute {
     fn apply_vps_removed(&mut self, id: VpsId, at: Timestamp) {
         self.note_holder(id, None, at);
         self.remember_deleted(id);
+        self.keep_limits_of_deleted(id);
+        self.terms.volumes.remove(&id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);
         self.drains.values_mut().for_each(|drain| drain.forget_server(id));
@@ -469,6 +498,7 @@ impl Compute {
             repository: None,
             site: None,
             is_switched_off: false,
+            is_charged: false,
             end: None,
         };
         let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };

@@ -65,6 +65,8 @@ pub struct Job {
     pub site: Option<String>,
     /// Whether the server was switched off while the job was at work.
     pub is_switched_off: bool,
+    /// Whether what the job takes counts for the quotas of the customer who has asked for it.
+    pub is_charged: bool,
     /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }

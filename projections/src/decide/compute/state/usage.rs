@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use chrono::NaiveDate;
-use log_format::event::{ServerUsage, UsageRecorded};
+use log_format::event::{ServerUsage, Subject, UsageRecorded};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ const CLOSES_AFTER: Duration = Duration::from_secs(2 * 3_600);
 /// The most months that the state keeps. The log has all of them.
 const MAX_MONTHS: usize = 37;
 
-/// A month of UTC, counted from January of the year 0.
+/// A month, counted from January of the year 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Month(pub u32);
 
@@ -27,7 +27,7 @@ impl Month {
         Day::parse(&format!("{text}-01")).map(|day| Self(day.month()))
     }
 
-    /// The month of a moment.
+    /// The month of a moment, in UTC.
     pub fn at(now: Timestamp) -> Self {
         Self(Calendar::UTC.day_of(now).month())
     }
@@ -38,7 +38,7 @@ impl Month {
         Self(self.0.saturating_add(1))
     }
 
-    /// Its first moment.
+    /// Its first moment, in UTC.
     pub fn start(self) -> Timestamp {
         let date = i32::try_from(self.0 / 12)
             .ok()
@@ -64,6 +64,17 @@ struct Progress {
     is_removed: bool,
 }
 
+/// A partition from its creation to its removal. A later one of the same name is another customer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Customer {
+    /// Counts the partitions that were ever made, from 1.
+    pub id: u32,
+    /// Whether the partition was removed.
+    pub is_removed: bool,
+    /// The servers that it has had, each with the last month in which it is known to have had it.
+    servers: BTreeMap<VpsId, Month>,
+}
+
 /// The recorded usage, by month, partition and server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct UsageBook {
@@ -71,12 +82,72 @@ pub struct UsageBook {
     hosts: BTreeMap<HostId, Progress>,
     /// The first month for which some host has a day left to record.
     first_unrecorded: Month,
+    /// The customers who have had each name, the oldest first.
+    customers: BTreeMap<String, Vec<Customer>>,
+    last_customer: u32,
+    /// The time zone of days and months; empty: UTC.
+    time_zone: String,
 }
 
 impl UsageBook {
+    /// The time zone in which days and months begin.
+    pub fn calendar(&self) -> Calendar {
+        Calendar::named(&self.time_zone).filter(|_| !self.time_zone.is_empty()).unwrap_or(Calendar::UTC)
+    }
+
+    /// The month of a moment.
+    pub fn month_at(&self, now: Timestamp) -> Month {
+        Month(self.calendar().day_of(now).month())
+    }
+
     /// The first month that can still change.
     pub fn first_open(&self, now: Timestamp) -> Month {
-        self.first_unrecorded.max(Month::at(now.before(CLOSES_AFTER)))
+        self.first_unrecorded.max(self.month_at(now.before(CLOSES_AFTER)))
+    }
+
+    /// The last customer who has had this name; `None` for the partition system.
+    pub fn customer_named(&self, partition: &str) -> Option<&Customer> {
+        self.customers.get(partition)?.last()
+    }
+
+    /// The customer who pays for a row of usage.
+    pub fn customer_of(&self, row: &Subject) -> Option<&Customer> {
+        let named = self.customers.get(&row.partition)?;
+        named.iter().rfind(|customer| customer.servers.contains_key(&row.id)).or(named.last())
+    }
+
+    pub(in crate::decide::compute) fn set_zone(&mut self, time_zone: &str) {
+        time_zone.clone_into(&mut self.time_zone);
+    }
+
+    pub(in crate::decide::compute) fn add_customer(&mut self, partition: &str) {
+        self.last_customer = self.last_customer.saturating_add(1);
+        let new = Customer { id: self.last_customer, is_removed: false, servers: BTreeMap::new() };
+        self.customers.entry(partition.to_owned()).or_default().push(new);
+    }
+
+    pub(in crate::decide::compute) fn remove_customer(&mut self, partition: &str) {
+        self.customers
+            .get_mut(partition)
+            .into_iter()
+            .flatten()
+            .for_each(|customer| customer.is_removed = true);
+    }
+
+    pub(in crate::decide::compute) fn note_server(&mut self, partition: &str, vps: VpsId, at: Timestamp) {
+        if let Some(customer) = self.customers.get_mut(partition).and_then(|named| named.last_mut()) {
+            customer.servers.insert(vps, Month::at(at));
+        }
+    }
+
+    /// Drops a month, and the servers and removed customers that only it has needed.
+    fn forget_first_month(&mut self) {
+        let Some((gone, _)) = self.months.pop_first() else { return };
+        self.customers.retain(|_, named| {
+            named.iter_mut().for_each(|customer| customer.servers.retain(|_, last| gone < *last));
+            named.retain(|customer| !customer.is_removed || !customer.servers.is_empty());
+            !named.is_empty()
+        });
     }
 
     /// The month for which a day would count if it were recorded now.
@@ -95,13 +166,17 @@ impl UsageBook {
         begun.filter(|(begun, _)| *begun == day.0).map_or(0, |(_, servers)| servers)
     }
 
-    /// The recorded usage of a month, with these further rows, in order of partition and name.
+    /// The recorded usage of a month, with these further rows, in order of customer and name.
     pub fn month_with(&self, month: Month, further: impl Iterator<Item = ServerUsage>) -> Vec<ServerUsage> {
         let mut rows = self.months.get(&month).cloned().unwrap_or_default();
         further.for_each(|row| add(&mut rows, row));
         let mut rows = Vec::from_iter(rows.into_values());
-        rows.sort_by(|one, other| {
-            (&one.subject.partition, &one.subject.name).cmp(&(&other.subject.partition, &other.subject.name))
+        rows.sort_by_cached_key(|ServerUsage { subject, .. }| {
+            (
+                subject.partition.clone(),
+                self.customer_of(subject).map(|customer| customer.id),
+                subject.name.clone(),
+            )
         });
         rows
     }
@@ -125,8 +200,13 @@ impl UsageBook {
         let before = self.servers_recorded(*host, Day(*day));
         let rows = self.months.entry(Month(*month)).or_default();
         servers.iter().for_each(|row| add(rows, row.clone()));
+        for ServerUsage { subject, .. } in servers {
+            let named = self.customers.get_mut(&subject.partition).into_iter().flatten();
+            let last = named.rev().find_map(|customer| customer.servers.get_mut(&subject.id));
+            last.into_iter().for_each(|last| *last = Month(*month).max(*last));
+        }
         if MAX_MONTHS < self.months.len() {
-            self.months.pop_first();
+            self.forget_first_month();
         }
         let progress = self.hosts.entry(*host).or_default();
         progress.next_day = day.saturating_add((*is_last).into());

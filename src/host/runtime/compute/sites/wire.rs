@@ -7,15 +7,12 @@
 use std::time::Duration;
 
 use consensus::rt::bulk::RawStream;
-use engine_protocol::Manifest;
 use engine_protocol::session::{Frame, MAX_BODY};
 use engines::session::{read_frame, write_frame};
-use ipnet::IpNet;
-use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{PointId, VpsId};
-use projections::decide::ToldServer;
+use log_format::event::{Problem, ProblemCode};
+pub(in crate::runtime::compute) use projections::plan::site_request::SiteRequest;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 /// The most bytes of a message between paired clusters. Half a million blocks fit.
@@ -24,28 +21,6 @@ pub(super) const MAX_MESSAGE_BYTES: usize = 16 << 20;
 pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most frames of one message. A site sends an empty one each second while a server stops.
 const MAX_FRAMES: usize = 2_048;
-
-/// All that a pairing opens.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::runtime::compute) enum SiteRequest {
-    /// Uses the invitation with this secret up.
-    Pair([u8; 32]),
-    /// Names the open failbacks and the finished ones. The answer lists the servers that the site runs.
-    Status { open: Vec<VpsId>, done: Vec<(VpsId, PointId)> },
-    /// Asks for the [`api::ports::SiteInventory`].
-    Points,
-    /// Offers a recovery point, whose transfer follows the answer.
-    Copy { manifest: Box<Manifest>, store: StoreKind, keep: u16 },
-    /// Gives the blocked networks, one in each line, and the allowlist.
-    Lists { blocked: String, allowed: Vec<IpNet> },
-    /// Asks for a snapshot of a server that the site runs, whose transfer follows the answer.
-    Return { vps: VpsId, point: PointId, is_last: bool },
-    /// Test data follows the answer.
-    Measure,
-    /// Tells the states of some servers. The answer lists the servers that the site has taken over,
-    /// each with whether it is switched on. A site of version 0.1.0 refuses it.
-    Servers(Vec<ToldServer>),
-}
 
 pub(super) fn lost(why: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::TargetUnreachable, why)

@@ -1,0 +1,211 @@
+//! Every route that can make a volume, a process or a task, as a customer at his quota. The command
+//! line has no other way to the cluster, so this covers its commands too.
+
+use http::Method;
+use log_format::event::{Privilege, Resource};
+use serde_json::{Value, json};
+
+use super::compute::work;
+use super::host::Host;
+use super::remotes::{archive, host, manifest_of};
+use crate::ports::Reads;
+use crate::routes::{PREFIX, Route, routes};
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Outcome {
+    /// It would take more, so a quota refuses it.
+    Refused,
+    /// It takes nothing more, or it gives something back.
+    Free,
+    /// It runs inside the server's own limits, and holds one of the caller's places for streams.
+    Stream,
+    /// No customer may ask for it.
+    ProviderOnly,
+}
+
+/// The first parts of the paths that have nothing to do with servers.
+const OTHER_RESOURCES: [&str; 29] = [
+    "tokens",
+    "session",
+    "sessions",
+    "password",
+    "one-time-passwords",
+    "me",
+    "users",
+    "roles",
+    "alerts",
+    "audit",
+    "license",
+    "setup",
+    "join-tokens",
+    "authorities",
+    "blocks",
+    "lists",
+    "partners",
+    "cluster",
+    "projections",
+    "selftest",
+    "endpoints",
+    "feeds",
+    "settings",
+    "geo",
+    "mail",
+    "notifications",
+    "outbox",
+    "webhook",
+    "log",
+];
+
+/// What a customer at his quota gets for a request with this body; `None`: the route only reads, or
+/// is not about servers.
+fn expected(route: &Route) -> Option<(Outcome, Value)> {
+    use Outcome::{Free, ProviderOnly, Refused, Stream};
+    let (resource, none) = (route.path.split('/').nth(1).unwrap(), json!({}));
+    let enters = format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::VpsEnter));
+    if OTHER_RESOURCES.contains(&resource) || (route.method == Method::GET && !enters) {
+        return None;
+    }
+    Some(match format!("{} {}", route.method, route.path).as_str() {
+        "POST /vps" | "POST /vps/{vps}/clone" | "POST /points/{point}/restore" => {
+            (Refused, json!({ "name": "more" }))
+        }
+        "POST /vps-imports" | "POST /points/{point}/check" => (Refused, none),
+        "PATCH /vps/{vps}" => (Refused, json!({ "memory_bytes": 1_u64 << 34 })),
+        "POST /vps/{vps}/addresses" => (Refused, json!({ "network": "LAN" })),
+        "POST /vps/{vps}/snapshots" => (Refused, json!({ "label": "more" })),
+        "POST /vps/{vps}/rollback" => (Refused, json!({ "to": "one" })),
+        "POST /vps/{vps}/start"
+        | "POST /vps/{vps}/stop"
+        | "POST /vps/{vps}/restart"
+        | "POST /vps/{vps}/eject"
+        | "DELETE /vps/{vps}"
+        | "DELETE /vps/{vps}/snapshots/{label}"
+        | "DELETE /vps/{vps}/addresses/{address}"
+        | "PUT /vps/{vps}/addresses/{address}"
+        | "PUT /vps/{vps}/mac"
+        | "POST /vps-tasks/{task}/cancel"
+        | "PUT /partitions/{partition}/countries"
+        | "POST /partitions/{partition}/blocks/remove"
+        | "POST /partitions/{partition}/lists/{list}"
+        | "POST /partitions/{partition}/lists/{list}/remove" => (Free, none),
+        "GET /vps/{vps}/exec"
+        | "GET /vps/{vps}/screen"
+        | "GET /vps/{vps}/logs"
+        | "GET /vps/{vps}/files"
+        | "PUT /vps/{vps}/files"
+        | "PUT /vps/{vps}/root-password"
+        | "GET /vps/{vps}/export"
+        | "GET /points/{point}/export" => (Stream, none),
+        // A customer sees no site here. A site's drill has the rule of a check.
+        "POST /sites/{site}/drill"
+        | "POST /vps/{vps}/move"
+        | "POST /vps/{vps}/failback"
+        | "POST /vps/{vps}/takeover"
+        | "POST /vps/{vps}/drill"
+        | "DELETE /points/{point}"
+        | "POST /partitions"
+        | "PATCH /partitions/{partition}"
+        | "DELETE /partitions/{partition}"
+        | "POST /partitions/{partition}/suspend"
+        | "POST /partitions/{partition}/resume" => (ProviderOnly, none),
+        _ if [
+            "storage",
+            "datasets",
+            "schedules",
+            "links",
+            "images",
+            "networks",
+            "capacity",
+            "hosts",
+            "sites",
+            "site-invitations",
+            "usage",
+        ]
+        .contains(&resource) =>
+        {
+            (ProviderOnly, none)
+        }
+        other => panic!("say what `{other}` does for a customer at his quota"),
+    })
+}
+
+/// A customer whose server `bank1` and its snapshot `one` fill all his quotas.
+async fn at_quota() -> Host {
+    let host = host().await;
+    let local = host.local();
+    local.patch("/api/v1/networks/LAN", &json!({ "offered_to": ["all"] })).await.ok();
+    local.post("/api/v1/vps/bank1/snapshots", &json!({ "label": "one" })).await.ok();
+    work(&host);
+    let mut quota = local.get("/api/v1/partitions/bank").await.ok()["used"].take();
+    quota["users"] = json!(9);
+    local.patch("/api/v1/partitions/bank", &quota).await.ok();
+    host
+}
+
+fn taken(host: &Host) -> [u64; 5] {
+    let views = host.world.views();
+    [Resource::Servers, Resource::Memory, Resource::Cpus, Resource::Disk, Resource::Addresses]
+        .map(|resource| views.compute.amount_used(&views.accounts, "bank", resource))
+}
+
+#[tokio::test]
+async fn no_route_gives_a_customer_at_his_quota_more() {
+    let mut all = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
+    // What gives something back comes last, and the server's deletion after that.
+    all.sort_by_key(|(route, (outcome, _))| {
+        (*outcome == Outcome::Free, route.method == Method::DELETE, route.path == "/vps/{vps}")
+    });
+    let host = at_quota().await;
+    let customer =
+        host.user("bo@bank.net", "partition-admin", &["bank"]).await.with("content-type", "application/json");
+    let point = customer.get("/api/v1/backups").await.ok()["items"][0]["id"].as_str().unwrap().to_owned();
+    let (quota, export) = (taken(&host), archive("manifest.json", &manifest_of(&host, "bank1")));
+    for (route, (outcome, form)) in all {
+        let values = [
+            ("{vps}", "bank1"),
+            ("{point}", &point),
+            ("{label}", "one"),
+            ("{partition}", "bank"),
+            ("{list}", "deny"),
+        ];
+        let path = values
+            .iter()
+            .fold([PREFIX, route.path].concat(), |path, (name, value)| path.replace(name, value));
+        let jobs = host.world.views().compute.jobs().count();
+        let answer = match route.path {
+            "/vps-imports" => customer.send(Method::POST, &format!("{path}?name=more"), &export).await,
+            _ => customer.send(route.method.clone(), &path, form.to_string()).await,
+        };
+        let what = format!("{} {path}: {} {}", route.method, answer.status, answer.body);
+        match outcome {
+            Outcome::Refused => assert_eq!(answer.code(), "quota_exceeded", "{what}"),
+            Outcome::ProviderOnly => assert!([403, 404].contains(&answer.status.as_u16()), "{what}"),
+            Outcome::Free | Outcome::Stream => assert!(!answer.status.is_server_error(), "{what}"),
+        }
+        assert!(outcome == Outcome::Free || host.world.views().compute.jobs().count() == jobs, "{what}");
+        assert!(taken(&host).iter().zip(quota).all(|(now, most)| *now <= most), "{what}");
+        work(&host);
+    }
+    assert_eq!(taken(&host), [0; 5], "the walk has reached the deletion");
+}
+
+#[tokio::test]
+async fn the_line_of_a_check_needs_the_right_to_enter() {
+    let host = host().await;
+    host.local().patch("/api/v1/vps/bank1", &json!({ "check": "command:ping -pWord" })).await.ok();
+    for (role, shown) in [("partition-admin", "command:ping -pWord"), ("viewer", "command:(hidden)")] {
+        let user = host.user(&format!("{role}@bank.net"), role, &["bank"]).await;
+        let (one, all) = (user.get("/api/v1/vps/bank1").await.ok(), user.get("/api/v1/vps").await.ok());
+        assert_eq!([&one["check"], &all["items"][0]["check"]], [shown; 2]);
+    }
+    assert!(!host.local().get("/api/v1/audit").await.body.contains("pWord"));
+}
+
+#[tokio::test]
+async fn a_customer_cannot_shrink_a_disk_below_its_data() {
+    let host = host().await;
+    let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let refused = customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 })).await;
+    assert!(refused.body.contains("less than the server's data, 37.25 GiB"), "{}", refused.body);
+    customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1_u64 << 36 })).await.ok();
+}

@@ -1,0 +1,87 @@
+//! What binds a customer beyond his quotas: the provider's limits, and what he is charged for.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Fields, Subject, VpsOption, VpsSpec};
+use crate::ids::{JobId, VpsId};
+
+/// The provider has set limits for one server of a customer, or for all of them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LimitsImposed {
+    /// The customer's partition.
+    pub partition: String,
+    /// The server; `None`: every server of the partition.
+    pub vps: Option<VpsId>,
+    /// The limits that were named. One with its default value is lifted.
+    pub limits: Vec<VpsOption>,
+    /// The grace period that the provider has given the server.
+    pub grace_seconds: Option<u32>,
+}
+
+impl LimitsImposed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("partition", &self.partition);
+        out.list("id", self.vps.iter());
+        out.list("limits", self.limits.iter().map(|limit| format!("{}/{limit}", limit.name())));
+        out.list("grace_seconds", self.grace_seconds.iter());
+    }
+}
+
+/// A customer has asked for a job that makes no server, so what it takes counts for his quotas.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobCharged {
+    /// The job.
+    pub job: JobId,
+}
+
+impl JobCharged {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("job", self.job);
+    }
+}
+
+/// A server's volume is larger than its settings say, or is no longer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VolumeMeasured {
+    /// The server.
+    pub subject: Subject,
+    /// A container's data, or a machine's whole disk with the files beside it.
+    pub bytes: u64,
+}
+
+impl VolumeMeasured {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("bytes", self.bytes);
+    }
+}
+
+/// A cluster whose state was restored had a server with these settings.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerRemembered {
+    /// The server.
+    pub vps: VpsId,
+    /// Its settings.
+    pub profile: VpsSpec,
+}
+
+impl ServerRemembered {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("vps", &self.profile.name);
+        out.word("id", self.vps);
+        out.string("partition", &self.profile.partition);
+    }
+}
+
+/// The days and months of usage follow another time zone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BillingZoneSet {
+    /// Its name, such as `Europe/Berlin`.
+    pub time_zone: String,
+}
+
+impl BillingZoneSet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("time_zone", &self.time_zone);
+    }
+}

@@ -1,0 +1,156 @@
+//! The provider's limits on a customer's servers. They belong to the customer, so he cannot shed
+//! them by deleting a server and making it again.
+
+use log_format::event::{
+    EngineKind, Event, Feature, LimitsImposed, PoolRef, Privilege, StoreKind, VpsChanged, VpsOption, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::servers::options::{check_option, is_looser};
+use crate::decide::compute::state::terms::{Imposed, Limits};
+use crate::decide::compute::state::{Compute, Vps};
+use crate::decide::compute::values::DEFAULT_GRACE;
+use crate::decide::{Refused, SYSTEM};
+
+/// The most servers that get new limits at once; a log entry holds 1,024 events.
+const MAX_LIMITED: usize = 1_000;
+
+impl Compute {
+    /// The limits of every server that a customer makes: those of his partition, and those that his
+    /// deleted servers had from the provider.
+    pub fn limits_of(&self, partition: &str) -> Limits {
+        Limits::default()
+            .and(self.terms.of_partitions.get(partition))
+            .and(self.terms.of_deleted.get(partition))
+    }
+
+    /// Whether a server's customer is suspended.
+    pub fn is_suspended(&self, vps: &Vps) -> bool {
+        self.terms.suspended.contains(&vps.profile.partition)
+    }
+
+    /// The seconds that an order of the provider waits for a server to shut down. A longer grace
+    /// period than the default counts only if the provider has given it.
+    pub fn grace_for_provider(&self, vps: &Vps) -> u32 {
+        let given = self.terms.of_servers.get(&vps.id).map_or(0, |imposed| imposed.grace_seconds);
+        let own = vps.profile.grace_seconds;
+        if vps.profile.partition == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
+    }
+
+    /// Lowers a server's limits to these, as far as its engine and its pool can keep them.
+    pub(in crate::decide::compute) fn tighten(
+        &self,
+        spec: &mut VpsSpec,
+        place: &PoolRef,
+        limits: &[VpsOption],
+    ) {
+        let is_zfs = self.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
+        for limit in limits {
+            let is_of_container = matches!(limit, VpsOption::Processes(_) | VpsOption::Swap(_));
+            let is_kept = !(is_zfs && matches!(limit, VpsOption::Io(_)))
+                && (spec.engine == EngineKind::Lxc || !is_of_container);
+            if is_kept && !is_looser(spec, limit) {
+                spec.set(limit.clone());
+            }
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_limits_imposed(&mut self, imposed: &LimitsImposed) {
+        let LimitsImposed { partition, vps, limits, grace_seconds } = imposed;
+        if let Some(of_deleted) = self.terms.of_deleted.get_mut(partition) {
+            for limit in limits {
+                if vps.is_none() || !of_deleted.admit(limit) {
+                    of_deleted.lift(limit);
+                }
+            }
+        }
+        let own = match vps {
+            Some(id) => {
+                let own = self.terms.of_servers.entry(*id).or_default();
+                own.grace_seconds = grace_seconds.unwrap_or(own.grace_seconds);
+                &mut own.limits
+            }
+            None => self.terms.of_partitions.entry(partition.clone()).or_default(),
+        };
+        limits.iter().for_each(|limit| own.set(limit));
+    }
+
+    /// For a server whose limits have no author in the log, or that gets another owner.
+    pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: VpsId) {
+        if let Some(VpsSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|vps| &vps.profile) {
+            self.terms
+                .of_servers
+                .insert(id, Imposed { limits: Limits::among(options), grace_seconds: *grace_seconds });
+        }
+    }
+
+    /// Call it before the server is removed.
+    pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: VpsId) {
+        let imposed = self.terms.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
+        if let Some((imposed, vps)) = imposed.zip(self.servers.get(&id)) {
+            let kept = self.terms.of_deleted.entry(vps.profile.partition.clone()).or_default();
+            *kept = imposed.limits.and(Some(kept));
+        }
+    }
+}
+
+impl Rules<'_> {
+    pub(super) fn set_limits(&self, partition: String, limits: Vec<VpsOption>) -> Decided {
+        self.rights.need(Privilege::PartitionEdit)?;
+        self.need_customer(&partition, Privilege::PartitionEdit)?;
+        if !self.is_provider() || !limits.iter().all(Limits::covers) {
+            return Err(Refused::Forbidden("only the provider sets the limits of a partition".to_owned()));
+        }
+        limits.iter().try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
+        let lowered = |vps: &Vps| {
+            let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
+            self.compute.tighten(&mut after, &vps.place, Limits::among(&limits).options());
+            (after != before).then(|| VpsChanged { vps: vps.id, after, before, is_live: false }.into())
+        };
+        let own = self.compute.servers().filter(|vps| vps.profile.partition == partition);
+        let changed: Vec<Event> = own.filter_map(lowered).collect();
+        if MAX_LIMITED < changed.len() {
+            return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
+        }
+        Ok([vec![LimitsImposed { partition, vps: None, limits, grace_seconds: None }.into()], changed]
+            .concat())
+    }
+
+    /// The event that records the limits and the grace period which the provider has just named for
+    /// a customer's server.
+    pub(in crate::decide::compute) fn limits_imposed_event(
+        &self,
+        (vps, partition): (VpsId, &str),
+        options: &[VpsOption],
+        grace_seconds: Option<u32>,
+    ) -> Option<Event> {
+        let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
+        let grace_seconds = grace_seconds.filter(|seconds| DEFAULT_GRACE < *seconds);
+        let is_recorded =
+            self.is_provider() && partition != SYSTEM && self.compute.has(Feature::CustomerTerms);
+        (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
+            LimitsImposed { partition: partition.to_owned(), vps: Some(vps), limits, grace_seconds }.into()
+        })
+    }
+
+    /// Gives a new server of a customer his limits. One that the provider names for it stays.
+    /// `original` is the server whose data it gets.
+    pub(in crate::decide::compute) fn add_customers_limits(
+        &self,
+        spec: &mut VpsSpec,
+        place: &PoolRef,
+        original: Option<VpsId>,
+    ) {
+        let limits = if self.is_provider() {
+            let mut of_partition =
+                Limits::default().and(self.compute.terms.of_partitions.get(&spec.partition));
+            spec.options.iter().for_each(|named| of_partition.lift(named));
+            of_partition
+        } else {
+            let imposed = original.and_then(|id| self.compute.terms.of_servers.get(&id));
+            self.compute.limits_of(&spec.partition).and(imposed.map(|imposed| &imposed.limits))
+        };
+        self.compute.tighten(spec, place, limits.options());
+    }
+}

@@ -1,0 +1,89 @@
+//! A customer's share of the cluster's tasks, and what those take that make no server.
+
+use log_format::event::{Event, Feature, JobCharged, JobKind, Point, PoolRef, Resource, Subject, VpsSpec};
+
+use super::quotas::taken_by;
+use crate::decide::Refused;
+use crate::decide::compute::rules::{MAX_OPEN_JOBS, Rules};
+use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::job::Job;
+
+/// The most tasks of one customer at once.
+const MAX_TASKS: usize = 128;
+/// The same while half of the cluster's tasks are taken.
+const MAX_TASKS_WHEN_CROWDED: usize = 4;
+/// No customer gets a task while the cluster has so many. The rest is the provider's.
+const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_JOBS / 8 * 7;
+/// The most test boots that one customer has asked for at once.
+const MAX_CHECKS: usize = 2;
+
+impl Job {
+    pub(in crate::decide::compute) fn is_of_partition(&self, partition: &str) -> bool {
+        self.subject.as_ref().is_some_and(|subject| subject.partition == partition)
+    }
+}
+
+impl Compute {
+    /// The open test boots that customers have asked for, each with the settings of its copy.
+    pub(super) fn charged_checks(&self) -> impl Iterator<Item = (&Job, &VpsSpec)> {
+        self.open_jobs()
+            .filter(|job| job.is_charged)
+            .filter_map(|job| Some((job, &self.point_booted_by(job)?.profile)))
+    }
+}
+
+impl Rules<'_> {
+    /// Refuses a customer's task beyond his share. The fuller the cluster, the smaller that is.
+    pub(in crate::decide::compute) fn need_share_of_tasks(
+        &self,
+        subject: Option<&Subject>,
+    ) -> Result<(), Refused> {
+        let Some(Subject { partition, .. }) = subject.filter(|_| !self.is_provider()) else { return Ok(()) };
+        let most = match self.compute.open.len() {
+            open if open < MAX_OPEN_JOBS / 2 => MAX_TASKS,
+            open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
+            _ => 0,
+        };
+        let own = self.compute.open_jobs().filter(|job| job.is_of_partition(partition)).count();
+        let detail =
+            format!("{partition} has {own} tasks at work, and may have {most} now; wait for their end");
+        if own < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
+    }
+
+    /// The event that makes a new job count for its customer's quotas, if he has asked for it.
+    pub(in crate::decide::compute) fn job_charged_event(&self, work: &JobKind) -> Option<Event> {
+        let takes =
+            matches!(work, JobKind::Drill { .. } | JobKind::Snapshot { .. } | JobKind::Rollback { .. });
+        (takes && !self.is_provider() && self.compute.has(Feature::CustomerTerms))
+            .then(|| JobCharged { job: self.new_job_id() }.into())
+    }
+
+    /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.
+    pub(in crate::decide::compute) fn need_room_for_check(
+        &self,
+        point: &Point,
+        place: &PoolRef,
+    ) -> Result<(), Refused> {
+        if self.is_provider() {
+            return Ok(());
+        }
+        let Subject { name, partition, .. } = self.compute.subject_of(point);
+        let is_own =
+            |job: &&Job| matches!(job.work, JobKind::Drill { .. }) && job.is_of_partition(&partition);
+        let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
+        if MAX_CHECKS <= own.len() || own.iter().any(|job| job.vps() == Some(point.vps)) {
+            let detail = format!(
+                "a server has one check at a time, and a partition {MAX_CHECKS}; check {name} when `palisade tasks` \
+                 shows their end"
+            );
+            return Err(Refused::Conflict("vps_busy", detail));
+        }
+        for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
+            self.check_growth(&partition, resource, taken_by(&point.profile, resource))?;
+        }
+        let there = self.compute.charged_checks().filter(|(job, _)| job.at.host == place.host);
+        let memory =
+            there.map(|(_, spec)| spec.memory_bytes).fold(point.profile.memory_bytes, u64::saturating_add);
+        self.need_memory(place.host, memory, 0)
+    }
+}

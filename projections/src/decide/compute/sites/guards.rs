@@ -1,0 +1,83 @@
+//! Keeps a manifest from loosening a guard. It is the customer's word, even from the provider:
+//! in an archive, a pool, a repository, or the message of a site.
+
+use log_format::event::{
+    AddressFilter, AllowedAddress, AllowedAddresses, Event, Feature, OwnRules, Point, ServerRemembered,
+    VpsOption, VpsSpec,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::SYSTEM;
+use crate::decide::compute::servers::options::is_looser;
+use crate::decide::compute::state::Compute;
+
+impl Compute {
+    /// The settings that this cluster has given a server: as it has them now, as its newest copy
+    /// has them, or as a restored state had them.
+    pub(in crate::decide::compute) fn granted_to(&self, id: VpsId) -> Option<&VpsSpec> {
+        let is_own = |point: &&Point| self.facts(point).is_some_and(|facts| !facts.is_found);
+        let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
+        self.vps(id).map(|vps| &vps.profile).or_else(copied).or_else(|| self.terms.remembered.get(&id))
+    }
+
+    /// The events with which a backup of the cluster's state knows what each server was granted.
+    pub fn grants(&self) -> Vec<Event> {
+        let mut ids = Vec::from_iter(
+            self.servers.keys().chain(self.deleted.keys()).chain(self.terms.remembered.keys()),
+        );
+        ids.retain(|_| self.has(Feature::CustomerTerms));
+        ids.sort();
+        ids.dedup();
+        let event =
+            |id: &VpsId| Some(ServerRemembered { vps: *id, profile: self.granted_to(*id)?.clone() }.into());
+        ids.into_iter().filter_map(event).collect()
+    }
+
+    /// Settings from outside, without what would loosen a guard. They keep what the same partition
+    /// was `granted`, and the allowed addresses in a customer's own networks.
+    pub(in crate::decide::compute) fn guarded(&self, given: &VpsSpec, granted: Option<&VpsSpec>) -> VpsSpec {
+        let granted = granted.filter(|granted| granted.partition == given.partition);
+        let mut usual = VpsSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
+        usual.set(VpsOption::AddressFilter(AddressFilter::On));
+        let is_in_own_network = |address: &AllowedAddress| {
+            let mut own =
+                self.networks().filter(|own| own.partition == given.partition && own.partition != SYSTEM);
+            matches!(address, AllowedAddress::Range(range) if own.any(|network| network.range.contains(range)))
+        };
+        let mut allowed = given.allowed_addresses().to_vec();
+        allowed.retain(|address| {
+            is_in_own_network(address)
+                || granted.is_some_and(|spec| spec.allowed_addresses().contains(address))
+        });
+        let mut spec = usual.clone();
+        // The default filter is that of servers from before the filter, which is the looser one.
+        for option in given.options.iter().cloned().chain([VpsOption::AddressFilter(given.address_filter())])
+        {
+            if !is_looser(&usual, &option) || granted.is_some_and(|granted| !is_looser(granted, &option)) {
+                spec.set(option);
+            }
+        }
+        spec.set(VpsOption::AllowedAddresses(AllowedAddresses(allowed)));
+        if granted.is_some_and(|granted| granted.rules == given.rules) {
+            spec.rules = given.rules.clone();
+        }
+        spec
+    }
+
+    /// The settings with which a snapshot may run.
+    pub fn guarded_settings_of(&self, point: &Point) -> VpsSpec {
+        match self.facts(point).is_some_and(|facts| facts.is_found) {
+            true => self.guarded(&point.profile, self.granted_to(point.vps)),
+            false => point.profile.clone(),
+        }
+    }
+}
+
+/// The settings of a manifest that would have loosened a guard of the server which was made from
+/// it, by their names in the API.
+pub fn dropped_settings(given: &VpsSpec, made: &VpsSpec) -> Vec<&'static str> {
+    let options = given.options.iter().filter(|option| !matches!(option, VpsOption::AddressFilter(_)));
+    let filter = VpsOption::AddressFilter(given.address_filter());
+    let looser = [&filter].into_iter().chain(options).filter(|option| is_looser(made, option));
+    looser.map(VpsOption::name).chain((given.rules != made.rules).then_some("protection")).collect()
+}

@@ -1,0 +1,93 @@
+//! What the provider has imposed on customers, and what their volumes are known to take.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use log_format::event::{Swap, VpsOption, VpsSpec};
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+/// Limits on what a server shares with its neighbours: processes, swap, disk I/O and bandwidth.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Limits(Vec<VpsOption>);
+
+impl Limits {
+    /// Whether an option is one of the four limits.
+    pub const fn covers(option: &VpsOption) -> bool {
+        matches!(
+            option,
+            VpsOption::Processes(_) | VpsOption::Swap(_) | VpsOption::Io(_) | VpsOption::Bandwidth(_)
+        )
+    }
+
+    /// The limits among these options.
+    pub(in crate::decide::compute) fn among(options: &[VpsOption]) -> Self {
+        Self(options.iter().filter(|option| amount_of(option).is_some()).cloned().collect())
+    }
+
+    /// The limits that are set.
+    pub fn options(&self) -> &[VpsOption] {
+        &self.0
+    }
+
+    /// Replaces a limit. Its default value lifts it.
+    pub(in crate::decide::compute) fn set(&mut self, limit: &VpsOption) {
+        self.lift(limit);
+        self.0.extend(amount_of(limit).map(|_| limit.clone()));
+        self.0.sort();
+    }
+
+    pub(in crate::decide::compute) fn lift(&mut self, limit: &VpsOption) {
+        self.0.retain(|own| own.name() != limit.name());
+    }
+
+    /// Whether an option stays within these limits.
+    pub(in crate::decide::compute) fn admit(&self, option: &VpsOption) -> bool {
+        let own = self.0.iter().find(|own| own.name() == option.name()).and_then(amount_of);
+        own.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
+    }
+
+    /// Of each limit, the lower one of these and the others.
+    #[must_use]
+    pub(in crate::decide::compute) fn and(mut self, others: Option<&Self>) -> Self {
+        for limit in others.iter().flat_map(|others| &others.0) {
+            if self.admit(limit) {
+                self.set(limit);
+            }
+        }
+        self
+    }
+}
+
+fn amount_of(option: &VpsOption) -> Option<u64> {
+    if let VpsOption::Swap(Swap(bytes)) = option {
+        *bytes
+    } else if let VpsOption::Processes(most) | VpsOption::Io(most) | VpsOption::Bandwidth(most) = option {
+        (*most != 0).then(|| u64::from(*most))
+    } else {
+        None
+    }
+}
+
+/// What the provider has set for one server.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Imposed {
+    pub(in crate::decide::compute) limits: Limits,
+    pub(in crate::decide::compute) grace_seconds: u32,
+}
+
+/// Each map has at most one entry for a partition, or for a server.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in crate::decide::compute) struct Terms {
+    /// The limits for all servers of a partition.
+    pub(in crate::decide::compute) of_partitions: BTreeMap<String, Limits>,
+    pub(in crate::decide::compute) of_servers: BTreeMap<VpsId, Imposed>,
+    /// The lowest limits that the deleted servers of a partition had from the provider.
+    pub(in crate::decide::compute) of_deleted: BTreeMap<String, Limits>,
+    /// The partitions whose default quota of memory is a share of the cluster.
+    pub(in crate::decide::compute) with_share: BTreeSet<String>,
+    pub(in crate::decide::compute) suspended: BTreeSet<String>,
+    /// The last measured size of the volumes that were larger than their settings say.
+    pub(in crate::decide::compute) volumes: BTreeMap<VpsId, u64>,
+    /// The servers of the cluster whose state was restored.
+    pub(in crate::decide::compute) remembered: BTreeMap<VpsId, VpsSpec>,
+}

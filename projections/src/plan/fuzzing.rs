@@ -1,0 +1,169 @@
+//! What must hold for any manifest, and for any message of another cluster: each goes through the
+//! rules of a small cluster. The fuzzer and the tests call it.
+
+use std::sync::LazyLock;
+
+use engine_protocol::Manifest;
+use log_format::event::{
+    AddressFilter, DEFAULT_PROCESSES, EngineKind, HostCapabilities, LEVEL, LevelRaised, OwnRules,
+    PartitionCreated, Pool, Sealed, StoreKind, Text, Virtualization, VpsNetwork, VpsOption,
+};
+use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, PairingId, SecretId};
+use log_format::time::Timestamp;
+
+use super::manifests::found_copy;
+use super::site_request::SiteRequest;
+use crate::decide::{
+    Caller, Command, CommandBody, ComputeCommand, Decision, Model, NewImport, NewInvitation, Newcomer,
+    NicRequest, RemoteCommand, RemoteReport, Report, SYSTEM, SourceChange, decide,
+};
+
+const HOST: HostId = HostId::new(1);
+const SOURCE: &str = "main";
+const CUSTOMER: &str = "acme";
+
+/// One host with two pools, a network, a customer, and a paired source.
+static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
+    let pool = |kind: StoreKind| Pool {
+        name: kind.name().to_owned(),
+        kind,
+        location: "/srv".to_owned(),
+        lack: None,
+    };
+    let survey = HostCapabilities {
+        engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, None)],
+        stores: vec![(StoreKind::Btrfs, None), (StoreKind::Qcow2, None)],
+        virtualization: Virtualization::CpuFlagMissing,
+        templates: Vec::new(),
+        pools: [StoreKind::Btrfs, StoreKind::Qcow2].map(pool).into(),
+    };
+    let [name, partition, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
+    let (range, gateway) = ("10.1.0.0/24".parse().unwrap_or_default(), [10, 1, 0, 1].into());
+    let (key, secret_hash) = (Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }, [2; 32]);
+    let (id, terms) = (PairingId::new([3; 16]), SourceChange::default());
+    let invitation =
+        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, partition: None, terms };
+    let mut model = Model::default();
+    for body in [
+        CommandBody::EnrolHost {
+            host: HOST,
+            name: Text::new(b"h1"),
+            addresses: vec![[10, 9, 0, 1].into()],
+            peer: None,
+        },
+        CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
+        CommandBody::account(PartitionCreated { partition: CUSTOMER.to_owned() }),
+        CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(survey), 20))),
+        CommandBody::compute(ComputeCommand::add_plain_network(VpsNetwork {
+            name,
+            partition,
+            range,
+            bridge,
+            gateway,
+            has_decoys: false,
+        })),
+        CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(invitation))),
+        CommandBody::compute(ComputeCommand::RemoteReport(RemoteReport::Paired {
+            site: SOURCE.to_owned(),
+            secret_hash,
+            pin: [4; 32],
+        })),
+    ] {
+        assert!(submit(&mut model, body), "the cluster cannot be set up");
+    }
+    model
+});
+
+/// Returns whether the command was accepted.
+fn submit(model: &mut Model, body: CommandBody) -> bool {
+    let (index, now) = (model.applied().next(), Timestamp::from_seconds(1_800_000_000));
+    let (id, origin) = (
+        CommandId::new(u128::from(index.get()).to_le_bytes()),
+        Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
+    );
+    let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
+    let Ok(Decision::Events(events)) = decide(model, &command, now) else { return false };
+    let envelope = command.envelope(events, model.next_accepted_at(now), &mut Default::default);
+    model.evolve(index, &envelope);
+    true
+}
+
+/// Returns the number of servers and snapshots, none of which may have a loose guard.
+fn count_guarded(model: &Model) -> usize {
+    let compute = model.compute();
+    let all = compute.servers().map(|vps| &vps.profile).chain(compute.points().map(|point| &point.profile));
+    all.inspect(|spec| {
+        assert!(
+            spec.address_filter() == AddressFilter::On && spec.allowed_addresses().is_empty(),
+            "{spec:?}"
+        );
+        assert!(spec.priority() == 0 && spec.rules == OwnRules::default(), "{spec:?}");
+        assert!(VpsOption::process_limit(&spec.options) <= DEFAULT_PROCESSES, "{spec:?}");
+        assert!(VpsOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2, "{spec:?}");
+        assert_eq!(spec.partition, SYSTEM);
+    })
+    .count()
+}
+
+/// Lets the provider import a manifest. Returns the number of new servers.
+///
+/// # Panics
+///
+/// If the manifest has loosened a guard, or has chosen its owner.
+pub fn manifest(bytes: &[u8]) -> usize {
+    let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else { return 0 };
+    let card = (!manifest.cards.is_empty()).then(NicRequest::default);
+    let new = Newcomer { spec: manifest.spec(), name: None, partition: None, card, is_on: true };
+    let import = NewImport { new, host: None, pool: None, original: Some(manifest.id), with_trunks: false };
+    let mut model = CLUSTER.clone();
+    submit(
+        &mut model,
+        CommandBody::compute(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))),
+    );
+    count_guarded(&model)
+}
+
+/// Takes each line as a request of the source, and takes its servers over. Returns the number of
+/// new servers and recovery points.
+///
+/// # Panics
+///
+/// If a request has loosened a guard, or has chosen an owner.
+pub fn site(bytes: &[u8]) -> usize {
+    let mut model = CLUSTER.clone();
+    for request in bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()) {
+        for report in reports_for(&model, request) {
+            submit(&mut model, CommandBody::compute(ComputeCommand::RemoteReport(report)));
+        }
+    }
+    for vps in Vec::from_iter(model.compute().points().map(|point| point.vps)) {
+        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver(vps, None))));
+    }
+    count_guarded(&model)
+}
+
+fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
+    let site = || SOURCE.to_owned();
+    match request {
+        SiteRequest::Copy { manifest, store, keep } => {
+            let Some(copy) = found_copy(&manifest, Some(1)).map(Box::new) else { return Vec::new() };
+            let offered = RemoteReport::Offered { site: site(), copy: copy.clone(), store, keep };
+            vec![
+                offered,
+                RemoteReport::Received { site: site(), copy, answers_sip: manifest.answers_sip, keep },
+            ]
+        }
+        SiteRequest::Servers(told) => {
+            let parts = model.compute().news_of_source(SOURCE, told).into_iter();
+            parts.map(|part| RemoteReport::ServersTold(site(), part)).collect()
+        }
+        SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks { site: site(), open, done }],
+        SiteRequest::Return { vps, point, is_last } => {
+            vec![RemoteReport::SnapshotWanted { site: site(), vps, point, is_last }]
+        }
+        // The list of blocks has the reader of feeds, and its own target.
+        SiteRequest::Pair(_) | SiteRequest::Points | SiteRequest::Lists { .. } | SiteRequest::Measure => {
+            Vec::new()
+        }
+    }
+}

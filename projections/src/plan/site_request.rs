@@ -1,0 +1,56 @@
+//! The requests of a source to its site, which travel as JSON. Servers have the ids that they have
+//! at the source.
+
+use engine_protocol::Manifest;
+use ipnet::IpNet;
+use log_format::event::StoreKind;
+use log_format::ids::{PointId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use crate::decide::ToldServer;
+
+/// All that a pairing opens.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SiteRequest {
+    /// Uses the invitation with this secret up.
+    Pair([u8; 32]),
+    /// Tells of failbacks. The answer lists the servers that the site runs.
+    Status {
+        /// The servers that the source is fetching.
+        open: Vec<VpsId>,
+        /// Those that it runs again, each with the last snapshot that it has fetched.
+        done: Vec<(VpsId, PointId)>,
+    },
+    /// Asks for the source's recovery points and its quota.
+    Points,
+    /// Offers a recovery point, whose transfer follows the answer.
+    Copy {
+        /// Its description.
+        manifest: Box<Manifest>,
+        /// The kind of store that it needs.
+        store: StoreKind,
+        /// How many of the server's newest points the site is asked to keep.
+        keep: u16,
+    },
+    /// Gives the source's lists.
+    Lists {
+        /// The blocked networks, one in each line.
+        blocked: String,
+        /// The allowlist.
+        allowed: Vec<IpNet>,
+    },
+    /// Asks for a snapshot of a server that the site runs, whose transfer follows the answer.
+    Return {
+        /// The server.
+        vps: VpsId,
+        /// The id that the snapshot gets.
+        point: PointId,
+        /// Whether the server is stopped first.
+        is_last: bool,
+    },
+    /// Test data follows the answer.
+    Measure,
+    /// Tells the states of some servers. The answer lists the servers that the site has taken over,
+    /// each with whether it is switched on. A site of version 0.1.0 refuses it.
+    Servers(Vec<ToldServer>),
+}

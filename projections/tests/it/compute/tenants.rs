@@ -1,0 +1,250 @@
+//! What a customer writes is not trusted, and he is charged for what he takes.
+
+use std::time::Duration;
+
+use engine_protocol::EngineRequest;
+use projections::plan::isolation::{ClusterPorts, isolation};
+
+use super::*;
+
+const GIB: u64 = 1 << 30;
+
+/// A cluster with the partition `acme`, and its server `a` with a disk of 1 GiB and no network.
+fn with_customer(quota_gib: u64) -> (Cluster, VpsId) {
+    let mut cluster = Cluster::new();
+    cluster.add_partition("acme");
+    cluster
+        .grant(ComputeCommand::SetQuotas("acme".to_owned(), vec![(Resource::Disk, Some(quota_gib * GIB))]));
+    cluster.complete(ComputeCommand::Create(new_in("acme", "a"), vec![VpsOption::Disk(GIB)], None));
+    let id = cluster.vps("a").id;
+    (cluster, id)
+}
+
+fn loose_spec(cluster: &Cluster) -> VpsSpec {
+    let mut spec = VpsSpec { name: "b".to_owned(), nics: Vec::new(), ..cluster.vps("a").profile.clone() };
+    spec.rules.bad_registrations_per_minute = Some(1);
+    let options =
+        [VpsOption::AddressFilter(AddressFilter::Off), VpsOption::Priority(9), VpsOption::Processes(9_999)];
+    options.into_iter().for_each(|option| spec.set(option));
+    spec
+}
+
+fn import_of(spec: &VpsSpec, name: &str, original: VpsId) -> Box<NewImport> {
+    let new = Newcomer {
+        spec: spec.clone(),
+        name: Some(name.to_owned()),
+        partition: None,
+        card: None,
+        is_on: false,
+    };
+    Box::new(NewImport { new, host: None, pool: None, original: Some(original), with_trunks: false })
+}
+
+fn disk_used(cluster: &Cluster) -> u64 {
+    cluster.state().amount_used(cluster.world.model.accounts(), "acme", Resource::Disk)
+}
+
+#[test]
+fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
+    let (mut cluster, a) = with_customer(9);
+    let (spec, stranger) = (loose_spec(&cluster), VpsId::new([9; 16]));
+    let outcome = |cluster: &Cluster, name| {
+        let made = &cluster.vps(name).profile;
+        format!("{} {}", made.partition, dropped_settings(&spec, made).join(","))
+    };
+    cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(import_of(&spec, "b", stranger))));
+    assert_eq!(outcome(&cluster, "b"), "system address_filter,processes,priority,protection");
+
+    cluster.grant(set_option(a, VpsOption::Priority(9)));
+    cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(import_of(&spec, "c", a))));
+    assert_eq!(outcome(&cluster, "c"), "acme address_filter,processes,protection");
+
+    let vouched = |name| {
+        ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Import(import_of(&spec, name, stranger))))
+    };
+    cluster.complete(vouched("d"));
+    assert_eq!(outcome(&cluster, "d"), "acme ");
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.refuse(vouched("e"), "forbidden", "only the provider");
+}
+
+#[test]
+fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
+    let (mut cluster, _) = with_customer(9);
+    let spec = loose_spec(&cluster);
+    let copies = vec![
+        found(7, 7, &spec),
+        FoundCopy { taken_at: cluster.world.now.after(Duration::from_secs(1)), ..found(8, 8, &spec) },
+    ];
+    cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints(main_pool(ONE), copies)));
+    let owners =
+        [7, 8].map(|id| cluster.state().points_of(VpsId::new([id; 16]))[0].profile.partition.clone());
+    assert_eq!(owners, [SYSTEM, "acme"]);
+
+    let restore = |name: &str| {
+        let (name, partition) = (Some(name.to_owned()), Some("acme".to_owned()));
+        NewRestore { point: PointId::new([7; 16]), name, card: None, with_trunks: false, partition }
+    };
+    cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));
+    cluster.complete(ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(restore("c")))));
+    let dropped = ["b", "c"].map(|name| dropped_settings(&spec, &cluster.vps(name).profile).len());
+    assert_eq!((dropped, cluster.vps("b").profile.partition.as_str()), ([4, 0], "acme"));
+}
+
+#[test]
+fn a_snapshot_counts_whole_and_one_that_does_not_fit_is_removed_again() {
+    let (mut cluster, a) = with_customer(2);
+    cluster.act_as("partition-admin", &["acme"]);
+    for label in ["fits", "too-large"] {
+        cluster.grant(ComputeCommand::Snapshot(a, label.to_owned()));
+        assert!(matches!(
+            cluster.state().measurement_for(&cluster.job()),
+            Some(EngineRequest::Measure { .. })
+        ));
+        cluster.answer(Ok(Output::Measured(GIB / 4 * 3)));
+    }
+    assert!(
+        cluster.why_failed().contains("the snapshot has 768 MiB, and the quota of acme for disk is 2 GiB")
+    );
+    assert_eq!((disk_used(&cluster), cluster.state().leftovers().count()), (GIB / 4 * 7, 1));
+    cluster.refuse(set_option(a, VpsOption::Disk(2 * GIB)), "quota_exceeded", "disk");
+}
+
+#[test]
+fn a_volume_counts_with_its_real_size() {
+    let (mut cluster, a) = with_customer(3);
+    cluster.grant(clone_of(a, "b"));
+    cluster.work_until(Some(Step::MakeVolume));
+    assert_eq!(
+        cluster.state().measurement_for(&cluster.job()),
+        cluster.job().vps().map(EngineRequest::MeasureVolume)
+    );
+    cluster.answer(Ok(Output::Measured(5 * GIB)));
+    assert!(cluster.why_failed().contains("the volume has 5 GiB") && cluster.state().named("b").is_none());
+
+    let host = cluster.vps("a").place.host;
+    assert_eq!(cluster.report(host, Report::VolumeSize(a, GIB + 9)), []);
+    cluster.report(host, Report::VolumeSize(a, 3 * GIB));
+    cluster.refuse(clone_of(a, "b"), "quota_exceeded", "it uses 3 GiB");
+    cluster.report(host, Report::VolumeSize(a, 9));
+    assert_eq!(disk_used(&cluster), GIB);
+}
+
+#[test]
+fn a_customers_check_counts_while_it_runs_and_a_server_has_one_at_a_time() {
+    let (mut cluster, a) = with_customer(9);
+    cluster.complete(ComputeCommand::Snapshot(a, "one".to_owned()));
+    let check = ComputeCommand::Check(cluster.state().points_of(a)[0].id);
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.grant(check.clone());
+    assert_eq!(disk_used(&cluster), 2 * GIB);
+    cluster.refuse(check, "vps_busy", "one check at a time");
+    cluster.work_until(None);
+    assert_eq!(disk_used(&cluster), GIB);
+}
+
+#[test]
+fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
+    let (mut cluster, a) = with_customer(99);
+    cluster.grant(set_option(a, VpsOption::Bandwidth(10)));
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.grant(set_option(a, VpsOption::Processes(64)));
+    cluster.complete(ComputeCommand::Delete(a));
+    cluster.create(new_in("acme", "b"));
+    let limits = |cluster: &Cluster, name| {
+        let options = &cluster.vps(name).profile.options;
+        [VpsOption::bandwidth_mbps(options), VpsOption::io_mbps(options), VpsOption::processes(options)]
+            .map(|most| most.copied())
+    };
+    assert_eq!(limits(&cluster, "b"), [Some(10), None, None]);
+
+    let set = ComputeCommand::Partition(
+        "acme".to_owned(),
+        PartitionCommand::SetLimits(vec![VpsOption::Bandwidth(0), VpsOption::Io(5)]),
+    );
+    assert!(cluster.ask(set.clone()).is_err());
+    let customer = cluster.credential.take();
+    cluster.grant(set);
+    cluster.credential = customer;
+    cluster.create(new_in("acme", "c"));
+    assert_eq!(
+        [limits(&cluster, "b"), limits(&cluster, "c")],
+        [[Some(10), Some(5), None], [None, Some(5), None]]
+    );
+}
+
+#[test]
+fn a_suspension_unplugs_and_waits_no_longer_than_the_provider_has_allowed() {
+    let (mut cluster, a) = with_customer(9);
+    let grace = |seconds| {
+        ComputeCommand::Change(
+            a,
+            VpsChange { grace_seconds: Some(seconds), ..VpsChange::default() },
+            Vec::new(),
+        )
+    };
+    cluster.grant(grace(90));
+    cluster.act_as("partition-admin", &["acme"]);
+    cluster.grant(grace(600));
+    cluster.credential = None;
+    let unplugged = |cluster: &Cluster| {
+        isolation(cluster.state(), cluster.vps("a").place.host, ClusterPorts::default()).unplugged
+    };
+    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Suspend(String::new())));
+    assert_eq!((unplugged(&cluster), cluster.vps("a").stop_grace), (vec![a], 90));
+    cluster.grant(ComputeCommand::Partition("acme".to_owned(), PartitionCommand::Resume));
+    assert_eq!(unplugged(&cluster), []);
+}
+
+#[test]
+fn a_copy_that_never_ends_delays_no_other_server() {
+    for limit_mbps in [None, Some(50)] {
+        let (mut cluster, a) = with_customer(9);
+        cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, limit_mbps, ..geo(2) }));
+        cluster.run("geo");
+        let mut copies = 0;
+        // A day in steps of ten minutes.
+        for _ in 0..144 {
+            cluster.world.pass(600);
+            for job in cluster.start_due().into_iter().filter(|job| job.vps() != Some(a)) {
+                cluster.work_on(job.id, None);
+                copies += 1;
+            }
+        }
+        assert!(5 <= copies && cluster.state().open_jobs().count() == 1, "{copies} with {limit_mbps:?}");
+    }
+}
+
+#[test]
+fn a_customer_has_a_ration_of_alert_mails() {
+    let (mut cluster, _) = with_customer(9);
+    let about = projections::alerts::About::server(cluster.vps("a"));
+    let alert = |number: usize| {
+        let alert = about.alert(projections::alerts::AlertKind::TrunksOff, "it fails", "mend it");
+        Alert { id: format!("{number}"), ..alert }
+    };
+    let raise = |cluster: &mut Cluster, number| {
+        let raised = AlertsRaised { alerts: vec![alert(number)], is_silenced: false };
+        let command = cluster.world.command(1, 0, CommandBody::mail(raised));
+        let events =
+            cluster.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap();
+        events.iter().any(|event| matches!(event, Event::Mail(event) if matches!(&**event, MailEvent::AlertsRaised(raised) if !raised.is_silenced)))
+    };
+    assert_eq!((0..20).filter(|number| raise(&mut cluster, *number)).count(), ALERT_MAILS_PER_CUSTOMER);
+    assert!(!raise(&mut cluster, 19));
+    cluster.world.pass(3_601);
+    assert!(raise(&mut cluster, 19), "an alert that is still open is told afterwards");
+}
+
+#[test]
+fn a_later_customer_of_the_same_name_pays_for_no_server_of_the_former() {
+    let (mut cluster, a) = with_customer(9);
+    let former = cluster.vps("a").subject();
+    cluster.complete(ComputeCommand::Delete(a));
+    cluster.order(CommandBody::account(PartitionRemoved { partition: "acme".to_owned() }));
+    cluster.add_partition("acme");
+    cluster.create(new_in("acme", "a"));
+    let payer =
+        |subject: &Subject| cluster.state().usage().customer_of(subject).map(|own| (own.id, own.is_removed));
+    assert_eq!([payer(&former), payer(&cluster.vps("a").subject())], [Some((1, true)), Some((2, false))]);
+}

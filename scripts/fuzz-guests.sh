@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Fuzzes the readers of what guests and customers send: scripts/fuzz-guests.sh SECONDS [TARGET...]
+# Inputs that fail go to target/fuzz/guests; a small one may be taken into tests/fuzz/corpus. JOBS targets run at once (2).
+set -euo pipefail
+cd "$(dirname "$0")/.."
+seconds=${1:?name the seconds for each target, such as 600}
+shift
+# shellcheck disable=SC2046 # the names have no spaces
+[ $# -gt 0 ] || set -- $(ls tests/fuzz/corpus)
+machine=$(rustc -vV | sed -n 's/^host: //p')
+# The stable compiler has the counters that libFuzzer needs. With --target, build scripts do not get them.
+counters=-Cllvm-args=-sanitizer-coverage
+RUSTFLAGS="--cfg fuzzing -Cpasses=sancov-module $counters-level=4 $counters-inline-8bit-counters $counters-pc-table $counters-trace-compares" \
+    cargo build --manifest-path tests/fuzz/Cargo.toml --target "$machine" --target-dir target/fuzz
+
+fuzz() {
+    local folder=target/fuzz/guests/$1 confined=()
+    install -d -m 777 "$folder" "$folder/corpus"
+    cp "target/fuzz/$machine/debug/$1" "tests/fuzz/corpus/$1"/* "$folder/corpus"
+    cd "$folder" && mv "corpus/$1" program
+    # One target writes files, so a defect that it finds must not have root.
+    [ "$(id -u)" -ne 0 ] || confined=(setpriv --reuid=65534 --regid=65534 --clear-groups)
+    "${confined[@]}" ./program corpus -max_total_time="$seconds" -max_len=8192 -timeout=10 2>log || { tail -n 40 log; return 1; }
+    echo "$1: $(grep '^Done' log)"
+}
+export -f fuzz
+export machine seconds
+# shellcheck disable=SC2016 # the inner shell expands it
+printf '%s\n' "$@" | xargs -n 1 -P "${JOBS:-2}" bash -c 'fuzz "$0"'

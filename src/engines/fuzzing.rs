@@ -1,0 +1,50 @@
+//! What must hold for any bytes of a guest or a customer. The fuzzer and the tests call it.
+
+use std::io::Cursor;
+use std::path::Component;
+
+use crate::context::CallContext;
+use crate::images::archive;
+use crate::qemu::agent::{self, Ending};
+use crate::qemu::convert;
+
+/// Reads bytes as the answers of a guest agent.
+///
+/// # Panics
+///
+/// If an answer gives more data than it has, or a refusal keeps a control character.
+pub fn agent(bytes: &[u8]) {
+    let mut stream = bytes;
+    while let Ok(answer) = agent::read_answer(&mut stream) {
+        match answer {
+            Ok(told) => {
+                let ending = Ending::read(&told).ok().flatten().unwrap_or_default();
+                let part = agent::decoded(&told, "buf-b64").unwrap_or_default();
+                assert!(ending.output.len() + ending.errors.len() + part.len() <= bytes.len());
+            }
+            Err(why) => assert!(!agent::refusal(&why).detail.contains(char::is_control)),
+        }
+    }
+}
+
+/// Reads bytes as the tar archive inside an export.
+///
+/// # Panics
+///
+/// If a path could lead out of the volume.
+pub fn export(bytes: &[u8]) {
+    for path in archive::paths_in(bytes).unwrap_or_default() {
+        assert!(path.components().all(|part| matches!(part, Component::Normal(_))), "{}", path.display());
+    }
+}
+
+/// Reads bytes as an OVA.
+///
+/// # Panics
+///
+/// If its disk is larger than itself.
+pub fn ova(bytes: &[u8]) {
+    let mut disk = Vec::new();
+    let _refused_or_whole = convert::unpack(Cursor::new(bytes), &mut disk, &CallContext::default());
+    assert!(disk.len() <= bytes.len());
+}

@@ -1,0 +1,52 @@
+//! Refuses a backup that would read far more than its volume holds. restic reads every hole of a
+//! sparse file, and every name of a file with several.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use engine_protocol::bytes_in_words;
+use log_format::event::Problem;
+
+use crate::context::CallContext;
+use crate::problem::{invalid, quoted};
+use crate::volume::ROOTFS;
+
+/// A backup may read this many times the data of its volume, and [`SPARE_BYTES`] more.
+const FACTOR: u64 = 8;
+/// restic reads so much in about a minute.
+const SPARE_BYTES: u64 = 8 << 30;
+
+/// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.
+pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    let top = volume.join(ROOTFS);
+    let (mut folders, mut read, mut held) = (vec![top.clone()], 0_u64, 0_u64);
+    let mut largest = (0, PathBuf::new());
+    while let Some(folder) = folders.pop() {
+        context.check()?;
+        // restic reports what cannot be read.
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            match entry.metadata() {
+                Ok(found) if found.is_dir() => folders.push(entry.path()),
+                Ok(found) if found.is_file() => {
+                    let own = found.blocks().saturating_mul(512) / found.nlink().max(1);
+                    (read, held) = (read.saturating_add(found.len()), held.saturating_add(own));
+                    if largest.0 < found.len() {
+                        largest = (found.len(), entry.path());
+                    }
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    // Files that share their blocks each show all of them.
+    let held = held.min(disk_bytes.unwrap_or(u64::MAX));
+    if read <= held.saturating_mul(FACTOR).saturating_add(SPARE_BYTES) {
+        return Ok(());
+    }
+    let name = quoted(Path::new("/").join(largest.1.strip_prefix(&top).unwrap_or(&largest.1)).display());
+    let [read, held, size] = [read, held, largest.0].map(bytes_in_words);
+    Err(invalid(format!(
+        "restic would read {read} from a volume of {held}; remove or shorten the sparse file {name}, which has {size}"
+    )))
+}

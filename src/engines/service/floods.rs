@@ -1,0 +1,89 @@
+//! Slows down a container that prints without end. LXC's monitor writes that output to the host's
+//! own disk, outside the container's cgroup and so outside its limits.
+//!
+//! The kernel reports when the monitor renames a full log file, so quiet servers cost nothing.
+
+use std::collections::BTreeMap;
+use std::mem::MaybeUninit;
+use std::os::fd::OwnedFd;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
+
+use super::Service;
+use crate::engine::InstanceDir;
+use crate::problem::IoContext;
+use crate::records::held;
+use crate::{console, lxc};
+
+/// A monitor runs at full speed again when it has not filled a file for so long.
+const CALM_AFTER: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+
+pub(super) struct Floods {
+    renames: OwnedFd,
+    /// The server of each watched folder. The kernel ends a watch with its folder.
+    watched: Mutex<BTreeMap<i32, VpsId>>,
+}
+
+impl Floods {
+    pub(super) fn open() -> Result<Self, Problem> {
+        let renames = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK);
+        Ok(Self {
+            renames: renames.doing("prepare to watch the servers' output")?,
+            watched: Mutex::default(),
+        })
+    }
+
+    pub(super) fn watch(&self, place: &InstanceDir) {
+        match inotify::add_watch(&self.renames, &place.folder, WatchFlags::MOVED_TO) {
+            Ok(watch) => drop(held(&self.watched).insert(watch, place.vps)),
+            Err(error) => tracing::warn!(vps = %place.vps, "a server's output is not limited: {error}"),
+        }
+    }
+
+    /// Waits a moment for servers that have filled a file.
+    fn next(&self) -> Vec<VpsId> {
+        let _ready_or_late = poll(&mut [PollFd::new(&self.renames, PollFlags::IN)], Some(&CHECK_INTERVAL));
+        let (mut buffer, mut filled) = ([MaybeUninit::uninit(); 4_096], Vec::new());
+        let mut events = inotify::Reader::new(&self.renames, &mut buffer);
+        while let Ok(event) = events.next() {
+            let mut watched = held(&self.watched);
+            if event.events().contains(ReadFlags::IGNORED) {
+                watched.remove(&event.wd());
+            } else if event.file_name().is_some_and(|name| name.to_bytes() == console::OLDER_FILE.as_bytes())
+            {
+                filled.extend(watched.get(&event.wd()));
+            }
+            if events.is_buffer_empty() {
+                break;
+            }
+        }
+        filled
+    }
+}
+
+impl Service {
+    pub(super) fn watch_output(self: &Arc<Self>) {
+        for place in self.places.all() {
+            self.floods.watch(&place);
+            // An earlier service may have ended during a flood.
+            lxc::slow_down_monitor(&place, false);
+        }
+        let mut slowed = BTreeMap::new();
+        loop {
+            for vps in self.floods.next() {
+                if slowed.insert(vps, Instant::now()).is_none() {
+                    lxc::slow_down_monitor(&self.places.of(vps), true);
+                }
+            }
+            for (vps, _) in slowed.extract_if(.., |_, last| CALM_AFTER <= last.elapsed()) {
+                lxc::slow_down_monitor(&self.places.of(vps), false);
+            }
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! The manifest of an export, a backup or a pool.
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| { projections::plan::fuzzing::manifest(bytes); });

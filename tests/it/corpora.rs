@@ -1,0 +1,53 @@
+//! Replays the corpora of `make fuzz-guests` with the ordinary compiler.
+
+#![cfg(test)]
+#![expect(clippy::disallowed_methods, reason = "tests are shells: they read their inputs")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+#[path = "../fuzz/src/download.rs"]
+mod download;
+
+/// The name of a target, and its function. That returns how much the cluster has taken, if it can.
+type Target = (&'static str, fn(&[u8]) -> Option<usize>);
+
+fn without_count(run: fn(&[u8]), bytes: &[u8]) -> Option<usize> {
+    run(bytes);
+    None
+}
+
+const TARGETS: [Target; 6] = [
+    ("agent", |bytes| without_count(engines::fuzzing::agent, bytes)),
+    ("download", |bytes| without_count(download::run, bytes)),
+    ("export", |bytes| without_count(engines::fuzzing::export, bytes)),
+    ("manifest", |bytes| Some(projections::plan::fuzzing::manifest(bytes))),
+    ("ova", |bytes| without_count(engines::fuzzing::ova, bytes)),
+    ("site", |bytes| Some(projections::plan::fuzzing::site(bytes))),
+];
+
+fn files(folder: &str) -> Vec<PathBuf> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz").join(folder);
+    let mut files = Vec::from_iter(fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()));
+    files.sort();
+    files
+}
+
+#[test]
+fn what_guests_and_customers_send_is_read_whole_and_cut() {
+    let built = files("src/bin");
+    assert_eq!(
+        Vec::from_iter(built.iter().map(|file| file.file_stem().unwrap())),
+        TARGETS.map(|(name, _)| name)
+    );
+    for (name, run) in TARGETS {
+        let inputs =
+            Vec::from_iter(files(&format!("corpus/{name}")).iter().map(|file| fs::read(file).unwrap()));
+        assert!(3 <= inputs.len(), "{name} has {} inputs", inputs.len());
+        let taken = inputs.iter().map(|bytes| run(bytes)).max().flatten();
+        assert_ne!(taken, Some(0), "no input of {name} gets through the rules");
+        for bytes in &inputs {
+            (0..bytes.len()).step_by(bytes.len() / 40 + 1).for_each(|end| _ = run(&bytes[..end]));
+        }
+    }
+}
