@@ -202,7 +202,7 @@ const PLACES: readonly Place[] = [
     path: '/partitions',
     name: words.titles.customers,
     load: withWords(
-      ['access', 'compute', 'partitions'],
+      ['access', 'compute', 'limits', 'partitions'],
       () => import('./pages/partitions/Partitions.svelte'),
     ),
     key: 'p',
@@ -323,7 +323,10 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
   },
   {
     path: /^\/partitions\/[^/]+$/,
-    load: withWords(['access', 'compute', 'partitions'], () => import('./pages/partitions/Customer.svelte')),
+    load: withWords(
+      ['access', 'compute', 'limits', 'partitions'],
+      () => import('./pages/partitions/Customer.svelte'),
+    ),
     needs: 'vps.read',
   },
   {

@@ -6,7 +6,7 @@
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import { may, sessions } from '../../state/session.svelte';
+  import { isProvider, may, sessions } from '../../state/session.svelte';
   import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
@@ -41,6 +41,7 @@
     partition: partitions.includes('system') ? 'system' : (partitions[0] ?? ''),
     start: true,
     withTrunks: false,
+    keepSettings: false,
   });
   let files = $state<FileList | null>(null);
   const file = $derived(files?.[0]);
@@ -55,6 +56,7 @@
       partition: wish.partition,
       start: String(wish.start),
       ...(wish.withTrunks && { with_trunks: 'true' }),
+      ...(wish.keepSettings && { keep_settings: 'true' }),
     };
     const chosen = file ?? refuse('file', say.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
@@ -120,6 +122,7 @@
     </Select>
   {/if}
   {#if wish.network !== null}<Check label={shared.withTrunks} bind:checked={wish.withTrunks} />{/if}
+  {#if isProvider()}<Check label={shared.keepSettings} bind:checked={wish.keepSettings} />{/if}
   <Check label={say.start} bind:checked={wish.start} />
   <p role="status" class:unseen={!sending.busy}>
     {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}

@@ -29,6 +29,7 @@
   let address = $state('');
   let isolated = $state(false);
   let withTrunks = $state(false);
+  let keepSettings = $state(false);
   let replaces = $state(false);
 
   async function send(): Promise<void> {
@@ -39,6 +40,7 @@
           isolated,
           address: isolated ? undefined : given(address),
           ...(withTrunks && { with_trunks: true }),
+          ...(keepSettings && { keep_settings: true }),
         };
     const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, wish));
     if (started === null) return;
@@ -85,5 +87,9 @@
     {:else if !isolated}<p>{say.restoredAddress}</p>{/if}
     <Check label={say.isolated} bind:checked={isolated} />
     {#if !isolated}<Check label={shared.withTrunks} bind:checked={withTrunks} />{/if}
+    {#if isProvider() && !point.vps_exists}<Check
+        label={shared.keepSettings}
+        bind:checked={keepSettings}
+      />{/if}
   {/if}
 </DialogForm>

@@ -24,9 +24,15 @@ export async function act(about: string, text: string, write: () => Promise<unkn
 }
 
 /** Says that a task has begun, and later how it ended, on whichever page the user is then. */
-export function began(about: string, kind: Task['kind'], { task }: Pick<Started, 'task'>): void {
+export function began(
+  about: string,
+  kind: Task['kind'],
+  { task, dropped = [] }: Pick<Started, 'task' | 'dropped'>,
+): void {
   const name = `${words.compute.kinds[kind]} ${about}`;
   done(about, words.compute.began(name));
+  if (dropped.length > 0)
+    toasts.complain(`settings of ${about}`, words.compute.dropped(about, dropped.join(', ')));
   if (task !== null) void tellEnding(about, name, task);
 }
 

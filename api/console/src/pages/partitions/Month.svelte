@@ -92,7 +92,7 @@
             )}{/each}{/if}
       </tbody>
     </table>
-    <p class="dim small">{say.usageMore}</p>
+    <p class="dim small">{say.usageMore(usage.value.time_zone)}</p>
   {/if}
 </Section>
 

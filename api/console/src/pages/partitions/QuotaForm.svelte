@@ -1,4 +1,4 @@
-<!-- Sets the quotas of a partition. -->
+<!-- Sets the quotas of a partition, and the limits of its servers. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -9,6 +9,7 @@
   import type { Quotas } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { done } from '../compute/writes';
+  import { LIMITS, changedLimits, typedLimits, type Limit } from './limits';
   import { AMOUNTS, changedQuotas, isSet, isSize, shownAmount, typedQuotas, type Amount } from './quotas';
 
   const { quotas, onclose }: { quotas: Quotas; onclose: () => void } = $props();
@@ -17,6 +18,8 @@
   const sending = new Sending();
   const had = untrack(() => quotas);
   const typed = $state(typedQuotas(had));
+  const limits = $state(typedLimits(had.limits));
+  const units: Partial<Record<Limit, string>> = words.limits.units;
 
   /** The API tells a default only while it applies. */
   const placeholder = (amount: Amount) =>
@@ -27,7 +30,10 @@
   async function send(): Promise<void> {
     if (
       (await sending.run(() =>
-        api.write('PATCH', `/partitions/${had.name}`, changedQuotas(typed, had, refuse)),
+        api.write('PATCH', `/partitions/${had.name}`, {
+          ...changedQuotas(typed, had, refuse),
+          ...changedLimits(limits, had.limits, refuse),
+        }),
       )) === null
     )
       return;
@@ -59,6 +65,17 @@
     {/each}
   </div>
   <p class="dim small">{say.nominal} {say.nominalMore}</p>
+  <p>{say.limitsMore}</p>
+  <div class="fields">
+    {#each LIMITS as limit (limit)}
+      <Field
+        name={limit}
+        label={[words.limits.names[limit], units[limit]].filter(Boolean).join(', ')}
+        {sending}
+        bind:value={limits[limit]}
+      />
+    {/each}
+  </div>
 </DialogForm>
 
 <style>

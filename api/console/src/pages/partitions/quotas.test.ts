@@ -13,6 +13,8 @@ const quota = {
 };
 const had: Quotas = {
   name: 'acme',
+  id: 1,
+  limits: { processes: null, swap_bytes: null, io_mbps: null, bandwidth_mbps: null },
   quota,
   used: quota,
   set: ['memory', 'cpus', 'users'],

@@ -190,6 +190,10 @@ export const alerts: Words['alerts'] = {
       (datasets) => `Das Repository von ${datasets} ist gestört.`,
       'Abgelaufene Sicherungen bleiben darin, und neue können fehlschlagen. Prüfen Sie seinen Server und seine Schlüssel.',
     ],
+    'alerts-rationed': [
+      (customers) => `Die Server von ${customers} lösen zu viele Alarm-Mails aus.`,
+      'Weitere Mails zu ihnen warten bis zum Ende der Stunde. Diese Liste zeigt alle ihre Alarme.',
+    ],
     'feed-failing': [
       (feeds, n) =>
         `${verb(n, 'Der Feed', 'Die Feeds')} ${feeds} ${verb(n, 'bringt', 'bringen')} nichts Neues.`,

@@ -134,6 +134,8 @@ export const audit: Words['audit'] = {
     'partition.remove': 'Kunde entfernt',
     'partition.suspend': 'Kunde ausgesetzt',
     'partition.resume': 'Kunde wieder aktiv',
+    'partition.set-limits': 'Grenzen geändert',
+    'usage.set-time-zone': 'Zeitzone der Nutzung geändert',
     'partition.set-quotas': 'Kontingente geändert',
     'partition.list-add': 'Auf die Liste eines Kunden gesetzt',
     'partition.list-remove': 'Von der Liste eines Kunden genommen',

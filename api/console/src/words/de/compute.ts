@@ -20,6 +20,9 @@ export const compute: Words['compute'] = {
   server: 'Server',
   servers: (n) => many(n, 'Server', 'Server'),
   name: 'Name',
+  keepSettings: 'Seinen Einstellungen vertrauen, auch wenn sie seinen Filter oder seinen Schutz lockern',
+  dropped: (name, settings) =>
+    `${name} hat diese Einstellungen nicht erhalten, da sie einen Schutz lockern würden: ${settings}.`,
   withTrunks: 'Seine Trunks benutzen, auch wenn er dann die Anrufe seines Originals bekommen kann',
   nameHint: 'Kleinbuchstaben, Ziffern und Bindestriche.',
   state: 'Zustand',

@@ -375,6 +375,11 @@ export const events: Words['events'] = {
       `${host(of('host'))} hat ${gibibytes(of('memory_bytes'))} Arbeitsspeicher und ${many(Number(of('processors')), 'Prozessor', 'Prozessoren')}.`,
     OverbookingSet: ({ of }) =>
       `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
+    LimitsImposed: ({ of }) => `Der Anbieter hat Grenzen für Server von ${of('partition')} gesetzt.`,
+    JobCharged: ({ of }) => `Die Aufgabe ${of('job').slice(0, 8)} zählt für die Kontingente ihrer Partition.`,
+    VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
+    ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,
+    BillingZoneSet: ({ of }) => `Die Monate der Nutzung folgen der Zeitzone ${of('time_zone')}.`,
     QuotasSet: ({ of }) => `Die Partition ${of('partition')} hat neue Kontingente.`,
     PoolJudged: (event) =>
       `Der Pool ${pool(event)} ${event.of('nearly_full') === 'true' ? 'ist fast voll' : 'hat wieder Platz'}.`,

@@ -83,7 +83,8 @@ export const partitions: Words['partitions'] = {
   ],
   notCounted: 'unbekannt',
   sum: 'Summe',
-  usageMore: 'Die Monate sind die von UTC. Eine GiB-Stunde ist ein GiB, das eine Stunde lang belegt ist.',
+  usageMore: (zone) =>
+    `Die Monate sind die von ${zone}. Eine GiB-Stunde ist ein GiB, das eine Stunde lang belegt ist.`,
 
   quotas: 'Kontingente',
   quotasOf: (name) => `Kontingente von ${name}`,
@@ -101,6 +102,7 @@ export const partitions: Words['partitions'] = {
   default: 'Standard',
   uses: (amount) => `Genutzt: ${amount}`,
   notCpus: (text) => `„${text}“ ist keine Zahl von Prozessoren wie 8 oder 1,5.`,
+  limitsMore: 'Grenzen jedes Servers, auch derer, die der Kunde später anlegt. Leer: keine.',
   nominal: 'Ein Server ohne eigene Grenze zählt als ein Prozessor und 10\u00a0GiB Plattenplatz.',
   nominalMore: 'Sobald Sie dieses Kontingent setzen, erhält ein neuer Container diese Grenze.',
 };

@@ -174,6 +174,10 @@ const kinds = {
     (datasets) => `The repository of ${datasets} fails.`,
     'Expired backups stay in it, and new ones may fail. Check its server and its keys.',
   ],
+  'alerts-rationed': [
+    (customers) => `The servers of ${customers} cause too many alert mails.`,
+    'Further mails about them wait until the hour is over. This list has all their alerts.',
+  ],
   'feed-failing': [
     (feeds, n) => `${verb(n, 'The feed', 'The feeds')} ${feeds} ${verb(n, 'brings', 'bring')} nothing new.`,
     'Once its last file has expired, its addresses are not blocked.',

@@ -19,6 +19,9 @@ export const compute = {
   server: 'Server',
   servers: (n: number) => many(n, 'server', 'servers'),
   name: 'Name',
+  keepSettings: 'Trust the settings that it brings, also those that loosen its filter or its protection',
+  dropped: (name: string, settings: string) =>
+    `${name} has not got these settings, since they would loosen a guard: ${settings}.`,
   withTrunks: 'Let it use its trunks, although it may then take the calls of its original',
   nameHint: 'Lower-case letters, digits and hyphens.',
   state: 'State',

@@ -81,7 +81,8 @@ export const partitions = {
   ],
   notCounted: 'unknown',
   sum: 'Sum',
-  usageMore: 'Months are those of UTC. A GiB hour is one GiB that is kept for one hour.',
+  usageMore: (zone: string) =>
+    `Months are those of ${zone}. A GiB hour is one GiB that is kept for one hour.`,
 
   quotas: 'Quotas',
   quotasOf: (name: string) => `Quotas of ${name}`,
@@ -99,6 +100,7 @@ export const partitions = {
   default: 'Default',
   uses: (amount: string) => `In use: ${amount}`,
   notCpus: (text: string) => `“${text}” is not a number of processors such as 8 or 1.5.`,
+  limitsMore: 'Limits of each server, also of those that the customer makes later. Empty: none.',
   nominal: 'A server without a limit of its own counts as one processor and 10\u00a0GiB of disk.',
   nominalMore: 'Once you set that quota, a new container gets this limit.',
 };
