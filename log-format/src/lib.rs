@@ -18,6 +18,7 @@ pub mod event;
 pub mod history;
 pub mod ids;
 pub mod merkle;
+pub mod outcomes;
 #[cfg(bug)]
 pub mod planted;
 pub mod recover;
