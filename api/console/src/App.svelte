@@ -6,6 +6,7 @@
   import { live } from './state/live.svelte';
   import { may, sessions } from './state/session.svelte';
   import { route } from './state/route.svelte';
+  import { silence } from './state/silence.svelte';
   import AddressMenu from './components/AddressMenu.svelte';
   import Ask from './components/Ask.svelte';
   import Mark from './components/Mark.svelte';
@@ -28,6 +29,7 @@
   let Page = $state.raw<Component | null>(null);
 
   $effect(() => (signedIn ? sessions.follow() : undefined));
+  $effect(() => (signedIn ? silence.follow() : undefined));
   $effect(() => (seesHosts ? untrack(() => hosts.follow()) : undefined));
   $effect(() => {
     if (!hasStream) return;

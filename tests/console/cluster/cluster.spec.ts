@@ -100,7 +100,7 @@ test.describe.serial('the leader is killed', () => {
     watch.expectError(/Failed to load resource: net::ERR_/);
     process.kill(dead.process, 'SIGKILL');
     await expect(page.getByText(/The hosts cannot agree on changes|does not answer/).first()).toBeVisible();
-    await expect(left.getByText(/^Last updated .* reconnecting\.$/)).toBeVisible();
+    await expect(left.getByText(/^Last updated .* reconnecting\.$|has not answered since/)).toBeVisible();
     await expect(leader(page).filter({ hasNotText: dead.name })).toBeVisible();
     await page.getByRole('link', { name: 'Blocks and lists' }).click();
     await blockByHand(page, '198.51.100.44');

@@ -16,7 +16,7 @@ import { SCREENSHOTS, SESSION_FILE } from './environment.ts';
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '[::1]']);
 
-/** The requests of each page that have no whole answer yet, without the live stream and a guest's output. */
+/** The requests of each page that have no whole answer yet, without the live stream, a guest's output and the check for a silent host. */
 const openRequests = new WeakMap<Page, Set<Request>>();
 
 export interface Watch {
@@ -95,7 +95,10 @@ function trackRequests(page: Page): void {
   page.on(
     'request',
     (request) =>
-      request.resourceType() === 'eventsource' || request.url().endsWith('?follow=true') || open.add(request),
+      request.resourceType() === 'eventsource' ||
+      request.url().endsWith('?follow=true') ||
+      (request.resourceType() === 'fetch' && request.url().endsWith('/theme.js')) ||
+      open.add(request),
   );
   page.on('requestfinished', (request) => open.delete(request));
   page.on('requestfailed', (request) => open.delete(request));

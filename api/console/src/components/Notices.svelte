@@ -8,6 +8,7 @@
   import { live } from '../state/live.svelte';
   import { route } from '../state/route.svelte';
   import { isProvider, may, mayInOwn, sessions } from '../state/session.svelte';
+  import { silence } from '../state/silence.svelte';
   import { laterWithTexts } from '../pages/guest/later';
   import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
@@ -18,6 +19,9 @@
   const ownAddress = laterWithTexts(() => import('../pages/protection/OwnAddress.svelte'), 'own-protection');
   const isCustomer = $derived(!isProvider() && mayInOwn('sip.read'));
   $effect(() => (isCustomer ? void ownAddress.load() : undefined));
+  const tally = laterWithTexts(() => import('../pages/alerts/Tally.svelte'), 'alerts');
+  const hasTally = $derived(may('vps.read') && notices.some(({ kind }) => kind === 'silent'));
+  $effect(() => (hasTally ? void tally.load() : undefined));
 
   function names(notice: HostNotice): string {
     return list.format(notice.hosts.map((host) => host.name));
@@ -26,9 +30,11 @@
 
 <div role="status">
   {#if live.status === 'lost'}
-    <Notice tone="bad">
-      <span>{live.heardAt === null ? words.live.staleNever : words.live.stale(timeOfDay(live.heardAt))}</span>
-    </Notice>
+    {#if silence.since === null}<Notice tone="bad">
+        <span>
+          {live.heardAt === null ? words.live.staleNever : words.live.stale(timeOfDay(live.heardAt))}
+        </span>
+      </Notice>{/if}
   {:else if hosts.cluster?.removed}
     <Notice tone="bad">
       <strong>{words.cluster.removed}</strong> <span>{words.cluster.removedMore}</span>
@@ -71,6 +77,9 @@
     {#if notice.kind === 'silent'}
       <Notice tone="bad">
         <strong>{words.cluster.silent(names(notice), notice.hosts.length)}</strong>
+        {#if hasTally && tally.Component !== null}<tally.Component
+            hosts={notice.hosts.map(({ id }) => id)}
+          />{/if}
         <span>{words.cluster.silentMore}</span>
         {#if may('vps.read') && route.path !== '/vps'}
           {#each notice.hosts as { id, name } (id)}<a href="/vps?host={id}">

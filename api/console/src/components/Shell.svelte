@@ -11,17 +11,21 @@
   import { showsPast } from '../state/past.svelte';
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
+  import { silence } from '../state/silence.svelte';
   import { Later } from '../pages/dashboard/later.svelte';
   import Account from './Account.svelte';
   import Mark from './Mark.svelte';
   import Notices from './Notices.svelte';
   import Palette from './Palette.svelte';
+  import SilentHost from './SilentHost.svelte';
   import Tabs from './Tabs.svelte';
 
   const { session, children }: { session: Session; children: Snippet } = $props();
 
   let sheet: HTMLElement | undefined;
+  const isSilent = $derived(silence.since !== null);
   const said = $derived.by(() => {
+    if (isSilent) return words.live.silent;
     if (live.status === 'lost') return words.live.lost;
     if (live.status === 'connecting') return words.live.connecting;
     return live.paused ? words.live.paused : words.live.live;
@@ -86,7 +90,7 @@
     <span class="host mono" title={words.cluster.thisHost}>{session.host}</span>
     <span class="space"></span>
     {#if may('sip.read') && route.at === null}
-      <span class="live nowrap" data-status={live.paused ? 'paused' : live.status}>
+      <span class="live nowrap" data-status={isSilent ? 'lost' : live.paused ? 'paused' : live.status}>
         <span class="lamp" aria-hidden="true"></span><span class="said">{said}</span>
       </span>
       <button
@@ -106,11 +110,17 @@
   </header>
 
   <div class="page-area">
+    <SilentHost host={session.host} />
     {#if route.at === null}<Notices />{:else if moment.Component !== null}<moment.Component />{/if}
     {#if current !== undefined && tabs.length > 1 && tabs.some((tab) => tab.current)}<div class="tabs">
         <Tabs label={current.name} {tabs} />
       </div>{/if}
-    <main id="content" tabindex="-1" class:stale={live.status === 'lost'} class:past={showsPast()}>
+    <main
+      id="content"
+      tabindex="-1"
+      class:stale={isSilent || live.status === 'lost'}
+      class:past={showsPast()}
+    >
       {@render children()}
     </main>
   </div>

@@ -197,6 +197,20 @@ export function newIdempotencyKey(): string {
     .join('');
 }
 
+/**
+ * Whether the host answers at all. It asks for a small file without the cookie: that uses no session, and does not
+ * wait for a connection behind the page's other requests. A proxy answers for a dead host with 5xx.
+ */
+export async function answers(signal: AbortSignal): Promise<boolean> {
+  try {
+    const response = await fetch('/theme.js', { credentials: 'omit', cache: 'no-store', signal });
+    await response.text();
+    return response.status < 500;
+  } catch {
+    return false;
+  }
+}
+
 export const signIn = (credentials: Credentials) => send<Session>('POST', '/session', { body: credentials });
 export const currentSession = () => send<Session>('GET', '/session');
 export const signOut = () => send<void>('DELETE', '/session');

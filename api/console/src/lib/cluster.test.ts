@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { words } from '../words';
-import { blocking, caughtUp, enforcedOn, hostNotices, isHeard, protection } from './cluster';
+import { blocking, caughtUp, enforcedOn, hostNotices, isHeard, protection, otherConsoles } from './cluster';
 import type { Cluster } from './dto';
 import { sampleBlock, sampleHost } from './samples';
 
@@ -93,4 +93,20 @@ test('hosts that watch for one reason share one notice, a silent host is silent 
     ['watching', ['2', '3'], 'no CAP_NET_ADMIN'],
     ['silent', ['4'], null],
   ]);
+});
+
+test('the other consoles are those of hosts that answered, on the port of this one', () => {
+  const hosts = [
+    sampleHost({ this: true }),
+    sampleHost({ name: 'b', address: '192.0.2.2:7400' }),
+    sampleHost({ name: 'c', address: '[2001:db8::3]:7400' }),
+    sampleHost({ status: 'inactive' }),
+    sampleHost({ address: null }),
+    sampleHost({ address: '127.0.0.1:7401' }),
+  ];
+  expect(otherConsoles(hosts, '8443')).toEqual([
+    { name: 'b', origin: 'https://192.0.2.2:8443' },
+    { name: 'c', origin: 'https://[2001:db8::3]:8443' },
+  ]);
+  expect(otherConsoles(hosts, '')[0]?.origin).toBe('https://192.0.2.2');
 });

@@ -46,6 +46,18 @@ export function leaderOf(hosts: readonly Host[]): string | null {
   return hosts.find((host) => host.role === 'leader')?.id ?? null;
 }
 
+/**
+ * The consoles of the other hosts that answered last. Hosts report only their address in the cluster, so each console
+ * is taken to be there, on the `port` of this one. A loopback address says nothing about a console.
+ */
+export function otherConsoles(hosts: readonly Host[], port: string): { name: string; origin: string }[] {
+  return hosts.flatMap((host) => {
+    const address = /^([\d.]+|\[[\da-f:.]+\]):\d+$/i.exec(host.address ?? '')?.[1];
+    if (host.this || !isHeard(host) || address === undefined || /^(?:127\.|\[::1\])/.test(address)) return [];
+    return { name: host.name, origin: `https://${address}${port === '' ? '' : `:${port}`}` };
+  });
+}
+
 /** A full-width notice about hosts that do not protect. */
 export interface HostNotice {
   kind: 'watching' | 'failing' | 'silent';

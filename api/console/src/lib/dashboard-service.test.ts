@@ -23,3 +23,13 @@ test('a sum of unknown counts is unknown, and named systems add to it', () => {
   expect(served([server()], [{ service: service() }, { service: null }] as Endpoint[])?.calls.value).toBe(10);
   expect(served([], [])).toBeNull();
 });
+
+test('a server that fails or is off the network is not counted as answering', () => {
+  const servers = [server({ service: service({ state: 'failing' }) }), server({ state: 'off_network' })];
+  expect(served(servers, [])?.servers).toEqual({ answering: 0, of: 2, failing: 1, unchecked: 0 });
+});
+
+test('phones of which a part is known add to a lower bound', () => {
+  const servers = [server(), server({ service: service({ phones: null, at_least_phones: 6 }) })];
+  expect(served(servers, [])?.phones).toEqual({ value: 48, unknownFor: 0, isAtLeast: true });
+});

@@ -3,10 +3,11 @@
 import type { Vps } from '../pages/compute/dto';
 import type { Endpoint, Service } from './dto';
 
-/** How many answer, of those that are known to answer or not to. */
+/** How many answer, of those that are known to answer or not to. One that is failing does not count as answering. */
 export interface Share {
   answering: number;
   of: number;
+  failing: number;
   unchecked: number;
 }
 
@@ -14,6 +15,8 @@ export interface Share {
 export interface Sum {
   value: number | null;
   unknownFor: number;
+  /** Whether only a part of some system's count is known. */
+  isAtLeast?: boolean;
 }
 
 export interface Served {
@@ -24,7 +27,14 @@ export interface Served {
 }
 
 /** The states of a server that should work and does not, or may not. */
-const DOWN: readonly Vps['state'][] = ['not_answering', 'paused', 'keeps_ending', 'failed', 'unknown'];
+const DOWN: readonly Vps['state'][] = [
+  'not_answering',
+  'off_network',
+  'paused',
+  'keeps_ending',
+  'failed',
+  'unknown',
+];
 
 /** Null if nothing should run and no system has a name. */
 export function served(all: readonly Vps[], named: readonly Endpoint[]): Served | null {
@@ -35,7 +45,10 @@ export function served(all: readonly Vps[], named: readonly Endpoint[]): Served 
   return {
     servers: share(servers.map(({ state, service }) => (DOWN.includes(state) ? 'silent' : service.state))),
     systems: share(systems.map(({ state }) => state)),
-    phones: sum(services.map(({ phones }) => phones)),
+    phones: {
+      ...sum(services.map(({ phones, at_least_phones: least }) => phones ?? least)),
+      isAtLeast: services.some(({ phones, at_least_phones: least }) => phones === null && least !== null),
+    },
     calls: sum(services.map(({ calls }) => calls)),
   };
 }
@@ -45,6 +58,7 @@ function share(states: readonly Service['state'][]): Share {
   return {
     answering: states.filter((state) => state === 'answering').length,
     of: states.length - unchecked,
+    failing: states.filter((state) => state === 'failing').length,
     unchecked,
   };
 }

@@ -1,7 +1,7 @@
 /** Sample answers of the API for the unit tests. */
 
 import type { Vps } from '../pages/compute/dto';
-import type { Alert, Attack, Block, Host, Phone, Service, Summary } from './dto';
+import type { Affected, Alert, Attack, Block, Host, Phone, Service, Summary } from './dto';
 
 export const NOW = Date.parse('2026-01-02T03:00:00Z');
 
@@ -118,6 +118,9 @@ export function sampleService(change: Partial<Service> = {}): Service {
     calls: 5,
     blocked_addresses: 0,
     failed_percent: 0,
+    failing: [],
+    at_least_phones: null,
+    unreachable_phones: 0,
     trunks: [],
     ...change,
   };
@@ -139,6 +142,7 @@ export function sampleServer(change: Partial<Vps> = {}): Vps {
     ...place,
     state: 'running',
     wanted: 'running',
+    off_network: null,
     check: 'auto',
     service: sampleService(),
     recovery: null,
@@ -162,9 +166,28 @@ export function sampleAlert(
     partition: null,
     host: null,
     servers: [],
+    affected: [],
+    dismissible: false,
+    headline: 'a headline',
     ...times,
     text: 'a text',
     remedy: '`a command`',
+    ...change,
+  };
+}
+
+export function sampleAffected(
+  name: string,
+  fate: Affected['fate'],
+  change: Partial<Affected> = {},
+): Affected {
+  return {
+    server: { id: name, name },
+    partition: 'acme',
+    fate,
+    to: null,
+    point_age_seconds: null,
+    hold: null,
     ...change,
   };
 }
@@ -178,6 +201,7 @@ export function samplePhone(change: Partial<Phone> = {}): Phone {
     user_agent: 'Yealink',
     until: '2026-01-02T04:00:00Z',
     registered: true,
+    unreachable: false,
     blocked: false,
     ...place,
     ...change,

@@ -17,31 +17,37 @@ export interface StreamListener {
   onRefused: () => void;
 }
 
-type Told = { event: LiveEvent } | { status: StreamStatus } | { ask: true };
+type Told = { event: LiveEvent } | { status: StreamStatus } | { ask: true } | { renew: true };
+
+export interface Stream {
+  /** Replaces the connection, which a host that has restarted no longer knows. */
+  renew: () => void;
+  close: () => void;
+}
 
 const NAME = 'palisade-events';
 /** The first delay before a refused stream is retried; it doubles each time. */
 const RETRY_FIRST_MS = 1000;
 const RETRY_LONGEST_MS = 15_000;
 
-/** Listens until the returned function is called. */
-export function openStream(url: string, listener: StreamListener): () => void {
+export function openStream(url: string, listener: StreamListener): Stream {
   if (!('locks' in navigator) || !('BroadcastChannel' in globalThis)) return connectStream(url, listener);
   const channel = new BroadcastChannel(NAME);
   const stopped = new AbortController();
   let status: StreamStatus | null = null;
-  let leading = false;
+  /** The connection, while this tab has it. */
+  let own: Stream | null = null;
   channel.onmessage = ({ data }: MessageEvent<Told>) => {
     if ('ask' in data) {
-      if (leading && status !== null) channel.postMessage({ status } satisfies Told);
-    } else if ('event' in data) listener.onEvent(data.event);
+      if (own !== null && status !== null) channel.postMessage({ status } satisfies Told);
+    } else if ('renew' in data) own?.renew();
+    else if ('event' in data) listener.onEvent(data.event);
     else listener.onStatus(data.status);
   };
   channel.postMessage({ ask: true } satisfies Told);
   const lead = (): Promise<void> =>
     new Promise((release) => {
-      leading = true;
-      const close = connectStream(url, {
+      own = connectStream(url, {
         onEvent: (event) => {
           listener.onEvent(event);
           channel.postMessage({ event } satisfies Told);
@@ -54,21 +60,24 @@ export function openStream(url: string, listener: StreamListener): () => void {
         onRefused: listener.onRefused,
       });
       stopped.signal.addEventListener('abort', () => {
-        close();
+        own?.close();
         release();
       });
     });
   navigator.locks.request(NAME, { signal: stopped.signal }, lead).catch(() => {
     // Stopped while another tab held the lock: nothing to close.
   });
-  return () => {
-    stopped.abort();
-    channel.close();
+  return {
+    renew: () => (own === null ? channel.postMessage({ renew: true } satisfies Told) : own.renew()),
+    close: () => {
+      stopped.abort();
+      channel.close();
+    },
   };
 }
 
 /** One connection. The browser reconnects by itself with the last id; after a refusal this does. */
-function connectStream(url: string, listener: StreamListener): () => void {
+function connectStream(url: string, listener: StreamListener): Stream {
   let source: EventSource | null = null;
   let timer: ReturnType<typeof setTimeout> | undefined;
   let wait = RETRY_FIRST_MS;
@@ -93,10 +102,17 @@ function connectStream(url: string, listener: StreamListener): () => void {
       });
     }
   };
-  open();
-  return () => {
+  const close = (): void => {
     clearTimeout(timer);
     source?.close();
+  };
+  open();
+  return {
+    renew: () => {
+      close();
+      open();
+    },
+    close,
   };
 }
 

@@ -33,7 +33,12 @@ class ServerClock {
   }
 
   read(): number {
-    return past.time ?? Date.now() + this.#offset;
+    return past.time ?? this.present();
+  }
+
+  /** Also while the past is shown. */
+  present(): number {
+    return Date.now() + this.#offset;
   }
 
   #tick(): void {

@@ -2,7 +2,7 @@
 
 import { EVENTS_URL } from '../lib/api';
 import type { Hello, LiveEvent } from '../lib/dto';
-import { openStream } from '../lib/stream';
+import { openStream, type Stream } from '../lib/stream';
 import { clock } from './clock.svelte';
 import { route } from './route.svelte';
 import { sessions } from './session.svelte';
@@ -22,11 +22,13 @@ class Live {
   index = $state(0);
   /** The host runs another version than the one this page was loaded from. */
   outdated = $state(false);
+  /** Called whenever the host has answered. */
+  onHeard: (() => void) | null = null;
 
   #build: string | null = null;
   #listeners = new Set<(event: LiveEvent) => void>();
   #lostTimer: ReturnType<typeof setTimeout> | undefined;
-  #close: (() => void) | null = null;
+  #stream: Stream | null = null;
 
   /** Nothing moves: the user has paused live updates, or looks at the past. */
   get paused(): boolean {
@@ -38,16 +40,20 @@ class Live {
   }
 
   start(): void {
-    this.#close ??= openStream(EVENTS_URL, {
+    this.#stream ??= openStream(EVENTS_URL, {
       onEvent: (event) => this.#receive(event),
       onStatus: (status) => this.#setStatus(status),
       onRefused: () => void sessions.load(),
     });
   }
 
+  renew(): void {
+    this.#stream?.renew();
+  }
+
   stop(): void {
-    this.#close?.();
-    this.#close = null;
+    this.#stream?.close();
+    this.#stream = null;
     clearTimeout(this.#lostTimer);
     this.status = 'connecting';
     this.paused = false;
@@ -62,6 +68,7 @@ class Live {
   /** Notes that the host has answered. */
   heard(index?: number): void {
     this.heardAt = clock.read();
+    this.onHeard?.();
     if (index !== undefined && index > this.index) this.index = index;
   }
 

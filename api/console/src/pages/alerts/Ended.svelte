@@ -10,8 +10,10 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import Turn, { pageIn } from '../compute/Turn.svelte';
+  import { affectedBy } from './affected';
+  import Affected from './Affected.svelte';
   import HostText from './HostText.svelte';
-  import { told } from './rows';
+  import { detailOf, told } from './rows';
 
   const PER = 10;
   const say = words.alerts;
@@ -36,11 +38,13 @@
       <thead><tr><th>{say.alert}</th><th>{say.began}</th><th>{say.end}</th><th>{say.lasted}</th></tr></thead>
       <tbody>
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
-          {@const { what, isWorded } = told([alert])}
+          {@const { what } = told([alert])}
+          {@const detail = detailOf(alert)}
           <tr>
             <th scope="row" class="wide">
               {what}
-              {#if isWorded}<p class="dim small"><HostText text={alert.text} /></p>{/if}
+              {#if detail !== null}<p class="dim small"><HostText text={detail} /></p>{/if}
+              {#if alert.subject.type !== 'server'}<Affected affected={affectedBy([alert])} />{/if}
             </th>
             <td class="figures nowrap" data-label={say.began}>
               {alert.since === null ? '' : shortTime(alert.since, clock.now)}

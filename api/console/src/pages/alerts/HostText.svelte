@@ -5,12 +5,15 @@
   import { escapeInvisible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
 
-  const { text }: { text: string } = $props();
-
-  let isShown = $state(words.alerts.original === '');
+  /** Texts that share `isAsked` unfold together, and only one of them needs the button. */
+  let {
+    text,
+    isAsked = $bindable(),
+    hasButton = true,
+  }: { text: string; isAsked?: boolean | undefined; hasButton?: boolean } = $props();
 </script>
 
-{#if isShown}<bdi lang="en">{escapeInvisible(forPage(text, clock.now))}</bdi>
-{:else}<button type="button" class="link" onclick={() => (isShown = true)}>
+{#if isAsked || words.alerts.original === ''}<bdi lang="en">{escapeInvisible(forPage(text, clock.now))}</bdi>
+{:else if hasButton}<button type="button" class="link" onclick={() => (isAsked = true)}>
     {words.alerts.original}
   </button>{/if}

@@ -11,9 +11,11 @@
     advice: string;
     actions: Snippet;
     children?: Snippet;
+    /** Follows the actions, over the whole width. */
+    below?: Snippet | undefined;
   }
 
-  const { severity, isSilenced = false, what, advice, actions, children }: Props = $props();
+  const { severity, isSilenced = false, what, advice, actions, children, below }: Props = $props();
 </script>
 
 <li data-severity={isSilenced ? 'silenced' : severity}>
@@ -22,6 +24,7 @@
     {@render children?.()}
   </div>
   <div class="actions">{@render actions()}</div>
+  {#if below}<div class="text below">{@render below()}</div>{/if}
 </li>
 
 <style>
@@ -55,6 +58,10 @@
     flex: 1 1 360px;
     min-width: 0;
     overflow-wrap: anywhere;
+  }
+
+  .below {
+    flex-basis: 100%;
   }
 
   .actions {

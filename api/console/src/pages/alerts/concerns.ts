@@ -5,10 +5,14 @@ import type { Vps } from '../compute/dto';
 
 /** The alerts of a host that explain a server's state, or why its phones are unknown. */
 const OF_HOST = ['host-inactive', 'engines-down', 'no-sensor'];
+/** The alerts of a host that may concern only some of its servers. */
+const OF_SOME = ['host-stalled', 'uplink-down'];
 
 /** Whether an alert is about this server, or about a trouble of its pool or its host. */
-export function concerns({ kind, subject, host }: Alert, vps: Vps): boolean {
+export function concerns({ kind, subject, host, affected }: Alert, vps: Vps): boolean {
   if (subject.type === 'pool') return subject.name === vps.pool && host?.id === vps.host.id;
+  if (OF_SOME.includes(kind))
+    return subject.id === vps.host.id && affected.some(({ server }) => server.id === vps.id);
   return (
     (subject.type === 'server' && subject.id === vps.id) ||
     (subject.type === 'host' && subject.id === vps.host.id && OF_HOST.includes(kind))

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { sampleAlert as alert } from '../../lib/samples';
-import { rowsOf } from './rows';
+import { sampleAffected as affected, sampleAlert as alert } from '../../lib/samples';
+import { fateOf } from './affected';
+import { detailOf, isMendedByTakeover, rowsOf } from './rows';
 
 const host = { id: '1', name: 'host1' };
 
@@ -56,10 +57,72 @@ test('pools, jobs and named systems lead to their pages', () => {
   expect(rows[0]?.what).toBe('The pool fast of host1 is gone.');
 });
 
-test('an unknown kind shows the text of the host, and no command', () => {
+test('an unknown kind shows the headline of the host, and no command', () => {
   const rows = rowsOf([
-    alert('constructor', 'server', 'a', { text: 'a\u202e is odd' }),
+    alert('constructor', 'server', 'a', { headline: 'a\u202e is odd' }),
     alert('constructor', 'server', 'b'),
   ]);
-  expect(rows.map(({ what, advice }) => what + advice)).toEqual([String.raw`a\u202e is odd`, 'a text']);
+  expect(rows.map(({ what, advice }) => what + advice)).toEqual([String.raw`a\u202e is odd`, 'a headline']);
+});
+
+test('a dead host counts the fates of its servers, and lists first those that wait', () => {
+  const dead = alert('host-inactive', 'host', 'h2', {
+    affected: [
+      affected('a', 'moved', { to: host }),
+      ...[...'bcd'].map((name) => affected(name, 'no_point')),
+      affected('e', 'needs_person', { hold: 'no_room' }),
+      affected('f', 'needs_person'),
+    ],
+  });
+  const [row] = rowsOf([dead]);
+  expect(row?.what).toBe('h2 is down. 1 server is back, 2 wait for you, 3 have no copy.');
+  expect(row?.affected.map(fateOf)).toEqual([
+    'Waits for you: no host has room',
+    'Waits for you',
+    'No copy',
+    'No copy',
+    'No copy',
+    'Back on host1',
+  ]);
+  expect(detailOf(dead)).toBeNull();
+});
+
+test('hosts with fates have a row each, and no text that repeats its table', () => {
+  const down = [...'12'].map((id) =>
+    alert('uplink-down', 'host', id, { affected: [affected(id, 'failing_over')] }),
+  );
+  expect(rowsOf(down)).toHaveLength(2);
+  expect(down.map(detailOf)).toEqual(['a headline', 'a headline']);
+});
+
+test('a takeover of the host is offered only where it brings a server back', () => {
+  const alerts = [
+    alert('host-stalled', 'host', '1', { affected: [affected('a', 'needs_person')] }),
+    alert('host-inactive', 'host', '1', { affected: [affected('a', 'moved'), affected('b', 'no_point')] }),
+    alert('pool-gone', 'pool', 'fast', { host, affected: [affected('a', 'needs_person')] }),
+  ];
+  expect(alerts.map(isMendedByTakeover)).toEqual([true, false, false]);
+});
+
+test('alerts of servers get a table once the row cannot name them all', () => {
+  const all = [...'abcd'].map((name) =>
+    alert('no-copy', 'server', name, { affected: [affected(name, null)] }),
+  );
+  expect([all.slice(1), all].map((alerts) => rowsOf(alerts)[0]?.affected.length)).toEqual([0, 4]);
+});
+
+test('limits lead to their pages, and a server whose phones get no response has words of its own', () => {
+  const rows = rowsOf([
+    alert('server-disk-full', 'server', 'a'),
+    alert('processes-at-limit', 'server', 'a'),
+    alert('site-full', 'cluster', 'east'),
+    alert('system-silent', 'server', 'a'),
+  ]);
+  expect(rows.map(({ link }) => link?.href)).toEqual([
+    '/vps/a?part=storage',
+    '/vps/a?part=limits',
+    '/sites/east',
+    '/vps/a',
+  ]);
+  expect(rows[3]?.what).toBe('Phones of a get no response.');
 });

@@ -3,9 +3,10 @@
 import { words } from '../../words';
 import type { Worded } from '../../words/en/alerts';
 import { isAddress } from '../../lib/address';
-import type { Alert } from '../../lib/dto';
+import type { Affected, Alert } from '../../lib/dto';
 import { escapeInvisible, visible } from '../../lib/text';
 import { jobPage } from '../compute/job-page';
+import { affectedBy, hasFates, tally } from './affected';
 
 export interface Link {
   text: string;
@@ -18,17 +19,24 @@ export interface Row {
   alerts: [Alert, ...Alert[]];
   what: string;
   advice: string;
-  /** False for a kind that this console does not know: the headline is then the host's text. */
-  isWorded: boolean;
   link: Link | null;
+  /** The rows of its table; none if the alerts themselves name each server. */
+  affected: Affected[];
 }
 
 type Place = [text: keyof typeof words.alerts.see, href: string];
 
 const MAX_NAMES = 3;
+/** The alerts of a row that have a line of their own. The link of the row leads to all. */
+export const DETAILED = 3;
 /** Kinds whose alerts each lead to a page of their own. */
 const ALONE =
   /^(?:host-inactive|failover-held|drain-stuck|pool-.*|site-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
+/** Kinds of which the console's own words say all. */
+const COMPLETE =
+  /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
+/** Kinds that take the servers of a host out of service. */
+const LOSES_SERVERS = /^(?:host-(?:inactive|stalled)|failover-held|uplink-down)$/;
 const COUNTRIES = '/settings/firewall?part=countries';
 const PLACES: Record<string, Place> = {
   countries: ['countries', COUNTRIES],
@@ -41,15 +49,22 @@ const PLACES: Record<string, Place> = {
   license: ['license', '/hosts'],
 };
 /** The tab of a server that mends a kind, unless it is the first. */
-const TABS: Record<string, 'recovery' | 'limits'> = {
-  'no-copy': 'recovery',
-  'late-copy': 'recovery',
-  'check-failed': 'recovery',
-  'packets-filtered': 'limits',
-  'filter-observed': 'limits',
+const TABS: Record<string, [text: Place[0], part: string]> = {
+  'no-copy': ['recovery', 'recovery'],
+  'late-copy': ['recovery', 'recovery'],
+  'check-failed': ['recovery', 'recovery'],
+  'packets-filtered': ['filter', 'limits'],
+  'filter-observed': ['filter', 'limits'],
+  'processes-near-limit': ['limits', 'limits'],
+  'processes-at-limit': ['limits', 'limits'],
+  'server-disk-nearly-full': ['storage', 'storage'],
+  'server-disk-full': ['storage', 'storage'],
 };
 
-const wordsOf = (kind: string): Worded | undefined => new Map(Object.entries(words.alerts.kinds)).get(kind);
+function wordsOf({ kind, subject }: Alert): Worded | undefined {
+  if (kind === 'system-silent' && subject.type === 'server') return words.alerts.serverUnheard;
+  return new Map(Object.entries(words.alerts.kinds)).get(kind);
+}
 
 /** In the host's order, with the silenced ones last. */
 export function rowsOf(alerts: readonly Alert[]): Row[] {
@@ -58,7 +73,7 @@ export function rowsOf(alerts: readonly Alert[]): Row[] {
     const { id, kind, severity, subject, silenced_until: until } = alert;
     // Alerts that were silenced together differ by milliseconds.
     const key =
-      ALONE.test(kind) || wordsOf(kind) === undefined
+      ALONE.test(kind) || hasFates(alert) || wordsOf(alert) === undefined
         ? `alone ${id}`
         : `${kind} ${severity} ${subject.type} ${until?.slice(0, 16)}`;
     const group = groups.get(key);
@@ -70,25 +85,38 @@ export function rowsOf(alerts: readonly Alert[]): Row[] {
     alerts: group,
     ...told(group),
     link: linkOf(group),
+    affected:
+      group[0].subject.type === 'server' && group.length <= DETAILED && !hasFates(group[0])
+        ? []
+        : affectedBy(group),
   }));
   return rows.toSorted(
     (a, b) => Number(a.alerts[0].silenced_until !== null) - Number(b.alerts[0].silenced_until !== null),
   );
 }
 
-export function told(alerts: Row['alerts']): Pick<Row, 'what' | 'advice' | 'isWorded'> {
-  const worded = wordsOf(alerts[0].kind);
-  if (worded === undefined) return { what: escapeInvisible(alerts[0].text), advice: '', isWorded: false };
+/** A kind that this console does not know has the host's headline. */
+export function told(alerts: Row['alerts']): Pick<Row, 'what' | 'advice'> {
+  const worded = wordsOf(alerts[0]);
+  if (worded === undefined) return { what: escapeInvisible(alerts[0].headline), advice: '' };
   const names = [...new Set(alerts.map(nameOf))];
   const shown =
     names.length > MAX_NAMES
       ? [...names.slice(0, MAX_NAMES), words.alerts.more(names.length - MAX_NAMES)]
       : names;
+  const what = worded[0](new Intl.ListFormat(words.locale).format(shown), names.length);
   return {
-    what: worded[0](new Intl.ListFormat(words.locale).format(shown), names.length),
+    what: `${what} ${tally(affectedBy(alerts))}`.trimEnd(),
     advice: worded[1],
-    isWorded: true,
   };
+}
+
+/** What only the host's English words say, such as figures; null if nothing. */
+export function detailOf(alert: Alert): string | null {
+  if (COMPLETE.test(alert.kind)) return null;
+  if (!hasFates(alert)) return alert.text;
+  // The text would repeat the table.
+  return wordsOf(alert) === undefined ? null : alert.headline;
 }
 
 export function nameOf({ subject, host }: Alert): string {
@@ -106,9 +134,18 @@ export function linkOf(alerts: Row['alerts']): Link | null {
   return place === null ? null : { text: words.alerts.see[place[0]], href: place[1] };
 }
 
-/** Whether an alert is about the servers of a host that is down. */
-export const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>): boolean =>
-  (kind === 'host-inactive' || kind === 'failover-held') && servers.length > 0;
+/** Whether an alert is about the servers of a host that is down, or cannot serve them. */
+const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>): boolean =>
+  LOSES_SERVERS.test(kind) && servers.length > 0;
+
+/** Whether a takeover of the alert's host would bring a server back. */
+export function isMendedByTakeover(alert: Alert): boolean {
+  if (!hasFates(alert)) return isAboutLostServers(alert);
+  return (
+    alert.subject.type === 'host' &&
+    alert.affected.some(({ fate }) => fate === 'needs_person' || fate === 'failing_over')
+  );
+}
 
 function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place | null {
   const id = encodeURIComponent(subject.id);
@@ -125,7 +162,7 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
     case 'server': {
       if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];
       const tab = Object.hasOwn(TABS, kind) ? TABS[kind] : undefined;
-      return tab === undefined ? ['server', `/vps/${id}`] : [tab, `/vps/${id}?part=${tab}`];
+      return tab === undefined ? ['server', `/vps/${id}`] : [tab[0], `/vps/${id}?part=${tab[1]}`];
     }
     case 'system':
       return isOne && isAddress(subject.id)

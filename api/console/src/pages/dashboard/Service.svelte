@@ -14,10 +14,11 @@
   const list = $derived(served !== null && count(served.servers) > 0 ? '/vps' : SYSTEMS);
 </script>
 
-{#snippet share(label: string, href: string, { answering, of, unchecked }: Share)}
+{#snippet share(label: string, href: string, { answering, of, failing, unchecked }: Share)}
   <div>
     <dt>
       {label}
+      {#if failing > 0}<span class="split small bad">{say.failing(failing)}</span>{/if}
       {#if of > 0 && unchecked > 0}<span class="split small">{say.unchecked(unchecked)}</span>{/if}
     </dt>
     <dd class:bad={answering < of}>
@@ -29,7 +30,7 @@
   </div>
 {/snippet}
 
-{#snippet sum(label: string, { value, unknownFor }: Sum)}
+{#snippet sum(label: string, { value, unknownFor, isAtLeast }: Sum)}
   <div>
     <dt>
       {label}
@@ -37,7 +38,10 @@
     </dt>
     <dd>
       <a href={list}>
-        {#if value === null}<small>{say.unknown}</small>{:else}{formatNumber(value)}{/if}
+        {#if value === null}<small>{say.unknown}</small>{:else}{#if isAtLeast}<small>
+              {say.atLeast}
+            </small>{/if}
+          {formatNumber(value)}{/if}
       </a>
     </dd>
   </div>

@@ -78,6 +78,7 @@ export const KINDS = {
     'LinkJudged',
     'JobPlanned',
     'BridgeObserved',
+    'FaultObserved',
     'NetworkClassified',
     'PointLost',
     'PointMeasured',
@@ -124,7 +125,7 @@ export const KINDS = {
     'NetworkOffered',
     'UsageRecorded',
   ],
-  alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced'],
+  alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced', 'AlertDismissed'],
   access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
   mail: [
     'MailServerSet',

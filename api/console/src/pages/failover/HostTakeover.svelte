@@ -14,7 +14,7 @@
   let isAsked = $state(false);
 </script>
 
-{#if own.value?.here !== 0}<Act kind="small" onclick={() => (isAsked = true)}>
+{#if own.value?.here !== 0}<Act kind="main" onclick={() => (isAsked = true)}>
     {words.failover.takeOverAll}
   </Act>{/if}
 {#if isAsked}<HostTakeoverForm {host} onclose={() => (isAsked = false)} />{/if}

@@ -8,6 +8,7 @@
   import type { Vps } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { forms } from '../vps/asked.svelte';
+  import { isUp } from '../vps/servers';
   import { Shell, type ShellState } from './shell.svelte';
   import { openTerminal } from './xterm';
 
@@ -18,7 +19,7 @@
   let forScreenReader = $state(false);
 
   const session: ShellState = $derived(shell?.state ?? { kind: 'idle' });
-  const isRunning = $derived(vps.engine === 'qemu' ? vps.booted : vps.state === 'running');
+  const isRunning = $derived(vps.engine === 'qemu' ? vps.booted : isUp(vps));
   const hasEnded = $derived(!['idle', 'connecting', 'open'].includes(session.kind));
 
   function describe(state: ShellState): string {

@@ -3,21 +3,12 @@
   import { words } from '../../words';
   import { isAddress } from '../../lib/address';
   import type { Service } from '../../lib/dto';
-  import { visible } from '../../lib/text';
-  import { counts, flaws } from './verdict';
+  import { counts, flaws, trunkTroubles } from './verdict';
 
   const { service, network }: { service: Service; network: string } = $props();
 
   const say = words.service;
-  const trunks = $derived(
-    service.trunks.flatMap(({ registrar, state, status }) =>
-      state === 'registered'
-        ? []
-        : state === 'refused'
-          ? say.trunkRefused(visible(registrar), status)
-          : say.trunkUnanswered(visible(registrar)),
-    ),
-  );
+  const trunks = $derived(trunkTroubles(service.trunks).map(({ what }) => what));
   const isImpaired = $derived(
     service.state === 'answering' && (trunks.length > 0 || Boolean(service.blocked_addresses)),
   );
@@ -27,9 +18,9 @@
 {#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>
     {say.states[service.state]}.
   </strong>{/if}
-{#if service.phones !== null && isAddress(network)}<a href="/ip/{network}">{counts(service)}</a>{:else}<span
-    class="dim"
-  >
+{#if (service.phones ?? service.at_least_phones) !== null && isAddress(network)}<a href="/ip/{network}">
+    {counts(service)}
+  </a>{:else}<span class="dim">
     {counts(service)}
   </span>{/if}
 {#if wrong !== ''}<p class="small">{wrong}</p>{/if}
@@ -39,7 +30,8 @@
     color: var(--good);
   }
 
-  [data-state='silent'] {
+  [data-state='silent'],
+  [data-state='failing'] {
     color: var(--bad);
   }
 

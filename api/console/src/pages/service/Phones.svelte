@@ -68,6 +68,7 @@
             <span class:lapsed={!phone.registered}>
               {(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}
             </span>
+            {#if phone.unreachable}<div class="lapsed small">{say.isUnreachable}</div>{/if}
           </td>
         </tr>
       {/each}

@@ -4,7 +4,7 @@
   import { isHeard } from '../../lib/cluster';
   import type { Alert, Phone } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { escapeInvisible, visible } from '../../lib/text';
+  import { escapeInvisible } from '../../lib/text';
   import { addresses } from '../../state/addresses.svelte';
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
@@ -12,6 +12,7 @@
   import { refresh } from '../../state/polled.svelte';
   import { may, mayInOwn } from '../../state/session.svelte';
   import Act from '../../components/Act.svelte';
+  import Dismiss from '../alerts/Dismiss.svelte';
   import Item from '../alerts/Item.svelte';
   import Silence from '../alerts/Silence.svelte';
   import type { Vps } from '../compute/dto';
@@ -22,7 +23,7 @@
   import { unblock as unblockOwn } from '../protection/unblock';
   import { forms } from '../vps/asked.svelte';
   import { isHeld } from '../vps/servers';
-  import { blockedAddresses, causeOf } from './verdict';
+  import { blockedAddresses, causeOf, trunkTroubles } from './verdict';
 
   /** `alerts`: those that concern the server. */
   const { vps, phones, alerts }: { vps: Vps; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
@@ -32,7 +33,7 @@
   const say = words.service;
   const refused = $derived(isHeld(vps) ? words.vps.busy : null);
   const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
-  const trunks = $derived(vps.service.trunks.filter(({ state }) => state !== 'registered'));
+  const trunks = $derived(trunkTroubles(vps.service.trunks));
   const isHostDown = $derived(
     !showsPast() && hosts.cluster?.hosts.some((host) => host.id === vps.host.id && !isHeard(host)),
   );
@@ -40,6 +41,7 @@
   const told = $derived<Record<string, boolean>>({
     'host-inactive': vps.state === 'unknown',
     'server-silent': vps.state === 'not_answering',
+    'server-off-network': vps.state === 'off_network' && vps.off_network !== null,
     'server-paused': vps.state === 'paused',
     'server-keeps-ending': vps.state === 'keeps_ending' && vps.endings !== null,
     'server-failed': vps.problem !== null && vps.state === 'failed',
@@ -47,11 +49,9 @@
     'trunk-unregistered': trunks.length > 0,
   });
 
+  const isUnblocked = $derived(vps.service.blocked_addresses === 0 && !vps.service.failing.includes('block'));
   const others = $derived(
-    alerts.filter(
-      ({ kind }) =>
-        told[kind] !== true && !(kind === 'phones-blocked' && vps.service.blocked_addresses === 0),
-    ),
+    alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
   const rows = new Later(() => import('../alerts/Rows.svelte'));
   $effect(() => (others.length > 0 ? void rows.load() : undefined));
@@ -62,10 +62,11 @@
   }
 </script>
 
-{#snippet silence(kind: string, what: string)}<Silence
-    alerts={alerts.filter((alert) => alert.kind === kind)}
-    {what}
-  />{/snippet}
+{#snippet silence(kind: string, what: string)}
+  {@const own = alerts.filter((alert) => alert.kind === kind)}
+  <Dismiss alerts={own} {what} />
+  <Silence alerts={own} {what} />
+{/snippet}
 
 {#if Object.values(told).includes(true)}
   <ul>
@@ -113,6 +114,33 @@
               {words.vps.restart}
             </Act>{/if}
           {@render silence('server-silent', say.silent)}
+        {/snippet}
+      </Item>
+    {/if}
+    {#if told['server-off-network'] && vps.off_network !== null}
+      {@const { what, advice } = say.offNetwork[vps.off_network]}
+      {@const isOfHost = vps.off_network === 'lease_ended' || vps.off_network === 'uplink_down'}
+      <Item severity="critical" {what} {advice}>
+        {#if vps.failover?.reason}<p>
+            <strong>{say.failoverHeld}</strong>
+            {say.holds[vps.failover.reason]}
+          </p>{/if}
+        {#snippet actions()}
+          {#if isOfHost && vps.recovery?.host && mayAct('vps.takeover')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}
+            >
+              {words.vps.takeOver}
+            </Act>
+          {:else if !isOfHost && mayAct('vps.operate')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'restart', vps })}
+            >
+              {words.vps.restart}
+            </Act>{/if}
+          {@render silence('server-off-network', what)}
         {/snippet}
       </Item>
     {/if}
@@ -179,16 +207,8 @@
         {/snippet}
       </Item>
     {/each}
-    {#each trunks as { registrar, state, status }, place (place)}
-      {@const what =
-        state === 'refused'
-          ? say.trunkRefused(visible(registrar), status)
-          : say.trunkUnanswered(visible(registrar))}
-      <Item
-        severity="critical"
-        {what}
-        advice={state === 'refused' ? say.trunkRefusedMore : say.trunkUnansweredMore}
-      >
+    {#each trunks as { what, advice }, place (place)}
+      <Item severity="critical" {what} {advice}>
         {#snippet actions()}{@render silence('trunk-unregistered', what)}{/snippet}
       </Item>
     {/each}

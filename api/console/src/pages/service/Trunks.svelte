@@ -13,11 +13,14 @@
 
 <Section title={say.trunks}>
   <table class="rows" aria-label={say.trunks}>
-    <thead><tr><th>{say.registrar}</th><th>{say.state}</th><th>{say.since}</th></tr></thead>
+    <thead>
+      <tr><th>{say.registrar}</th><th>{say.account}</th><th>{say.state}</th><th>{say.since}</th></tr>
+    </thead>
     <tbody>
-      {#each trunks as { registrar, state, status, since }, place (place)}
+      {#each trunks as { registrar, account, state, status, since }, place (place)}
         <tr>
           <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
+          <td class="mono"><bdi>{visible(account)}</bdi></td>
           <td>
             {#if state === 'registered'}{say.trunkStates[state]}{:else}<strong>
                 {say.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}

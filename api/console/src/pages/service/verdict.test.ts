@@ -6,7 +6,7 @@ import {
   sampleService as service,
 } from '../../lib/samples';
 import { shownCheck } from './check';
-import { blockedAddresses, copies, counts, whyUnknown } from './verdict';
+import { blockedAddresses, copies, counts, flaws, trunkTroubles, whyUnknown } from './verdict';
 
 test('an unknown count is never shown as 0', () => {
   const services = [
@@ -60,5 +60,30 @@ test('the command of a check keeps its colons', () => {
     'SIP on port 5080',
     'Command: nc ::1 80',
     'Off',
+  ]);
+});
+
+test('a known part of the phones is a lower bound', () => {
+  expect(counts(service({ phones: null, at_least_phones: 6, calls: null }))).toBe(
+    'At least 6 phones, calls unknown.',
+  );
+});
+
+test('a failing service names the side, and a block only once', () => {
+  expect(flaws(service({ failing: ['carrier', 'block'], blocked_addresses: 1, unreachable_phones: 2 }))).toBe(
+    'The fault is at a carrier. 1 address is blocked. 2 phones do not answer the system.',
+  );
+});
+
+test('trunks at one carrier differ by their accounts', () => {
+  const trunk = { registrar: 'sip.example', status: null, since: '' };
+  const troubles = trunkTroubles([
+    { ...trunk, account: '1', state: 'registered' },
+    { ...trunk, account: '2', state: 'expired' },
+    { ...trunk, account: '', state: 'refused', status: 403 },
+  ]);
+  expect(troubles.map(({ what }) => what)).toEqual([
+    'The system no longer renews the trunk 2 at sip.example.',
+    'The carrier sip.example refuses the trunk (SIP 403).',
   ]);
 });

@@ -2,23 +2,53 @@
 
 import { words } from '../../words';
 import { duration } from '../../lib/countdown';
-import type { Phone, Service } from '../../lib/dto';
+import type { Phone, Service, Trunk } from '../../lib/dto';
 import { shortTime } from '../../lib/format';
 import { visible } from '../../lib/text';
 import type { Vps } from '../compute/dto';
 
 /** `42 phones at 3 addresses, 5 calls.` */
-export function counts({ phones, addresses, calls }: Service): string {
+export function counts({ phones, at_least_phones: least, addresses, calls }: Service): string {
   const say = words.service;
-  if (phones === null && calls === null) return `${say.bothUnknown}.`;
-  const many = phones === null ? say.phonesUnknown : say.phoneCount(phones);
+  if (phones === null && least === null && calls === null) return `${say.bothUnknown}.`;
+  const many =
+    phones !== null
+      ? say.phoneCount(phones)
+      : least !== null
+        ? say.atLeast(say.phoneCount(least))
+        : say.phonesUnknown;
   return `${phones && addresses ? say.phonesAt(many, addresses) : many}, ${calls === null ? say.callsUnknown : say.callCount(calls)}.`;
 }
 
 /** What is wrong although the system may answer. */
-export function flaws({ blocked_addresses: blocked, failed_percent: failed }: Service): string {
+export function flaws({
+  failing,
+  blocked_addresses: blocked,
+  failed_percent: failed,
+  unreachable_phones: unreachable,
+}: Service): string {
   const say = words.service;
-  return [blocked && say.blocked(blocked), failed && say.failing(failed)].filter(Boolean).join(' ');
+  return [
+    ...failing.map((side) => !(side === 'block' && blocked) && say.sides[side]),
+    blocked && say.blocked(blocked),
+    unreachable && say.unreachable(unreachable),
+    failed && say.failing(failed),
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
+
+/** What is wrong with each trunk that is not registered. */
+export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice: string }[] {
+  const say = words.service;
+  return trunks.flatMap(({ registrar, account, state, status }) => {
+    const [carrier, trunk] = [visible(registrar), say.trunk(visible(account)).trimEnd()];
+    if (state === 'registered') return [];
+    if (state === 'refused')
+      return { what: say.trunkRefused(carrier, trunk, status), advice: say.trunkRefusedMore };
+    if (state === 'expired') return { what: say.trunkExpired(carrier, trunk), advice: say.trunkExpiredMore };
+    return { what: say.trunkUnanswered(carrier, trunk), advice: say.trunkUnansweredMore };
+  });
 }
 
 /** The likely reason for what is unknown of a running server; empty if all is known. */

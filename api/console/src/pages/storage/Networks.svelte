@@ -98,6 +98,9 @@
               {#if network.bridge_missing.length > 0}<div class="small warn">
                   {say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
                 </div>{/if}
+              {#if network.without_uplink.length > 0}<div class="small bad">
+                  {say.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
+                </div>{/if}
             </td>
             <td><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
             <td data-label={say.nextFree}>
@@ -134,6 +137,10 @@
   />{/if}
 
 <style>
+  .bad {
+    color: var(--bad);
+  }
+
   .warn {
     color: var(--warn-text);
   }

@@ -22,9 +22,11 @@
   const { shown, more } = $derived(addressesInRow(vps, route.params.get('q') ?? ''));
 </script>
 
-{#snippet count(label: string, value: number | null)}
+{#snippet count(label: string, value: number | null, least: number | null)}
   <td class="number" data-label={label}>
-    {#if value !== null}{formatNumber(value)}{:else}<span class="dim small">
+    {#if value !== null}{formatNumber(value)}{:else if least !== null}<span class="small nowrap">
+        {say.atLeast(formatNumber(least))}
+      </span>{:else}<span class="dim small">
         {vps.state === 'stopped' ? '–' : words.compute.states.unknown.toLowerCase()}
       </span>{/if}
   </td>
@@ -54,8 +56,8 @@
       </a>{/if}
   </td>
   {#if !showsPast()}
-    {@render count(say.phones, vps.service.phones)}
-    {@render count(say.calls, vps.service.calls)}
+    {@render count(say.phones, vps.service.phones, vps.service.at_least_phones)}
+    {@render count(say.calls, vps.service.calls, null)}
   {/if}
   <td class="customer" data-label={say.customer}>
     <span class="short" title={vps.partition}>{vps.partition}</span>

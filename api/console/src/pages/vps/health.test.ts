@@ -16,7 +16,9 @@ const recovery = {
 };
 
 test('only a server that answers and has no trouble is green', () => {
-  const trunks = [{ registrar: 'sip.example.net', state: 'refused' as const, status: 403, since: '' }];
+  const trunks = [
+    { registrar: 'sip.example.net', account: '', state: 'refused' as const, status: 403, since: '' },
+  ];
   const services = [
     service(),
     service({ state: 'unknown' }),
@@ -116,4 +118,11 @@ test('a server that a site has taken over says so, and offers no start', () => {
   expect([failoverMark(away), mainVerb(away), fitting('start', [away]), fitting('takeOver', [away])]).toEqual(
     ['runs at offsite', null, [], []],
   );
+});
+
+test('a server that fails or is off the network is red, and the side is named', () => {
+  const failing = server({ service: service({ state: 'failing', failing: ['carrier', 'block'] }) });
+  expect(lampOf(failing, [])).toEqual({ state: 'failing', tone: 'bad' });
+  expect(marksOf(failing, [])).toEqual(['blocked', 'carrier']);
+  expect(lampOf(server({ state: 'off_network' }), [])).toEqual({ state: 'off_network', tone: 'bad' });
 });

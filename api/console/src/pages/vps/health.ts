@@ -6,18 +6,25 @@ import { concerns } from '../alerts/concerns';
 import type { Vps } from '../compute/dto';
 import { isHeld } from './servers';
 
-export type Mark = 'blocked' | 'trunk' | 'gone' | 'pool';
+export type Mark =
+  'blocked' | 'trunk' | 'gone' | 'pool' | 'system' | 'carrier' | 'office' | 'disk' | 'processes';
 export type Verb = 'start' | 'stop' | 'restart' | 'takeOver';
 
-const DOWN: readonly Vps['state'][] = ['not_answering', 'paused', 'keeps_ending', 'failed'];
+const DOWN: readonly Vps['state'][] = ['not_answering', 'off_network', 'paused', 'keeps_ending', 'failed'];
 
 /** What can keep phones from working while the server runs. */
 export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
   const own = alerts.filter((alert) => concerns(alert, vps));
+  const has = (kind: string) => own.some((alert) => alert.kind === kind);
+  const { failing, blocked_addresses: blocked, trunks } = vps.service;
+  const isTrunkDown = trunks.some(({ state }) => state !== 'registered');
   const marks: (Mark | false)[] = [
-    (vps.service.blocked_addresses ?? 0) > 0 && 'blocked',
-    vps.service.trunks.some(({ state }) => state !== 'registered') && 'trunk',
-    own.some(({ kind }) => kind === 'phones-gone') && 'gone',
+    failing.includes('system') && 'system',
+    ((blocked ?? 0) > 0 || failing.includes('block')) && 'blocked',
+    isTrunkDown ? 'trunk' : failing.includes('carrier') && 'carrier',
+    has('phones-gone') ? 'gone' : failing.includes('office') && 'office',
+    has('server-disk-full') && 'disk',
+    has('processes-at-limit') && 'processes',
     own.some(({ subject }) => subject.type === 'pool') && 'pool',
   ];
   return vps.wanted === 'running' ? marks.filter((mark) => mark !== false) : [];
@@ -27,10 +34,11 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
 export function lampOf(
   vps: Vps,
   alerts: readonly Alert[],
-): { state: Vps['state'] | 'answering'; tone?: 'warn' | 'bad' } {
+): { state: Vps['state'] | 'answering' | 'failing'; tone?: 'warn' | 'bad' } {
   if (DOWN.includes(vps.state)) return { state: vps.state, tone: 'bad' };
   if (vps.state !== 'running') return { state: vps.state };
   if (vps.service.state === 'silent') return { state: 'not_answering', tone: 'bad' };
+  if (vps.service.state === 'failing') return { state: 'failing', tone: 'bad' };
   const state = vps.service.state === 'answering' ? 'answering' : 'running';
   return marksOf(vps, alerts).length > 0 ? { state, tone: 'warn' } : { state };
 }
@@ -59,7 +67,7 @@ export function fits(verb: Verb, vps: Vps): boolean {
 /** The one action of a row. Null: no button mends it, and the server's page says why. */
 export function mainVerb(vps: Vps): Verb | null {
   if (vps.state === 'unknown') return fits('takeOver', vps) ? 'takeOver' : null;
-  if (vps.state === 'paused' || vps.state === 'keeps_ending' || vps.taken_over_by) return null;
+  if (['paused', 'keeps_ending', 'off_network'].includes(vps.state) || vps.taken_over_by) return null;
   if (fits('start', vps)) return 'start';
   return vps.state === 'starting' ? 'stop' : 'restart';
 }

@@ -103,5 +103,8 @@ export function isAtWork({ task, state }: Vps): boolean {
   return task !== null || state === 'starting' || state === 'stopping';
 }
 
+/** Whether its processes run, whether or not phones reach them. */
+export const isUp = ({ state }: Vps): boolean => ['running', 'not_answering', 'off_network'].includes(state);
+
 /** Whether it makes sense to wait for a moment without a call. */
 export const mayHaveCalls = ({ state }: Vps): boolean => state === 'running' || state === 'not_answering';

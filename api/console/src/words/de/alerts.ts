@@ -18,7 +18,7 @@ export const alerts: Words['alerts'] = {
   severities: { critical: 'Kritisch', warning: 'Warnung', notice: 'Hinweis' },
   kinds: {
     'host-inactive': [
-      (host) => `Host ${host} antwortet nicht.`,
+      (host) => `${host} ist ausgefallen.`,
       'Bringen Sie ihn zurück, oder lassen Sie einen anderen Host seine Server übernehmen. Ist er nur abgeschnitten, behält er seine Sperren.',
     ],
     'engines-down': [
@@ -28,6 +28,22 @@ export const alerts: Words['alerts'] = {
     'failover-held': [
       (host) => `Der Failover von Servern auf ${host} beginnt nicht von selbst.`,
       'Bringen Sie den Host zurück, oder übernehmen Sie sie.',
+    ],
+    'host-stalled': [
+      (hosts, n) => `${hosts} ${verb(n, 'hängt', 'hängen')}.`,
+      'Der Host antwortet, kann aber weder sein Log schreiben noch seine Leases erneuern. Seine replizierten Server sind daher vom Netz getrennt. Prüfen Sie seine Platte.',
+    ],
+    'uplink-down': [
+      (hosts) => `Ein Uplink von ${hosts} ist ausgefallen.`,
+      'Telefone erreichen seine Server in diesem Netz nicht. Prüfen Sie das Kabel und den Port am Switch.',
+    ],
+    'host-disk-nearly-full': [
+      (hosts) => `Die Platte von ${hosts} ist fast voll.`,
+      'Schaffen Sie Platz auf der Platte des Datenverzeichnisses, bevor der Host sein Log nicht mehr schreiben kann.',
+    ],
+    'host-disk-full': [
+      (hosts) => `Die Platte von ${hosts} ist voll.`,
+      'Der Host kann sein Log nicht schreiben. Schaffen Sie Platz auf der Platte des Datenverzeichnisses.',
     ],
     'drain-stuck': [
       (hosts) => `Die Räumung von ${hosts} stockt.`,
@@ -96,6 +112,26 @@ export const alerts: Words['alerts'] = {
       (names, n) => `${names} ${verb(n, 'ist', 'sind')} ausgefallen.`,
       'Die Seite eines Servers nennt den Grund.',
     ],
+    'server-off-network': [
+      (names, n) => `${names} ${verb(n, 'ist', 'sind')} nicht im Netz.`,
+      'Telefone können sich weder registrieren noch anrufen. Die Seite eines Servers nennt den Grund.',
+    ],
+    'server-disk-nearly-full': [
+      (names) => `Die Platte von ${names} ist fast voll.`,
+      'Löschen Sie Dateien im Server, etwa Aufnahmen und Logs, oder vergrößern Sie seine Platte.',
+    ],
+    'server-disk-full': [
+      (names) => `Die Platte von ${names} ist voll.`,
+      'Registrierungen und Voicemail können fehlschlagen. Löschen Sie Dateien im Server, oder vergrößern Sie seine Platte.',
+    ],
+    'processes-near-limit': [
+      (names, n) => `${names} ${verb(n, 'hat', 'haben')} die Höchstzahl an Prozessen fast erreicht.`,
+      'Finden Sie heraus, was so viele startet, oder erhöhen Sie die Grenze.',
+    ],
+    'processes-at-limit': [
+      (names, n) => `${names} ${verb(n, 'hat', 'haben')} die Höchstzahl an Prozessen erreicht.`,
+      'Kein Prozess oder Thread kann starten; Anrufe können fehlschlagen. Beenden Sie einige, oder erhöhen Sie die Grenze.',
+    ],
     'no-copy': [
       (names) => `Von ${names} fehlt eine Kopie.`,
       'Ohne sie lässt sich ein Server weder übernehmen noch wiederherstellen. Prüfen Sie seine Aufträge.',
@@ -117,16 +153,28 @@ export const alerts: Words['alerts'] = {
       'Bis sein Filter an ist, kann ein Server mit den Adressen seiner Nachbarn senden.',
     ],
     'phones-gone': [
-      (names) => `Die meisten Telefone von ${names} sind weg.`,
+      (names) => `Alle Telefone eines Büros von ${names} sind weg.`,
       'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.',
     ],
     'phones-blocked': [
       (names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`,
-      'Bis zur Freigabe können sie sich weder registrieren noch anrufen.',
+      'Bis zur Freigabe können sie sich weder registrieren noch anrufen. Die Sperre kann in den eigenen Listen des Kunden stehen.',
     ],
     'trunk-unregistered': [
       (names) => `Ein Trunk von ${names} registriert sich nicht.`,
-      'Anrufe von außen kommen nicht an. Prüfen Sie das Konto des Trunks beim Netzbetreiber.',
+      'Anrufe von außen kommen nicht an. Prüfen Sie den Trunk in der Telefonanlage und sein Konto beim Netzbetreiber.',
+    ],
+    'registrations-failing': [
+      (names) => `Registrierungen bei ${names} schlagen fehl.`,
+      'Der Fehler liegt in der Telefonanlage. Prüfen Sie ihr Log, ihre Datenbank und ihre Platte.',
+    ],
+    'calls-failing': [
+      (names) => `Anrufe bei ${names} schlagen fehl.`,
+      'Der Fehler liegt in der Telefonanlage. Prüfen Sie ihr Log, ihre Datenbank und ihre Platte.',
+    ],
+    'carrier-failing': [
+      (names) => `Ein Netzbetreiber von ${names} lehnt Anrufe ab oder antwortet nicht.`,
+      'Fragen Sie den Netzbetreiber nach einer Störung sowie nach Konto und Guthaben.',
     ],
     'system-silent': [
       (names, n) => `${names} ${verb(n, 'antwortet', 'antworten')} nicht.`,
@@ -186,6 +234,14 @@ export const alerts: Words['alerts'] = {
       (source) => `Die Quelle ${source} sendet keine Kopien.`,
       'Eine Übernahme verlöre mehr als zwei Tage. Prüfen Sie dort die Replikationsaufträge.',
     ],
+    'site-nearly-full': [
+      (source) => `Das Kontingent der Quelle ${source} ist fast aufgebraucht.`,
+      'Erhöhen Sie es, oder lassen Sie die Quelle hier weniger Replikate behalten.',
+    ],
+    'site-full': [
+      (source) => `Das Kontingent der Quelle ${source} ist aufgebraucht.`,
+      'Neue Kopien werden abgelehnt. Erhöhen Sie es, oder lassen Sie die Quelle hier weniger Replikate behalten.',
+    ],
     'repository-failing': [
       (datasets) => `Das Repository von ${datasets} ist gestört.`,
       'Abgelaufene Sicherungen bleiben darin, und neue können fehlschlagen. Prüfen Sie seinen Server und seine Schlüssel.',
@@ -221,10 +277,16 @@ export const alerts: Words['alerts'] = {
       'Ohne eine gültige kann kein Host beitreten. Der Schutz läuft weiter.',
     ],
   },
+  serverUnheard: [
+    (names) => `Telefone von ${names} bekommen keine Antwort.`,
+    'Der Server besteht seine Prüfung. Sehen Sie nach der Firewall in ihm und nach seiner Route.',
+  ],
   see: {
     server: 'Zum Server',
     recovery: 'Zu seinen Kopien',
-    limits: 'Zu seinem Filter',
+    filter: 'Zu seinem Filter',
+    limits: 'Zu seinen Grenzen',
+    storage: 'Zu seinem Speicher',
     servers: 'Zu den Servern',
     itsServers: 'Zu seinen Servern',
     phones: 'Zu den Telefonen',
@@ -245,6 +307,44 @@ export const alerts: Words['alerts'] = {
     countries: 'Datenbank aktualisieren',
     license: 'Zur Lizenz',
   },
+
+  counted: (n, isFirst) => `${count.format(n)}${isFirst ? ' Server' : ''}`,
+  tally: {
+    moved: ['läuft wieder', 'laufen wieder'],
+    being_taken_over: ['wird übernommen', 'werden übernommen'],
+    failing_over: ['ist im Failover', 'sind im Failover'],
+    needs_person: ['wartet auf Sie', 'warten auf Sie'],
+    no_point: ['hat keine Kopie', 'haben keine Kopie'],
+    stays_plugged_in: ['bleibt angeschlossen', 'bleiben angeschlossen'],
+  },
+  affected: 'Betroffene Server',
+  columns: { server: 'Server', customer: 'Kunde', fate: 'Zustand', point: 'Replikat' },
+  fates: {
+    moved: (to) => (to === null ? 'Läuft wieder' : `Läuft wieder auf ${to}`),
+    being_taken_over: (to) => (to === null ? 'Wird übernommen' : `Wird von ${to} übernommen`),
+    failing_over: (to) => (to === null ? 'Im Failover' : `Im Failover auf ${to}`),
+    needs_person: () => 'Wartet auf Sie',
+    no_point: () => 'Keine Kopie',
+    stays_plugged_in: () => 'Bleibt angeschlossen',
+  },
+  holds: {
+    no_lease: 'er hat keine Lease',
+    many_hosts: 'viele Hosts schweigen',
+    repeated: 'zu viele Failover',
+    no_target: 'kein Host kann ihn betreiben',
+    too_old: 'seine Kopie ist zu alt',
+    no_room: 'kein Host hat Platz',
+    outdated: 'seine Kopien sind überholt',
+  },
+  old: (age) => `${age} alt`,
+  unfold: (n) =>
+    n === 1 ? 'Den betroffenen Server zeigen' : `Alle ${count.format(n)} betroffenen Server zeigen`,
+  fold: 'Weniger zeigen',
+
+  dismiss: 'Verwerfen',
+  dismissTitle: (n) => (n === 1 ? 'Diesen Alarm verwerfen?' : `${count.format(n)} Alarme verwerfen?`),
+  dismissMore:
+    'Der Host vergisst die Störung. Tun Sie das, wenn etwas für immer weg ist, etwa ein entfernter Trunk oder ein geschlossenes Büro. Zeigt sich die Störung erneut, kommt der Alarm wieder.',
 
   silence: 'Stummschalten',
   silenceNamed: (what) => `Stummschalten: ${what}`,

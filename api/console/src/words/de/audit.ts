@@ -130,6 +130,7 @@ export const audit: Words['audit'] = {
     'notifications.choose': 'Mitteilungen gewählt',
     'outbox.retry': 'Postausgang erneut versucht',
     'alert.silence': 'Stummschaltung eines Alarms geändert',
+    'alert.dismiss': 'Alarm verworfen',
     'partition.add': 'Kunde angelegt',
     'partition.remove': 'Kunde entfernt',
     'partition.suspend': 'Kunde ausgesetzt',

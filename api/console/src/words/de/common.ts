@@ -49,6 +49,10 @@ export const common: typeof english = {
     resume: 'Live-Anzeige fortsetzen',
     stale: (time) => `Stand von ${time}, die Verbindung wird neu aufgebaut.`,
     staleNever: 'Dieser Host hat noch nicht geantwortet. Es wird weiter versucht.',
+    silent: 'Keine Antwort',
+    silentSince: (host, time) => `${host} antwortet seit ${time} nicht.`,
+    silentMore: 'Diese Seite zeigt den Stand von damals und versucht es weiter.',
+    consoleOf: (host) => `Konsole von ${host}`,
     pausedNote:
       'Die Live-Anzeige ist angehalten. Die Seite ändert sich erst wieder, wenn sie fortgesetzt wird.',
     newVersion: 'Eine neue Version von Palisade ist installiert.',

@@ -53,6 +53,8 @@ export const compute: Words['compute'] = {
     running: 'Läuft',
     answering: 'Antwortet',
     not_answering: 'Antwortet nicht',
+    off_network: 'Nicht im Netz',
+    failing: 'Gestört',
     keeps_ending: 'Bricht ständig ab',
     stopping: 'Stoppt',
     stopped: 'Gestoppt',

@@ -66,6 +66,8 @@ export const dashboard: Words['dashboard'] = {
     systems: 'weitere Telefonanlagen antworten',
     phones: 'Telefone',
     calls: 'Gespräche jetzt',
+    failing: (n) => `${count.format(n)} gestört`,
+    atLeast: 'mindestens',
     unchecked: (n) => `${count.format(n)} weitere ungeprüft`,
     unknown: 'unbekannt',
     unknownFor: (n) => `unbekannt bei ${many(n, 'Telefonanlage', 'Telefonanlagen')}`,

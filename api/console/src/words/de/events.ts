@@ -42,6 +42,16 @@ function pairing(of: Told['of']): string {
     : 'ist eingeladen, seine Kopien hierher zu senden';
 }
 
+function fault({ of, host }: Told): string {
+  const [where, name, isOver] = [host(of('host')), of('name'), of('over') === 'true'];
+  if (of('fault') === 'stalled') return `${where} hängt${isOver ? ' nicht mehr' : ''}.`;
+  const what =
+    of('fault') === 'uplink'
+      ? `Der Uplink von ${where} zum Netz „${name}“`
+      : `Der Pool „${name}“ von ${where}`;
+  return `${what} ${isOver ? 'arbeitet wieder' : 'ist ausgefallen'}.`;
+}
+
 const WORKS: Record<string, string> = {
   make_pool: 'Pool anlegen',
   grow_pool: 'Pool vergrößern',
@@ -259,6 +269,7 @@ export const events: Words['events'] = {
       of('seconds') === '0'
         ? `Der Alarm ${of('kind')} wird wieder gemeldet.`
         : `Der Alarm ${of('kind')} ist für ${seconds(of('seconds'))} stumm.`,
+    AlertDismissed: ({ of }) => `Der Alarm ${of('kind')} wurde verworfen.`,
     SipAnswered: ({ of }) => `${of('vps')} antwortete zum ersten Mal auf SIP, auf Port ${of('port')}.`,
     FailoverSet: ({ of }) =>
       `Der Failover des Auftrags „${of('schedule')}“ ist ${FAILOVERS[of('failover')] ?? of('failover')}.`,
@@ -392,6 +403,7 @@ export const events: Words['events'] = {
       `VLAN, Adressbereich oder Nachbarn des Netzes „${of('name')}“ wurden geändert.`,
     BridgeObserved: ({ of, host }) =>
       `${host(of('host'))} meldete den Zustand der Bridge des Netzes „${of('name')}“: ${of('bridge_state')}.`,
+    FaultObserved: fault,
     ImageDefined: ({ of }) => `Das Image „${of('image')}“ steht bereit.`,
     ImageUnpacked: (event) => `Ein Image wurde in den Pool ${pool(event)} entpackt.`,
     ImageRemoved: ({ of }) => `Das Image „${of('image')}“ wurde entfernt.`,

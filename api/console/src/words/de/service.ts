@@ -5,17 +5,25 @@ import { count, many } from './counts';
 export const service: Words['service'] = {
   title: 'Betrieb',
   unknown: 'unbekannt',
-  states: { answering: 'Antwortet', silent: 'Antwortet nicht', unknown: 'Unbekannt' },
+  states: { answering: 'Antwortet', failing: 'Gestört', silent: 'Antwortet nicht', unknown: 'Unbekannt' },
 
   runs: 'Läuft',
   phoneCount: (n) => many(n, 'Telefon', 'Telefone'),
   phonesAt: (phones, addresses) => `${phones} an ${many(addresses, 'Adresse', 'Adressen')}`,
   callCount: (n) => many(n, 'Gespräch', 'Gespräche'),
+  atLeast: (phones) => `Mindestens ${phones}`,
   phonesUnknown: 'Telefone unbekannt',
   callsUnknown: 'Gespräche unbekannt',
   bothUnknown: 'Telefone und Gespräche sind unbekannt',
   failing: (percent) => `${count.format(percent)}\u00a0% der Anrufe schlagen fehl.`,
   blocked: (n) => `${many(n, 'Adresse ist', 'Adressen sind')} gesperrt.`,
+  unreachable: (n) => `${many(n, 'Telefon antwortet', 'Telefone antworten')} der Anlage nicht.`,
+  sides: {
+    system: 'Der Fehler liegt in der Telefonanlage.',
+    carrier: 'Der Fehler liegt bei einem Netzbetreiber.',
+    office: 'Der Fehler liegt in einem Büro.',
+    block: 'Telefone stehen hinter einer gesperrten Adresse.',
+  },
   whyUnknown: {
     isolated: 'Er hat kein Netz.',
     unasked: 'Wahrscheinlich hat er noch kein SIP gesprochen. Bis dahin wird er nicht geprüft.',
@@ -40,6 +48,26 @@ export const service: Words['service'] = {
   silent: 'Seine Telefonanlage antwortet nicht.',
   silentMore: 'Telefone können sich weder registrieren noch anrufen. Meist hilft ein Neustart.',
   restartsItself: 'Er ist so eingestellt, dass er von selbst neu startet.',
+  offNetwork: {
+    lease_ended: {
+      what: 'Seine Lease ist abgelaufen, daher ist er vom Netz getrennt.',
+      advice:
+        'Sein Host kann die Lease nicht erneuern. Prüfen Sie dessen Platte und die Verbindung zu den anderen Hosts.',
+    },
+    port_unplugged: {
+      what: 'Sein Port ist nicht mit der Bridge verbunden.',
+      advice: 'Telefone erreichen ihn nicht. Ein Neustart verbindet ihn wieder.',
+    },
+    address_missing: {
+      what: 'Ihm fehlt seine Adresse.',
+      advice:
+        'Telefone erreichen ihn nicht. Prüfen Sie die Netzwerkeinstellungen im Server, oder starten Sie ihn neu.',
+    },
+    uplink_down: {
+      what: 'Der Uplink seines Hosts ist ausgefallen.',
+      advice: 'Telefone erreichen ihn nicht. Prüfen Sie das Kabel des Hosts und den Port am Switch.',
+    },
+  },
   keepsEnding: (n, time) => `Er hat sich ${count.format(n)}-mal von selbst beendet, zuletzt: ${time}.`,
   cause: (cause) => `Ursache: ${cause}.`,
   causes: {
@@ -76,13 +104,17 @@ export const service: Words['service'] = {
     no_room: 'Die Hosts mit seinen Replikaten haben keinen Platz für ihn.',
   },
   toBackups: 'Zu seinen Sicherungen',
-  trunkRefused: (registrar, status) =>
-    `Der Netzbetreiber ${registrar} lehnt den Trunk ab${status === null ? '' : ` (SIP ${status})`}.`,
+  trunk: (account) => `Trunk ${account}`,
+  trunkRefused: (registrar, trunk, status) =>
+    `Der Netzbetreiber ${registrar} lehnt den ${trunk} ab${status === null ? '' : ` (SIP ${status})`}.`,
   trunkRefusedMore:
     'Anrufe von außen kommen nicht an. Prüfen Sie Konto und Passwort des Trunks, oder fragen Sie den Netzbetreiber.',
-  trunkUnanswered: (registrar) => `Der Netzbetreiber ${registrar} antwortet dem Trunk nicht.`,
+  trunkUnanswered: (registrar, trunk) => `Der Netzbetreiber ${registrar} antwortet dem ${trunk} nicht.`,
   trunkUnansweredMore:
     'Anrufe von außen kommen nicht an. Vielleicht ist der Netzbetreiber gestört, oder seine Adresse ist falsch oder gesperrt.',
+  trunkExpired: (registrar, trunk) => `Die Anlage erneuert den ${trunk} bei ${registrar} nicht mehr.`,
+  trunkExpiredMore:
+    'Anrufe von außen kommen nicht an. Prüfen Sie den Trunk in der Telefonanlage. Wurde er entfernt, lässt sich der Alarm verwerfen.',
 
   check: 'Prüfung',
   checks: {
@@ -135,6 +167,7 @@ export const service: Words['service'] = {
   until: (time) => `registriert bis ${time}`,
   lapsed: (time) => `abgelaufen: ${time}`,
   isBlocked: 'gesperrt',
+  isUnreachable: 'antwortet der Anlage nicht',
   noPhones: 'Kein Telefon ist registriert.',
   unseenPhones: 'Seine Telefone sind unbekannt.',
   incomplete: 'Es kann weitere Telefone geben, die gerade kein Host sieht.',
@@ -143,7 +176,12 @@ export const service: Words['service'] = {
 
   trunks: 'Trunks',
   registrar: 'Netzbetreiber',
-  trunkStates: { registered: 'Registriert', refused: 'Abgelehnt', unanswered: 'Keine Antwort' },
+  trunkStates: {
+    registered: 'Registriert',
+    refused: 'Abgelehnt',
+    unanswered: 'Keine Antwort',
+    expired: 'Abgelaufen',
+  },
   state: 'Zustand',
   since: 'Seit',
 

@@ -81,6 +81,7 @@ export const storage: Words['storage'] = {
   range: 'Bereich',
   bridge: 'Bridge',
   madeByHosts: 'von den Hosts angelegt',
+  noUplinkOn: (hosts) => `Uplink ausgefallen auf ${hosts}`,
   missingOn: (hosts) => `fehlt auf ${hosts}`,
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
   gateway: 'Gateway',

@@ -14,7 +14,13 @@ export const vps: Words['vps'] = {
     trunk: 'Trunk gestört',
     gone: 'Telefone weg',
     pool: 'Pool voll oder gestört',
+    system: 'Fehler in der Anlage',
+    carrier: 'Fehler beim Netzbetreiber',
+    office: 'Fehler in einem Büro',
+    disk: 'Platte voll',
+    processes: 'zu viele Prozesse',
   },
+  atLeast: (n) => `mindestens ${n}`,
   failsOver: 'Failover nach Ablauf der Lease',
   failoverHeld: (why) => `Failover angehalten: ${why}`,
   holds: {

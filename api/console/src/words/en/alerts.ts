@@ -1,5 +1,6 @@
 /** Alerts, in English. */
-import { count } from './counts';
+import type { Fate } from '../../lib/dto';
+import { count, many } from './counts';
 
 /** The headline of some alerts of one kind, from the names of their `n` subjects, and the advice. */
 export type Worded = [what: (names: string, n: number) => string, advice: string];
@@ -8,7 +9,7 @@ const verb = (n: number, one: string, several: string): string => (n === 1 ? one
 
 const kinds = {
   'host-inactive': [
-    (host) => `Host ${host} does not answer.`,
+    (host) => `${host} is down.`,
     'Bring it back, or let another host take its servers over. If it is only cut off, it keeps its blocks.',
   ],
   'engines-down': [
@@ -18,6 +19,22 @@ const kinds = {
   'failover-held': [
     (host) => `Servers of ${host} do not fail over by themselves.`,
     'Bring the host back, or take them over.',
+  ],
+  'host-stalled': [
+    (hosts, n) => `${hosts} ${verb(n, 'is', 'are')} stalled.`,
+    'It answers, but cannot write its log or renew its leases, so its replicated servers are unplugged. Check its disk.',
+  ],
+  'uplink-down': [
+    (hosts) => `An uplink of ${hosts} is down.`,
+    'Phones cannot reach its servers on that network. Check the cable and the switch port.',
+  ],
+  'host-disk-nearly-full': [
+    (hosts) => `The disk of ${hosts} is nearly full.`,
+    'Make room on the disk of its data directory, before the host cannot write its log.',
+  ],
+  'host-disk-full': [
+    (hosts) => `The disk of ${hosts} is full.`,
+    'The host cannot write its log. Make room on the disk of its data directory.',
   ],
   'drain-stuck': [
     (hosts) => `The drain of ${hosts} is stuck.`,
@@ -80,6 +97,26 @@ const kinds = {
     'A machine goes on by itself once its pool has room again.',
   ],
   'server-failed': [(names) => `${names} failed to run.`, 'The server’s page says why.'],
+  'server-off-network': [
+    (names, n) => `${names} ${verb(n, 'is', 'are')} off the network.`,
+    'Phones cannot register or call. The server’s page says why.',
+  ],
+  'server-disk-nearly-full': [
+    (names) => `The disk of ${names} is nearly full.`,
+    'Delete files in the server, such as recordings and logs, or give it a larger disk.',
+  ],
+  'server-disk-full': [
+    (names) => `The disk of ${names} is full.`,
+    'Registrations and voicemail may fail. Delete files in the server, or give it a larger disk.',
+  ],
+  'processes-near-limit': [
+    (names, n) => `${names} ${verb(n, 'is', 'are')} near the limit of processes.`,
+    'Find out what starts so many, or raise the limit.',
+  ],
+  'processes-at-limit': [
+    (names, n) => `${names} ${verb(n, 'is', 'are')} at the limit of processes.`,
+    'No process or thread can start, so calls may fail. End some, or raise the limit.',
+  ],
   'no-copy': [
     (names, n) => `${names} ${verb(n, 'lacks', 'lack')} a copy.`,
     'Without one, a server cannot be taken over or restored. Check its jobs.',
@@ -101,16 +138,28 @@ const kinds = {
     'Until its filter is on, a server can send with the addresses of its neighbours.',
   ],
   'phones-gone': [
-    (names) => `Most phones of ${names} are gone.`,
+    (names) => `All phones of an office of ${names} are gone.`,
     'They have stopped registering. Ask the customer about the office’s power and its internet line.',
   ],
   'phones-blocked': [
     (names) => `Phones of ${names} are at a blocked address.`,
-    'They cannot register or call until it is unblocked.',
+    'They cannot register or call until it is unblocked. The block may be in the customer’s own lists.',
   ],
   'trunk-unregistered': [
     (names) => `A trunk of ${names} does not register.`,
-    'Calls from outside do not arrive. Check the trunk’s account with the carrier.',
+    'Calls from outside do not arrive. Check the trunk in the telephone system, and its account with the carrier.',
+  ],
+  'registrations-failing': [
+    (names) => `Registrations at ${names} fail.`,
+    'The fault is in the telephone system. Check its log, its database and its disk.',
+  ],
+  'calls-failing': [
+    (names) => `Calls at ${names} fail.`,
+    'The fault is in the telephone system. Check its log, its database and its disk.',
+  ],
+  'carrier-failing': [
+    (names) => `A carrier of ${names} refuses calls or does not answer.`,
+    'Ask the carrier about an outage, and about the account and its credit.',
   ],
   'system-silent': [
     (names, n) => `${names} ${verb(n, 'does', 'do')} not answer.`,
@@ -170,6 +219,14 @@ const kinds = {
     (source) => `The source ${source} sends no copies.`,
     'A takeover would lose more than two days. Check the replication jobs there.',
   ],
+  'site-nearly-full': [
+    (source) => `The quota of the source ${source} is nearly used up.`,
+    'Raise its quota, or let it keep fewer recovery points here.',
+  ],
+  'site-full': [
+    (source) => `The quota of the source ${source} is used up.`,
+    'New copies are refused. Raise its quota, or let it keep fewer recovery points here.',
+  ],
   'repository-failing': [
     (datasets) => `The repository of ${datasets} fails.`,
     'Expired backups stay in it, and new ones may fail. Check its server and its keys.',
@@ -210,10 +267,17 @@ export const alerts = {
   original: '',
   severities: { critical: 'Critical', warning: 'Warning', notice: 'Notice' },
   kinds: kinds as Record<keyof typeof kinds, Worded>,
+  /** `system-silent` about a server. */
+  serverUnheard: [
+    (names) => `Phones of ${names} get no response.`,
+    'The server passes its check. Look at the firewall inside it, and at its route.',
+  ] as Worded,
   see: {
     server: 'See the server',
     recovery: 'See its copies',
-    limits: 'See its filter',
+    filter: 'See its filter',
+    limits: 'See its limits',
+    storage: 'See its storage',
     servers: 'See the servers',
     itsServers: 'See its servers',
     phones: 'See the phones',
@@ -234,6 +298,46 @@ export const alerts = {
     countries: 'Update the database',
     license: 'See the licence',
   },
+
+  /** The first number of a headline has the noun. */
+  counted: (n: number, isFirst: boolean) => (isFirst ? many(n, 'server', 'servers') : count.format(n)),
+  /** Of one server, and of several. */
+  tally: {
+    moved: ['is back', 'are back'],
+    being_taken_over: ['is being taken over', 'are being taken over'],
+    failing_over: ['is failing over', 'are failing over'],
+    needs_person: ['waits for you', 'wait for you'],
+    no_point: ['has no copy', 'have no copy'],
+    stays_plugged_in: ['stays plugged in', 'stay plugged in'],
+  },
+  affected: 'Affected servers',
+  columns: { server: 'Server', customer: 'Customer', fate: 'State', point: 'Recovery point' },
+  fates: {
+    moved: (to) => (to === null ? 'Back' : `Back on ${to}`),
+    being_taken_over: (to) => (to === null ? 'Being taken over' : `Being taken over by ${to}`),
+    failing_over: (to) => (to === null ? 'Failing over' : `Failing over to ${to}`),
+    needs_person: () => 'Waits for you',
+    no_point: () => 'No copy',
+    stays_plugged_in: () => 'Stays plugged in',
+  } as Record<Fate, (to: string | null) => string>,
+  holds: {
+    no_lease: 'it has no lease',
+    many_hosts: 'many hosts are silent',
+    repeated: 'too many failovers',
+    no_target: 'no host can run it',
+    too_old: 'its copy is too old',
+    no_room: 'no host has room',
+    outdated: 'its copies are outdated',
+  },
+  old: (age: string) => `${age} old`,
+  unfold: (n: number) =>
+    n === 1 ? 'Show the affected server' : `Show all ${count.format(n)} affected servers`,
+  fold: 'Show fewer',
+
+  dismiss: 'Dismiss',
+  dismissTitle: (n: number) => (n === 1 ? 'Dismiss this alert?' : `Dismiss ${count.format(n)} alerts?`),
+  dismissMore:
+    'The host forgets the failure. Do this for what is gone for good, such as a trunk that was removed or an office that has closed. The alert comes back if the failure is seen again.',
 
   silence: 'Silence',
   silenceNamed: (what: string) => `Silence: ${what}`,

@@ -52,6 +52,8 @@ export const compute = {
     running: 'Running',
     answering: 'Answers',
     not_answering: 'Does not answer',
+    off_network: 'Off the network',
+    failing: 'Failing',
     keeps_ending: 'Keeps ending',
     stopping: 'Stopping',
     stopped: 'Stopped',

@@ -66,6 +66,8 @@ export const dashboard = {
     systems: 'other telephone systems answer',
     phones: 'phones',
     calls: 'calls now',
+    failing: (n: number) => `${count.format(n)} failing`,
+    atLeast: 'at least',
     unchecked: (n: number) => `${count.format(n)} more not checked`,
     unknown: 'unknown',
     unknownFor: (n: number) => `unknown for ${many(n, 'telephone system', 'telephone systems')}`,

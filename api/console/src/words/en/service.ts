@@ -4,17 +4,25 @@ import { count, many } from './counts';
 export const service = {
   title: 'Service',
   unknown: 'unknown',
-  states: { answering: 'Answers', silent: 'Does not answer', unknown: 'Unknown' },
+  states: { answering: 'Answers', failing: 'Failing', silent: 'Does not answer', unknown: 'Unknown' },
 
   runs: 'Runs',
   phoneCount: (n: number) => many(n, 'phone', 'phones'),
   phonesAt: (phones: string, addresses: number) => `${phones} at ${many(addresses, 'address', 'addresses')}`,
   callCount: (n: number) => many(n, 'call', 'calls'),
+  atLeast: (phones: string) => `At least ${phones}`,
   phonesUnknown: 'Phones unknown',
   callsUnknown: 'calls unknown',
   bothUnknown: 'Phones and calls are unknown',
   failing: (percent: number) => `${count.format(percent)}\u00a0% of its calls fail.`,
   blocked: (n: number) => `${many(n, 'address is', 'addresses are')} blocked.`,
+  unreachable: (n: number) => `${many(n, 'phone does', 'phones do')} not answer the system.`,
+  sides: {
+    system: 'The fault is in the telephone system.',
+    carrier: 'The fault is at a carrier.',
+    office: 'The fault is at an office.',
+    block: 'Phones are at a blocked address.',
+  },
   whyUnknown: {
     isolated: 'It has no network.',
     unasked: 'Most likely it has not spoken SIP yet. Until it has, it is not checked.',
@@ -40,6 +48,24 @@ export const service = {
   silent: 'Its telephone system does not answer.',
   silentMore: 'Phones cannot register or call. A restart usually helps.',
   restartsItself: 'It is set to restart by itself.',
+  offNetwork: {
+    lease_ended: {
+      what: 'Its lease has ended, so it is unplugged.',
+      advice: 'Its host cannot renew the lease. Check the host’s disk, and its link to the other hosts.',
+    },
+    port_unplugged: {
+      what: 'Its port is not plugged into the bridge.',
+      advice: 'Phones cannot reach it. A restart plugs it in again.',
+    },
+    address_missing: {
+      what: 'It does not have its address.',
+      advice: 'Phones cannot reach it. Check the network settings inside the server, or restart it.',
+    },
+    uplink_down: {
+      what: 'The uplink of its host is down.',
+      advice: 'Phones cannot reach it. Check the host’s cable and the switch port.',
+    },
+  },
   keepsEnding: (n: number, time: string) =>
     `It has ended ${many(n, 'time', 'times')} by itself, last at ${time}.`,
   cause: (cause: string) => `Cause: ${cause}.`,
@@ -76,13 +102,19 @@ export const service = {
     no_room: 'The hosts with its recovery points have no room for it.',
   },
   toBackups: 'See its backups',
-  trunkRefused: (registrar: string, status: number | null) =>
-    `The carrier ${registrar} refuses the trunk${status === null ? '' : ` (SIP ${status})`}.`,
+  trunk: (account: string) => `trunk ${account}`,
+  trunkRefused: (registrar: string, trunk: string, status: number | null) =>
+    `The carrier ${registrar} refuses the ${trunk}${status === null ? '' : ` (SIP ${status})`}.`,
   trunkRefusedMore:
     'Calls from outside do not arrive. Check the trunk’s account and password, or ask the carrier.',
-  trunkUnanswered: (registrar: string) => `The carrier ${registrar} does not answer the trunk.`,
+  trunkUnanswered: (registrar: string, trunk: string) =>
+    `The carrier ${registrar} does not answer the ${trunk}.`,
   trunkUnansweredMore:
     'Calls from outside do not arrive. The carrier may be down, or its address wrong or blocked.',
+  trunkExpired: (registrar: string, trunk: string) =>
+    `The system no longer renews the ${trunk} at ${registrar}.`,
+  trunkExpiredMore:
+    'Calls from outside do not arrive. Check the trunk in the telephone system. If it was removed, the alert can be dismissed.',
 
   check: 'Check',
   checks: {
@@ -135,6 +167,7 @@ export const service = {
   until: (time: string) => `registered until ${time}`,
   lapsed: (time: string) => `lapsed at ${time}`,
   isBlocked: 'blocked',
+  isUnreachable: 'does not answer the system',
   noPhones: 'No phone is registered.',
   unseenPhones: 'Its phones are unknown.',
   incomplete: 'There may be further phones that no host can see now.',
@@ -143,7 +176,7 @@ export const service = {
 
   trunks: 'Trunks',
   registrar: 'Carrier',
-  trunkStates: { registered: 'Registered', refused: 'Refused', unanswered: 'No answer' },
+  trunkStates: { registered: 'Registered', refused: 'Refused', unanswered: 'No answer', expired: 'Expired' },
   state: 'State',
   since: 'Since',
 

@@ -77,6 +77,7 @@ export const storage = {
   range: 'Range',
   bridge: 'Bridge',
   madeByHosts: 'made by the hosts',
+  noUplinkOn: (hosts: string) => `uplink down on ${hosts}`,
   missingOn: (hosts: string) => `missing on ${hosts}`,
   bridgeHint: 'One that the hosts have, such as br0. Empty: they make one.',
   gateway: 'Gateway',

@@ -13,7 +13,13 @@ export const vps = {
     trunk: 'trunk down',
     gone: 'phones gone',
     pool: 'pool full or failing',
+    system: 'fault in the system',
+    carrier: 'fault at a carrier',
+    office: 'fault at an office',
+    disk: 'disk full',
+    processes: 'too many processes',
   },
+  atLeast: (n: string) => `at least ${n}`,
   failsOver: 'Fails over when its lease ends',
   failoverHeld: (why: string) => `Failover held: ${why}`,
   holds: {

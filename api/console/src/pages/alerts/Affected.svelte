@@ -1,0 +1,133 @@
+<!-- The servers that an alert affects. Those with a fate show their first rows at once; the rest is folded. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import { duration } from '../../lib/countdown';
+  import type { Affected } from '../../lib/dto';
+  import { fateOf, hasFates } from './affected';
+
+  const { affected }: { affected: Affected[] } = $props();
+
+  const FIRST = 5;
+  const say = words.alerts;
+  let isOpen = $state(false);
+  const isFated = $derived(hasFates({ affected }));
+  const first = $derived(isFated ? FIRST : 0);
+  const shown = $derived(isOpen ? affected : affected.slice(0, first));
+</script>
+
+{#if shown.length > 0}
+  <div class:scrolls={isOpen}>
+    <table aria-label={say.affected}>
+      <thead>
+        <tr>
+          <th>{say.columns.server}</th><th>{say.columns.customer}</th>
+          {#if isFated}<th>{say.columns.fate}</th><th>{say.columns.point}</th>{/if}
+        </tr>
+      </thead>
+      <tbody>
+        {#each shown as one (one.server.id)}
+          <tr>
+            <th scope="row"><a href="/vps/{one.server.id}">{one.server.name}</a></th>
+            <td class="dim side">{one.partition}</td>
+            {#if isFated}
+              <td data-fate={one.fate}>{fateOf(one)}</td>
+              <td class="dim figures side">
+                {#if one.point_age_seconds !== null}<span class="label">{say.columns.point}</span>
+                  <span class="nowrap">{say.old(duration(one.point_age_seconds * 1000))}</span>{/if}
+              </td>
+            {/if}
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+  </div>
+{/if}
+{#if affected.length > first}
+  <button type="button" class="link" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
+    {isOpen ? say.fold : say.unfold(affected.length)}
+  </button>
+{/if}
+
+<style>
+  div {
+    position: relative;
+    max-width: 880px;
+    margin-top: 6px;
+  }
+
+  .scrolls {
+    max-height: 60vh;
+    overflow-y: auto;
+  }
+
+  th,
+  td {
+    padding: 2px 16px 2px 0;
+  }
+
+  thead th {
+    font-size: 12px;
+  }
+
+  tbody tr {
+    border-top: 1px solid var(--line);
+  }
+
+  a,
+  button {
+    display: inline-block;
+    justify-self: start;
+    min-width: 24px;
+    padding-block: 3px;
+  }
+
+  [data-fate='needs_person'] {
+    font-weight: 600;
+  }
+
+  .label {
+    display: none;
+  }
+
+  @media (max-width: 720px) {
+    thead {
+      position: absolute;
+      width: 1px;
+      height: 1px;
+      overflow: hidden;
+      clip-path: inset(50%);
+    }
+
+    tbody tr {
+      display: flex;
+      flex-wrap: wrap;
+      align-items: baseline;
+      column-gap: 12px;
+      padding-block: 2px 4px;
+    }
+
+    th,
+    td {
+      padding: 0;
+    }
+
+    /* The server and its customer fill the first line. */
+    tbody th {
+      flex: 1 1 50%;
+    }
+
+    tbody th + td {
+      flex: 1 1 40%;
+    }
+
+    .side {
+      margin-inline-start: auto;
+      font-size: 12px;
+      text-align: end;
+    }
+
+    .label {
+      display: inline;
+    }
+  }
+</style>

@@ -1,0 +1,41 @@
+<!-- Ends those of some alerts that a person may end, after saying what that means. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Alert } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
+  import { refresh } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+
+  /** `what`: their headline. */
+  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+
+  const say = words.alerts;
+  const able = $derived(alerts.filter(({ dismissible }) => dismissible));
+
+  async function dismiss(): Promise<void> {
+    // An alert that opens while the question is shown stays open.
+    const [asked, about] = [able, what];
+    const items = [...new Set(asked.map(({ subject }) => visible(subject.name)))];
+    const question = {
+      title: say.dismissTitle(asked.length),
+      text: say.dismissMore,
+      items,
+      yes: say.dismiss,
+    };
+    if (!(await questions.ask(question))) return;
+    for (const { id } of asked) {
+      const path = `/alerts/${encodeURIComponent(id)}/dismissal`;
+      if ((await attempt(about, () => api.write('POST', path))) === null) break;
+    }
+    await refresh();
+  }
+</script>
+
+{#if able.length > 0 && may('host.operate') && route.at === null}
+  <Act kind="small" label="{say.dismiss}: {what}" onclick={dismiss}>{say.dismiss}</Act>
+{/if}

@@ -1,0 +1,18 @@
+<!-- What becomes of the servers of some hosts that do not answer. -->
+<script lang="ts">
+  import { affectedBy, tally } from './affected';
+  import { openAlerts } from './open';
+
+  /** `hosts`: their ids. */
+  const { hosts }: { hosts: readonly string[] } = $props();
+
+  const open = openAlerts();
+  $effect(() => open.follow());
+
+  const own = $derived(
+    (open.value ?? []).filter(({ kind, subject }) => kind === 'host-inactive' && hosts.includes(subject.id)),
+  );
+  const said = $derived(tally(affectedBy(own)));
+</script>
+
+{#if said !== ''}<strong>{said}</strong>{/if}

@@ -1,0 +1,53 @@
+/** The servers that alerts affect, and what becomes of them. Pure. */
+
+import { words } from '../../words';
+import type { Affected, Alert, Fate } from '../../lib/dto';
+import { visible } from '../../lib/text';
+
+/** In the order of a headline. */
+const TOLD: readonly Fate[] = [
+  'moved',
+  'being_taken_over',
+  'failing_over',
+  'needs_person',
+  'no_point',
+  'stays_plugged_in',
+];
+/** In the order of a table: what needs a person comes first. */
+const URGENT: readonly (Fate | null)[] = [
+  'needs_person',
+  'no_point',
+  'failing_over',
+  'being_taken_over',
+  'stays_plugged_in',
+  'moved',
+  null,
+];
+
+export const hasFates = ({ affected }: Pick<Alert, 'affected'>): boolean =>
+  affected.some(({ fate }) => fate !== null);
+
+/** Each server once. */
+export function affectedBy(alerts: readonly Alert[]): Affected[] {
+  const all = new Map(alerts.flatMap(({ affected }) => affected.map((one) => [one.server.id, one] as const)));
+  return [...all.values()].sort(
+    (a, b) =>
+      URGENT.indexOf(a.fate) - URGENT.indexOf(b.fate) ||
+      a.server.name.localeCompare(b.server.name, words.locale, { numeric: true }),
+  );
+}
+
+/** `1 server is back, 2 wait for you, 26 have no copy.` Empty without fates. */
+export function tally(affected: readonly Affected[]): string {
+  const say = words.alerts;
+  const parts = TOLD.map((fate) => ({ fate, n: affected.filter((one) => one.fate === fate).length }))
+    .filter(({ n }) => n > 0)
+    .map(({ fate, n }, place) => `${say.counted(n, place === 0)} ${say.tally[fate][n === 1 ? 0 : 1]}`);
+  return parts.length === 0 ? '' : `${parts.join(', ')}.`;
+}
+
+export function fateOf({ fate, to, hold }: Affected): string {
+  if (fate === null) return '';
+  const said = words.alerts.fates[fate](to === null ? null : visible(to.name));
+  return hold === null ? said : `${said}: ${words.alerts.holds[hold]}`;
+}
