@@ -6,17 +6,27 @@
 mod activity;
 mod bindings;
 mod calls;
+mod carriers;
+mod habits;
 mod ids;
+mod judge;
+mod offices;
 mod phones;
+mod presence;
 pub(crate) mod reader;
+mod refusals;
+mod registrations;
+mod responses;
 mod sight;
 mod system;
 mod tracker;
 mod trunks;
+mod wait;
 
 use std::net::SocketAddr;
 
 use log_format::event::Text;
+use log_format::outcomes::{Outcome, Outcomes};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +44,8 @@ pub struct Phone {
     pub user_agent: Text,
     /// The end of its registration. In the past: it has lapsed without unregistering.
     pub until: Timestamp,
+    /// It is registered, but no longer answers the system, or its connection is closed.
+    pub is_unreachable: bool,
 }
 
 /// A registration of a telephone system at a carrier.
@@ -41,6 +53,8 @@ pub struct Phone {
 pub struct Trunk {
     /// The carrier's host, never the account.
     pub registrar: Text,
+    /// The user of its address of record.
+    pub account: Text,
     /// What became of the last REGISTER.
     pub state: TrunkState,
     /// When that state began.
@@ -56,6 +70,8 @@ pub enum TrunkState {
     Refused(u16),
     /// The carrier has sent no final response.
     Unanswered,
+    /// It has run out, and the system has not tried to renew it.
+    Expired,
 }
 
 /// The service of one telephone system. A count is `None` while it cannot be known.
@@ -63,22 +79,31 @@ pub enum TrunkState {
 pub struct Summary {
     /// Registered phones.
     pub phones: Option<u32>,
+    /// The registered phones that are known, also while there may be more.
+    pub known_phones: u32,
+    /// Those of them that no longer answer the system, or whose connection is closed.
+    pub unreachable: u32,
     /// Distinct IP addresses of these phones.
     pub addresses: Option<u32>,
     /// Calls in progress, ringing ones included.
     pub calls: Option<u32>,
-    /// Of the calls that ended in the last 15 minutes, those that the system or its trunk failed.
+    /// Of the calls that ended in the last 15 minutes, those that the system or a carrier failed.
     pub failed_percent: Option<u8>,
     /// Its registrations at carriers.
     pub trunks: Vec<Trunk>,
-    /// Phones that have lapsed within an hour.
-    pub lapsed_last_hour: u32,
-    /// Phones that have lapsed within 24 hours.
-    pub lapsed: u32,
     /// Where registered and lapsed phones send from, without repeats.
     pub sources: Vec<SocketAddr>,
     /// When it last answered a SIP request or reported, and on which port.
     pub served: Option<(Timestamp, u16)>,
-    /// Since then its own phones' requests have had no response, and it has sent nothing.
-    pub unanswered_since: Option<Timestamp>,
+    /// What works and what fails. It is judged also while the counts are unknown.
+    pub outcomes: Outcomes,
+}
+
+/// A failure outweighs the evidence that something works.
+fn outcome<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
+    failure.map_or(if works { Outcome::Works } else { Outcome::Unknown }, Outcome::Fails)
+}
+
+fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -86,6 +86,11 @@ impl Segment<'_> {
         (self.source, self.source_port, self.destination, self.destination_port)
     }
 
+    /// Whether its sender closes or resets the connection.
+    pub(crate) const fn is_closing(&self) -> bool {
+        self.has(FIN | RST)
+    }
+
     const fn has(&self, flag: u8) -> bool {
         self.flags & flag != 0
     }

@@ -43,6 +43,11 @@ pub(crate) fn beginning(bytes: &[u8]) -> Beginning {
     }
 }
 
+/// Whether a segment may hold just an alert, such as the one that ends a session.
+pub(crate) fn may_be_alert(bytes: &[u8]) -> bool {
+    matches!(bytes, [ALERT, 3, ..]) || bytes.len() <= MAX_ENCRYPTED_ALERT
+}
+
 /// Reads the records of one direction.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Records {

@@ -14,6 +14,7 @@ use super::{Engine, Seen};
 use crate::hep::Report;
 use crate::packet::Datagram;
 use crate::streams::Segment;
+use crate::tls;
 
 /// The first port that Linux gives to outgoing connections. A system answers requests over those,
 /// too, but does not listen there.
@@ -90,6 +91,9 @@ impl Engine {
             && self.is_exposed(destination, source, seen)
         {
             self.clues.note(Coverage::Encrypted((destination, destination_port).into()));
+            if self.service.follows(destination) && !tls::may_be_alert(payload) {
+                self.service.visited(destination, (source, source_port).into(), seen.now);
+            }
         }
     }
 

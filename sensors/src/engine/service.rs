@@ -10,6 +10,7 @@ use super::{Engine, Seen};
 use crate::packet::Datagram;
 use crate::service::Activity;
 use crate::service::reader::{Passage, Source};
+use crate::streams::Segment;
 
 impl Engine {
     /// What the followed telephone systems have done since the last call.
@@ -17,11 +18,10 @@ impl Engine {
         self.service.drain()
     }
 
-    /// Of the provisional responses, only a followed system's ringing is worth parsing.
+    /// A provisional response is worth parsing only if a followed system sends or gets it.
     #[inline(never)]
     pub(super) fn follow_provisional(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: Seen) {
-        if datagram.payload.starts_with(b"SIP/2.0 18")
-            && self.service.follows(datagram.source)
+        if (self.service.follows(datagram.source) || self.service.follows(datagram.destination))
             && let Ok(message) = &sip::parse(datagram.payload)
         {
             self.follow_service(message, datagram, origin, seen);
@@ -46,7 +46,8 @@ impl Engine {
             sender: if matches!(origin, Origin::Report { .. }) { 0 } else { self.sender },
             origin: match origin {
                 Origin::Datagram => Source::Datagram,
-                Origin::Connection { .. } | Origin::Report { is_proven: false } => Source::Other,
+                Origin::Connection { .. } => Source::Connection,
+                Origin::Report { is_proven: false } => Source::Other,
                 Origin::Report { is_proven: true } => Source::ReportedConnection,
             },
         };
@@ -56,7 +57,29 @@ impl Engine {
             self.service.sent(&passage, listens, has_standing);
         }
         if self.service.follows(datagram.destination) {
-            self.service.received(&passage);
+            let has_standing = || self.protected.knows(datagram.source, datagram.destination, seen.now);
+            self.service.received(&passage, has_standing);
+        }
+    }
+
+    /// Notes a FIN or RST of a followed system. That of a phone could be forged.
+    #[inline(never)]
+    pub(super) fn follow_close(&mut self, segment: &Segment<'_>, seen: Seen) {
+        let Segment { source, source_port, destination, destination_port, .. } = *segment;
+        if seen.is_tunnelled || !self.service.follows(source) {
+            return;
+        }
+        let is_genuine = match seen.card {
+            Some(card) => self.servers.addresses_of(card).contains(&source),
+            None => self.service.has_sender(source, self.sender) || !self.is_near(destination),
+        };
+        if is_genuine {
+            let has_standing = self.protected.knows(destination, source, seen.now);
+            self.service.closed(
+                (source, source_port).into(),
+                (destination, destination_port).into(),
+                has_standing,
+            );
         }
     }
 

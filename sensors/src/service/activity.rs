@@ -1,6 +1,7 @@
 //! What a sensor tells the host about a telephone system. Facts have no time, and the same fact
 //! from two sensors counts once.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::Text;
@@ -17,11 +18,15 @@ pub struct Activity {
     pub(super) served_on: Option<u16>,
     /// It has reported a message of a connection, so its TLS is no obstacle.
     pub(super) has_reported: bool,
-    /// The sender and the user of requests that came while it sent nothing.
-    pub(super) askers: Vec<(SocketAddr, Id)>,
+    /// A TLS client has sent data whose session lasts, or that returns.
+    pub(super) has_tls_client: bool,
+    /// The addresses that have asked it, or to which it has responded.
+    pub(super) peers: BTreeMap<IpAddr, Peer>,
     pub(super) facts: Vec<Fact>,
     /// There was no room for some facts.
     pub(super) has_lost: bool,
+    /// The same for signs.
+    pub(super) has_lost_signs: bool,
 }
 
 impl Activity {
@@ -31,11 +36,26 @@ impl Activity {
             has_sent: false,
             served_on: None,
             has_reported: false,
-            askers: Vec::new(),
+            has_tls_client: false,
+            peers: BTreeMap::new(),
             facts: Vec::new(),
             has_lost: false,
+            has_lost_signs: false,
         }
     }
+
+    /// The number of facts that may add a phone, a call or a trunk.
+    pub(super) fn changes(&self) -> usize {
+        self.facts.iter().filter(|fact| !matches!(fact, Fact::Sign(_))).count()
+    }
+}
+
+/// What has passed between a system and one address.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Peer {
+    /// The port and the user of requests that came before any response.
+    pub(super) askers: Vec<(u16, Id)>,
+    pub(super) has_response: bool,
 }
 
 /// Something that the system has confirmed, or a response to its own request.
@@ -44,6 +64,75 @@ pub(super) enum Fact {
     Registration(Box<Registration>),
     Call(Dialog, CallStep),
     Trunk(Id, TrunkStep),
+    Sign(Sign),
+}
+
+/// Something that shows whether a part of the service works, if it is about a phone or a carrier.
+/// An `id` is that of a transaction.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Sign {
+    /// The system has refused a REGISTER for this address of record.
+    NotRegistered {
+        id: Id,
+        record: Id,
+        source: IpAddr,
+        status: u16,
+    },
+    Called(Attempt),
+    /// The system has sent or repeated a request that has no response yet.
+    Asked(Target),
+    /// The receiver has responded with this status.
+    Replied(Target, u16),
+    /// The system has closed the connection between a peer and its own port.
+    Closed {
+        peer: SocketAddr,
+        port: u16,
+    },
+}
+
+impl Sign {
+    /// The status that stands for a challenge, after which the system asks again.
+    pub(super) const GOES_ON: u16 = 100;
+}
+
+/// A call to the system that rings, is answered, or is refused for what may be a fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Attempt {
+    pub(super) id: Id,
+    pub(super) source: SocketAddr,
+    /// The users of From and To.
+    pub(super) caller: Id,
+    pub(super) callee: Id,
+    /// The callee's address of record.
+    pub(super) record: Id,
+    pub(super) status: u16,
+    pub(super) has_standing: bool,
+}
+
+/// A request of the system, and its receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Target {
+    pub(super) id: Id,
+    pub(super) purpose: Purpose,
+    pub(super) address: SocketAddr,
+    /// The host and the user of the Request-URI.
+    pub(super) host: Text,
+    pub(super) user: Id,
+    pub(super) has_user: bool,
+    /// The user is a telephone number.
+    pub(super) is_number: bool,
+}
+
+/// The method of a request of the system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Purpose {
+    /// OPTIONS.
+    Check,
+    /// An INVITE that opens a call. A proxy may relay that of a stranger.
+    Call {
+        is_relayed: bool,
+    },
+    Registration,
 }
 
 /// A REGISTER that the system has accepted.
@@ -65,6 +154,8 @@ pub(super) struct Grant {
     pub(super) address: SocketAddr,
     pub(super) user_agent: Text,
     pub(super) seconds: u32,
+    /// The system's port, if the phone has registered over a connection.
+    pub(super) connection: Option<u16>,
     /// By its CSeq, the phone has registered before.
     pub(super) is_refresh: bool,
 }
@@ -111,6 +202,7 @@ pub(super) enum CallStep {
 pub(super) enum TrunkStep {
     Asked {
         registrar: Text,
+        account: Text,
     },
     Accepted {
         seconds: u32,

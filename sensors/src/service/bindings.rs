@@ -11,7 +11,7 @@ use super::ids::{self, Id};
 /// The most contacts that are read of one response.
 const MAX_CONTACTS: usize = 64;
 /// The bytes that are kept of an account, a user agent or a registrar's name.
-const MAX_NAME: usize = 64;
+pub(super) const MAX_NAME: usize = 64;
 /// How long a registration lasts if no message says.
 const DEFAULT_SECONDS: u32 = 3_600;
 /// The CSeq of a first REGISTER that answers a challenge.
@@ -69,6 +69,7 @@ pub(super) struct Request {
     pub(super) source: SocketAddr,
     /// The MAC address that sent it.
     pub(super) sender: u64,
+    pub(super) has_credentials: bool,
     user_agent: [u8; MAX_NAME],
     user_agent_length: usize,
 }
@@ -78,11 +79,12 @@ impl Request {
         let (wish, mut user_agent) = (Wish::of(request)?, [0; MAX_NAME]);
         let named = request.user_agents.first().unwrap_or_default();
         user_agent.iter_mut().zip(named).for_each(|(place, byte)| *place = *byte);
-        Some(Self { wish, source, sender, user_agent, user_agent_length: named.len().min(MAX_NAME) })
+        let (has_credentials, user_agent_length) = (request.has_credentials(), named.len().min(MAX_NAME));
+        Some(Self { wish, source, sender, has_credentials, user_agent, user_agent_length })
     }
 
-    /// What follows from a successful response.
-    pub(super) fn accepted(&self, response: &Message<'_>) -> Option<Registration> {
+    /// What follows from a successful response. `connection` is the system's port, if it has one.
+    pub(super) fn accepted(&self, response: &Message<'_>, connection: Option<u16>) -> Option<Registration> {
         let (record, listed) = (response.to()?.parts(), self.wish.listed(response));
         let (contact, seconds) = self.wish.granted(response, self.source);
         let granted = (!self.wish.is_removal() && seconds != 0).then(|| Grant {
@@ -91,6 +93,7 @@ impl Request {
             address: self.source,
             user_agent: name(self.user_agent.get(..self.user_agent_length).unwrap_or_default()),
             seconds,
+            connection,
             is_refresh: response.cseq().is_some_and(|cseq| FIRST_CSEQ < cseq.number),
         });
         let is_whole = listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());

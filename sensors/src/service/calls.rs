@@ -36,12 +36,14 @@ struct Leg {
     until: Timestamp,
 }
 
-/// The incoming calls that ended in one minute.
+/// The incoming calls that ended in one minute, and the calls to carriers that had an outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Minute {
     number: u64,
     ended: u32,
     failed: u32,
+    placed: u32,
+    failed_at_carriers: u32,
 }
 
 /// What is counted of the calls of one or more addresses.
@@ -51,6 +53,8 @@ pub(super) struct Tally {
     outgoing: u32,
     ended: u64,
     failed: u64,
+    placed: u64,
+    failed_at_carriers: u64,
 }
 
 impl Tally {
@@ -60,8 +64,10 @@ impl Tally {
         self.incoming + self.outgoing.saturating_sub(self.incoming).div_ceil(2)
     }
 
+    /// A call to a carrier is usually the other leg of an incoming one, so the two are not added.
     pub(super) fn failed_percent(self) -> Option<u8> {
-        u8::try_from((100 * self.failed + self.ended / 2).checked_div(self.ended)?).ok()
+        let (failed, all) = (self.failed.max(self.failed_at_carriers), self.ended.max(self.placed));
+        u8::try_from((100 * failed + all / 2).checked_div(all)?).ok()
     }
 }
 
@@ -128,13 +134,28 @@ impl Calls {
         stage == Stage::Ended
     }
 
-    fn count_end(&mut self, has_failed: bool, now: Timestamp) {
+    fn minute(&mut self, now: Timestamp) -> Option<&mut Minute> {
         let number = minute_of(now);
         if self.minutes.back().is_none_or(|last| last.number != number) {
             self.minutes.retain(|minute| minute.number < number && number < minute.number + MINUTES);
-            self.minutes.push_back(Minute { number, ended: 0, failed: 0 });
+            self.minutes.push_back(Minute { number, ended: 0, failed: 0, placed: 0, failed_at_carriers: 0 });
         }
-        if let Some(last) = self.minutes.back_mut() {
+        self.minutes.back_mut()
+    }
+
+    /// Counts calls to carriers.
+    pub(super) fn count_placed(&mut self, calls: u32, have_failed: bool, now: Timestamp) {
+        if calls != 0
+            && let Some(last) = self.minute(now)
+        {
+            last.placed = last.placed.saturating_add(calls);
+            last.failed_at_carriers =
+                last.failed_at_carriers.saturating_add(if have_failed { calls } else { 0 });
+        }
+    }
+
+    fn count_end(&mut self, has_failed: bool, now: Timestamp) {
+        if let Some(last) = self.minute(now) {
             last.ended = last.ended.saturating_add(1);
             last.failed = last.failed.saturating_add(has_failed.into());
         }
@@ -148,6 +169,8 @@ impl Calls {
         for minute in self.minutes.iter().filter(|minute| minute_of(now) < minute.number + MINUTES) {
             tally.ended += u64::from(minute.ended);
             tally.failed += u64::from(minute.failed);
+            tally.placed += u64::from(minute.placed);
+            tally.failed_at_carriers += u64::from(minute.failed_at_carriers);
         }
     }
 

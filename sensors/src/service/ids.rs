@@ -1,9 +1,11 @@
 //! Short names for calls, contacts and transactions. They have no secret, since they must be the
 //! same in all sensors and after a restart.
 
+use log_format::event::Text;
 use sip::{Message, Uri};
 
 use super::activity::Dialog;
+use super::bindings::MAX_NAME;
 use crate::keyed::{Key, Purpose};
 
 /// A hash of 64 bits.
@@ -19,6 +21,16 @@ pub(super) fn of(parts: &[&[u8]]) -> Id {
 /// The id of an address of record.
 pub(super) fn record(uri: Uri<'_>) -> Id {
     KEY.seal(Purpose::Service).bytes(uri.user).lower_case(uri.host).finish()
+}
+
+/// The id of an account or a number, of which only the beginning is kept.
+pub(super) fn user(name: &[u8]) -> Id {
+    of(&[name.get(..MAX_NAME).unwrap_or(name)])
+}
+
+/// What stays the same when a phone changes its address.
+pub(super) fn device(record: Id, user_agent: &Text) -> Id {
+    of(&[&record.to_le_bytes(), user_agent.as_bytes()])
 }
 
 pub(super) fn dialog(message: &Message<'_>) -> Dialog {

@@ -1,7 +1,7 @@
 //! The contacts that one system has registered, and those that have lapsed within a day.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -10,76 +10,314 @@ use serde::{Deserialize, Serialize};
 
 use super::Phone;
 use super::activity::Grant;
+use super::habits::Habits;
 use super::ids::{self, Id};
+use super::presence::Presence;
 
-/// How long a lapsed phone is remembered.
+/// How long a lapsed phone is remembered, unless its office is missed.
 pub(super) const LAPSED_LASTS: Duration = Duration::from_secs(24 * 3_600);
 /// The longest registration that is believed.
 const MAX_SECONDS: u32 = 7 * 24 * 3_600;
 /// How much earlier or later than usual a phone may refresh.
 const JITTER: Duration = Duration::from_secs(1);
+/// A shorter absence is no break.
+const BREAK: Duration = Duration::from_secs(300);
+/// After so long an absence a phone is one that comes and goes, even if its whole office was gone.
+const NIGHT: Duration = Duration::from_secs(4 * 3_600);
+
+/// An address of record and a contact.
+type Key = (Id, Id);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Binding {
     phone: Phone,
+    /// The ids of its account, and of its address of record with its user agent.
+    user: Id,
+    device: Id,
     refreshed_at: Timestamp,
     /// The seconds between its last two REGISTERs; 0 after the first.
     period: u32,
+    presence: Presence,
 }
 
-/// By address of record and contact.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(super) struct Phones(BTreeMap<(Id, Id), Binding>);
+impl Binding {
+    fn gone_since(&self, now: Timestamp) -> Option<Timestamp> {
+        let lapsed_at = Some(self.phone.until).filter(|until| *until <= now);
+        lapsed_at.into_iter().chain(self.presence.unreachable_since(now)).min()
+    }
 
-const fn contacts_of(record: Id) -> RangeInclusive<(Id, Id)> {
+    /// Whether it is gone by a lapse that says nothing about it.
+    fn is_excused(&self, now: Timestamp) -> bool {
+        self.presence.is_excused && self.presence.unreachable_since(now).is_none()
+    }
+
+    /// Excuses a lapse if its refresh may be due, which is from half of its time on.
+    fn excuse(&mut self, from: Timestamp, to: Timestamp) {
+        let due = self.refreshed_at.after(self.phone.until.since(self.refreshed_at) / 2);
+        self.presence.is_excused |= due <= to && from < self.phone.until;
+    }
+
+    /// The phone is back. Returns since when it has been there without a break.
+    fn come_back(&self, habits: &mut Habits, is_missed: bool, now: Timestamp) -> Timestamp {
+        let away = self.gone_since(now).map_or(Duration::ZERO, |since| now.since(since));
+        if away < BREAK || (self.is_excused(now) && away < NIGHT) {
+            return self.presence.since;
+        }
+        if !is_missed || NIGHT <= away {
+            habits.note(self.device, now);
+        }
+        now
+    }
+}
+
+/// A phone that is gone.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Absence {
+    pub(super) address: IpAddr,
+    pub(super) device: Id,
+    pub(super) since: Timestamp,
+    /// How long it had been there.
+    pub(super) stayed: Duration,
+    pub(super) is_excused: bool,
+    pub(super) comes_and_goes: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(from = "Saved")]
+pub(super) struct Phones {
+    bindings: BTreeMap<Key, Binding>,
+    habits: Habits,
+    #[serde(skip)]
+    by_address: BTreeSet<(IpAddr, u16, Key)>,
+}
+
+#[derive(Deserialize)]
+struct Saved {
+    bindings: BTreeMap<Key, Binding>,
+    habits: Habits,
+}
+
+impl From<Saved> for Phones {
+    fn from(Saved { bindings, habits }: Saved) -> Self {
+        let by_address = bindings.iter().map(|(key, held)| place(*key, held)).collect();
+        Self { bindings, habits, by_address }
+    }
+}
+
+const fn place(key: Key, held: &Binding) -> (IpAddr, u16, Key) {
+    (held.phone.address.ip(), held.phone.address.port(), key)
+}
+
+const ALL: RangeInclusive<Key> = (Id::MIN, Id::MIN)..=(Id::MAX, Id::MAX);
+
+const fn contacts_of(record: Id) -> RangeInclusive<Key> {
     (record, Id::MIN)..=(record, Id::MAX)
+}
+
+const fn places(address: IpAddr, port: Option<u16>) -> RangeInclusive<(IpAddr, u16, Key)> {
+    let (first, last) = if let Some(port) = port { (port, port) } else { (u16::MIN, u16::MAX) };
+    (address, first, *ALL.start())..=(address, last, *ALL.end())
 }
 
 impl Phones {
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.bindings.len()
     }
 
     pub(super) fn has(&self, record: Id, contact: Id) -> bool {
-        self.0.contains_key(&(record, contact))
+        self.bindings.contains_key(&(record, contact))
     }
 
     /// Registered and lapsed phones.
-    pub(super) fn iter(&self, now: Timestamp) -> impl Iterator<Item = &Phone> {
-        self.0.values().map(|held| &held.phone).filter(move |phone| now.since(phone.until) < LAPSED_LASTS)
+    pub(super) fn iter(&self, now: Timestamp) -> impl Iterator<Item = Phone> {
+        self.bindings.values().map(move |held| Phone {
+            is_unreachable: now < held.phone.until && held.presence.unreachable_since(now).is_some(),
+            ..held.phone.clone()
+        })
+    }
+
+    /// The addresses and devices of the phones that are there.
+    pub(super) fn present(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Id)> {
+        let present = self.bindings.values().filter(move |held| held.gone_since(now).is_none());
+        present.map(|held| (held.phone.address.ip(), held.device))
+    }
+
+    fn at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
+        self.by_address.range(places(address, port)).filter_map(|(_, _, key)| self.bindings.get(key))
+    }
+
+    fn change_at(
+        &mut self,
+        address: IpAddr,
+        port: Option<u16>,
+        mut change: impl FnMut(&mut Binding, &mut Habits),
+    ) {
+        for (_, _, key) in self.by_address.range(places(address, port)) {
+            self.bindings.get_mut(key).into_iter().for_each(|held| change(held, &mut self.habits));
+        }
+    }
+
+    pub(super) fn has_address(&self, address: IpAddr) -> bool {
+        self.at(address, None).next().is_some()
+    }
+
+    /// Whether a phone has this address and port, and this account.
+    pub(super) fn has_asker(&self, address: SocketAddr, user: Id) -> bool {
+        self.at(address.ip(), Some(address.port())).any(|held| held.user == user)
+    }
+
+    /// Whether a phone has this address, and this port or this account.
+    pub(super) fn has_peer(&self, address: SocketAddr, user: Id) -> bool {
+        self.at(address.ip(), Some(address.port())).next().is_some()
+            || self.at(address.ip(), None).any(|held| held.user == user)
+    }
+
+    pub(super) fn has_record_at(&self, record: Id, address: IpAddr) -> bool {
+        self.bindings.range(contacts_of(record)).any(|(_, held)| held.phone.address.ip() == address)
+    }
+
+    /// Whether an address of record has phones, and all of them are gone.
+    pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
+        let mut phones = self.bindings.range(contacts_of(record)).peekable();
+        phones.peek().is_some() && phones.all(|(_, held)| held.gone_since(now).is_some())
+    }
+
+    /// The phones of the addresses where none is left, by address; and whether that is everywhere.
+    pub(super) fn of_empty_addresses(&self, now: Timestamp) -> (Vec<Absence>, bool) {
+        let counted = || self.bindings.values().filter(|held| !held.presence.is_left_out);
+        let mut absences = Vec::from_iter(counted().filter_map(|held| {
+            held.gone_since(now).map(|since| Absence {
+                address: held.phone.address.ip(),
+                device: held.device,
+                since,
+                stayed: since.since(held.presence.since),
+                is_excused: held.is_excused(now),
+                comes_and_goes: self.habits.has(held.device),
+            })
+        }));
+        let is_none_left = absences.len() == counted().count();
+        let mut empty = BTreeSet::from_iter(absences.iter().map(|absence| absence.address));
+        empty.retain(|address| {
+            self.at(*address, None).all(|held| held.presence.is_left_out || held.gone_since(now).is_some())
+        });
+        absences.retain(|absence| empty.contains(&absence.address));
+        absences.sort_by_key(|absence| absence.address);
+        (absences, is_none_left)
+    }
+
+    fn insert(&mut self, key: Key, held: Binding) {
+        self.by_address.insert(place(key, &held));
+        self.bindings.insert(key, held);
+    }
+
+    fn remove(
+        &mut self,
+        keys: RangeInclusive<Key>,
+        mut goes: impl FnMut(Key, &Binding) -> bool,
+    ) -> Vec<Binding> {
+        let removed = self.bindings.extract_if(keys, |key, held| goes(*key, held)).map(|(key, held)| {
+            self.by_address.remove(&place(key, &held));
+            held
+        });
+        removed.collect()
     }
 
     /// Removes the registered contacts of an address of record that the system no longer lists. If
     /// it lists none, the account has signed off, and its lapsed contacts go too.
     pub(super) fn keep_only(&mut self, record: Id, contacts: &[Id], now: Timestamp) {
-        let is_gone = |(_, contact): &(Id, Id), held: &mut Binding| {
-            contacts.is_empty() || (now < held.phone.until && !contacts.contains(contact))
-        };
-        self.0.extract_if(contacts_of(record), is_gone).for_each(drop);
+        self.remove(contacts_of(record), |(_, contact), held| {
+            contacts.is_empty() || (now < held.phone.until && !contacts.contains(&contact))
+        });
     }
 
-    /// Adds or refreshes a contact. A new one takes the place of a lapsed one of its account, since
-    /// a phone often comes back from another port.
-    pub(super) fn grant(&mut self, record: Id, grant: Grant, now: Timestamp) {
-        let Grant { contact, account, address, user_agent, seconds, .. } = grant;
-        let before = self.0.get(&(record, contact));
-        let period =
-            before.map_or(0, |held| match now.since(held.refreshed_at).as_secs_f32().round() as u32 {
+    /// Where the phone of a grant was, unless it only refreshes: the address of its contact, or of
+    /// one with the same account and user agent.
+    pub(super) fn former_address(&self, record: Id, grant: &Grant) -> Option<SocketAddr> {
+        let same = self.bindings.get(&(record, grant.contact)).or_else(|| self.twin(record, grant));
+        same.map(|held| held.phone.address)
+    }
+
+    /// The latest contact with the account and the user agent of a grant, at its address if any is.
+    fn twin(&self, record: Id, grant: &Grant) -> Option<&Binding> {
+        let all = self.bindings.range(contacts_of(record)).map(|(_, held)| held);
+        all.filter(|held| held.phone.user_agent == grant.user_agent)
+            .max_by_key(|held| (held.phone.address.ip() == grant.address.ip(), held.refreshed_at))
+    }
+
+    /// Adds or refreshes a contact. A new one takes the place of a lapsed one of the same phone,
+    /// which often comes back from another port. `is_missed`: its office was gone.
+    pub(super) fn grant(&mut self, record: Id, grant: Grant, is_missed: bool, now: Timestamp) {
+        let key = (record, grant.contact);
+        let before = self.remove(key..=key, |_, _| true).pop();
+        let twin = before.clone().or_else(|| self.twin(record, &grant).cloned());
+        let Grant { account, address, user_agent, seconds, connection, .. } = grant;
+        let device = ids::device(record, &user_agent);
+        let mut presence = Presence::new(now, connection.map(|port| (port, now)));
+        if let Some(held) = twin {
+            let since = held.come_back(&mut self.habits, is_missed, now);
+            if held.phone.address.ip() == address.ip() {
+                presence.since = since;
+            }
+            if held.phone.address == address {
+                presence.answers_checks = held.presence.is_responsive();
+                let kept = held.presence.connection.filter(|(port, _)| Some(*port) == connection);
+                presence.connection = kept.or(presence.connection);
+            }
+        }
+        let period = before.as_ref().map_or(0, |held| {
+            match now.since(held.refreshed_at).as_secs_f32().round() as u32 {
                 // A second sensor has seen the same response.
                 0 | 1 => held.period,
                 seconds => seconds,
-            });
+            }
+        });
         if before.is_none() {
-            self.0.extract_if(contacts_of(record), |_, held| held.phone.until <= now).take(1).for_each(drop);
+            let mut is_first = true;
+            self.remove(contacts_of(record), |_, held| {
+                let is_same = held.device == device || held.phone.address.ip() == address.ip();
+                is_same && held.phone.until <= now && std::mem::take(&mut is_first)
+            });
+            for (_, held) in self.bindings.range_mut(contacts_of(record)) {
+                held.presence.is_left_out |= held.device == device;
+            }
         }
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
-        let phone = Phone { account, address, user_agent, until };
-        self.0.insert((record, contact), Binding { phone, refreshed_at: now, period });
+        let user = ids::user(account.as_bytes());
+        let phone = Phone { account, address, user_agent, until, is_unreachable: false };
+        self.insert(key, Binding { phone, user, device, refreshed_at: now, period, presence });
+    }
+
+    /// The system has sent OPTIONS to this address.
+    pub(super) fn checked(&mut self, address: SocketAddr, now: Timestamp) {
+        self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.checked(now));
+    }
+
+    /// This address has responded to the system's OPTIONS. Returns whether a registered phone has it.
+    pub(super) fn answered(&mut self, address: SocketAddr, is_missed: bool, now: Timestamp) -> bool {
+        let mut is_registered = false;
+        self.change_at(address.ip(), Some(address.port()), |held, habits| {
+            if now < held.phone.until {
+                held.presence.since = held.come_back(habits, is_missed, now);
+                held.presence.answered();
+                is_registered = true;
+            }
+        });
+        is_registered
+    }
+
+    /// The system has closed the connection between this address and its own port.
+    pub(super) fn closed(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
+        self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.closed(port, now));
+    }
+
+    /// Call it only when all facts up to `now` are in.
+    pub(super) fn settle(&mut self, now: Timestamp) {
+        self.bindings.values_mut().for_each(|held| held.presence.settle(now));
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
     pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
-        for held in self.0.values_mut().filter(|held| held.period != 0) {
+        for held in self.bindings.values_mut().filter(|held| held.period != 0) {
             let period = Duration::from_secs(held.period.into());
             let due = held.refreshed_at.after(period);
             if from.before(JITTER) <= due && due <= to.after(JITTER) && due <= held.phone.until {
@@ -90,16 +328,75 @@ impl Phones {
         }
     }
 
-    /// Whether one of these senders with its user is a phone.
-    pub(super) fn has_any(&self, askers: &[(SocketAddr, Id)], now: Timestamp) -> bool {
-        let is = |phone: &Phone, (address, user): &(SocketAddr, Id)| {
-            phone.address == *address && ids::of(&[phone.account.as_bytes()]) == *user
-        };
-        !askers.is_empty() && self.iter(now).any(|phone| askers.iter().any(|asker| is(phone, asker)))
+    /// Between these times no phone could refresh, or no sensor would have seen it.
+    pub(super) fn excuse(&mut self, from: Timestamp, to: Timestamp) {
+        self.bindings.values_mut().for_each(|held| held.excuse(from, to));
     }
 
-    /// Forgets the phones that have lapsed for at least this long.
-    pub(super) fn forget_lapsed(&mut self, long: Duration, now: Timestamp) {
-        self.0.retain(|_, held| now < held.phone.until.after(long));
+    /// The phones of this address cannot refresh, and their answers may not reach the system.
+    pub(super) fn excuse_at(&mut self, address: IpAddr, now: Timestamp) {
+        self.change_at(address, None, |held, _| {
+            held.excuse(now, now);
+            held.presence.bridge();
+        });
+    }
+
+    pub(super) fn presences(&mut self) -> impl Iterator<Item = &mut Presence> {
+        self.bindings.values_mut().map(|held| &mut held.presence)
+    }
+
+    /// The office at this address has moved, so the phones that are gone there are not missed.
+    pub(super) fn leave_out(&mut self, address: IpAddr, now: Timestamp) {
+        self.change_at(address, None, |held, _| held.presence.is_left_out |= held.gone_since(now).is_some());
+    }
+
+    /// Forgets the phones that were gone at this time. Registered ones stay, but are not missed.
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        self.remove(ALL, |_, held| held.phone.until <= at);
+        for held in self.bindings.values_mut() {
+            held.presence.is_left_out |= held.gone_since(at).is_some_and(|since| since <= at);
+        }
+    }
+
+    /// Forgets the phones that have lapsed for at least this long, except those that are missed.
+    pub(super) fn forget_lapsed(
+        &mut self,
+        long: Duration,
+        is_missed: impl Fn(IpAddr) -> bool,
+        now: Timestamp,
+    ) {
+        let is_due = |held: &Binding| held.phone.until.after(long) <= now;
+        for held in self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip())) {
+            if NIGHT <= now.since(held.phone.until) {
+                self.habits.note(held.device, now);
+            }
+        }
+        self.habits.sweep(now);
+    }
+
+    pub(super) fn forget_all(&mut self) {
+        self.bindings.clear();
+        self.by_address.clear();
+    }
+
+    /// Takes over the phones of a former host that have not registered here, up to `most` in all.
+    /// Returns false if some have no room.
+    pub(super) fn merge(&mut self, former: Self, most: usize) -> bool {
+        self.habits.merge(former.habits);
+        let (seen, mut fits) = (BTreeSet::from_iter(self.bindings.values().map(|held| held.device)), true);
+        for (key, mut held) in former.bindings {
+            if let Some(own) = self.bindings.get_mut(&key) {
+                if own.phone.address == held.phone.address && held.gone_since(own.refreshed_at).is_none() {
+                    own.presence.since = held.presence.since;
+                    own.presence.answers_checks |= held.presence.answers_checks;
+                }
+            } else if self.len() < most {
+                held.presence.is_left_out |= seen.contains(&held.device);
+                self.insert(key, held);
+            } else {
+                fits = false;
+            }
+        }
+        fits
     }
 }

@@ -1,6 +1,9 @@
 //! The sensor's half: matches requests with responses, and notes what a followed system confirms.
 //! A request of a stranger alone only ever takes a place in a table that evicts its oldest entry.
 
+mod signs;
+mod visitors;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,19 +15,22 @@ use super::bindings::{self, Request, Wish};
 use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
+pub(super) use signs::{MAX_ASKERS, MAX_PEERS};
+use signs::{MAX_SIGNS, Probe};
+use visitors::Visitors;
 
 /// The most addresses of named networks that are followed besides the single addresses.
 pub(super) const MAX_MEMBERS: usize = 1_024;
-/// The most requests that wait, in each of three tables.
+/// The most requests that wait, in each of four tables.
 const MAX_WAITING: usize = 8_192;
 /// The most facts between two reports: of one system, and of all.
-pub(super) const MAX_FACTS: usize = 8_192;
+const MAX_FACTS: usize = 8_192;
 const MAX_FACTS_IN_ALL: usize = 32_768;
 /// The same for facts that anybody can provoke. They never take the room of others.
 const MAX_PROVOKED: usize = 256;
 const MAX_PROVOKED_IN_ALL: usize = 4_096;
-/// The most senders of unanswered requests in a report.
-pub(super) const MAX_ASKERS: usize = 16;
+/// The most facts of all kinds in the report about one system.
+pub(super) const MAX_REPORTED: usize = MAX_FACTS + MAX_PROVOKED + MAX_SIGNS;
 
 /// A system's address and a transaction.
 type Waiting<V> = Table<(IpAddr, Id), V>;
@@ -33,6 +39,7 @@ type Waiting<V> = Table<(IpAddr, Id), V>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Source {
     Datagram,
+    Connection,
     ReportedConnection,
     Other,
 }
@@ -60,16 +67,21 @@ struct Followed {
     activity: Activity,
     /// It is followed as part of a network.
     is_member: bool,
-    /// It had sent something before the last report.
-    had_sent: bool,
     /// The MAC address from which it answers; 0 if that is not known.
     sender: u64,
+    /// The places that are taken in its report.
+    facts: usize,
     provoked: usize,
+    signs: usize,
 }
 
 impl Followed {
     const fn new(address: IpAddr, is_member: bool) -> Self {
-        Self { activity: Activity::new(address), is_member, had_sent: false, sender: 0, provoked: 0 }
+        Self { activity: Activity::new(address), is_member, sender: 0, facts: 0, provoked: 0, signs: 0 }
+    }
+
+    const fn has_room_for_provoked(&self, in_all: usize) -> bool {
+        self.provoked < MAX_PROVOKED && in_all < MAX_PROVOKED_IN_ALL
     }
 }
 
@@ -82,8 +94,13 @@ pub(crate) struct Reader {
     /// INVITEs to a system that open a call.
     invites: Waiting<()>,
     own: Waiting<Own>,
+    probes: Waiting<Probe>,
+    visitors: Visitors,
+    /// The places that are taken in the reports of all systems.
     facts: usize,
     provoked: usize,
+    signs: usize,
+    peers: usize,
 }
 
 impl Reader {
@@ -95,8 +112,12 @@ impl Reader {
             registers: Table::new(MAX_WAITING, key),
             invites: Table::new(MAX_WAITING, key),
             own: Table::new(MAX_WAITING, key),
+            probes: Table::new(MAX_WAITING, key),
+            visitors: Visitors::new(key),
             facts: 0,
             provoked: 0,
+            signs: 0,
+            peers: 0,
         };
         reader.follow(followed);
         reader
@@ -129,7 +150,7 @@ impl Reader {
     /// which answers a REGISTER from another MAC address: a forger has only the router's for both.
     pub(crate) fn is_own_sender(&mut self, passage: &Passage<'_, '_>) -> bool {
         let (message, address) = (passage.message, passage.from.ip());
-        if self.systems.get(&address).is_some_and(|system| system.sender == passage.sender) {
+        if self.has_sender(address, passage.sender) {
             return true;
         }
         let is_answer = message.status().is_some()
@@ -156,7 +177,6 @@ impl Reader {
         let Some(Followed { activity, .. }) = self.enter(passage.from.ip()) else { return };
         activity.has_sent = true;
         activity.has_reported |= passage.origin == Source::ReportedConnection;
-        activity.askers.clear();
         match passage.message.start {
             StartLine::Request { method, uri, .. } => self.own_request(passage, method, uri),
             StartLine::Response { status, .. } => {
@@ -164,13 +184,17 @@ impl Reader {
                 if listens && (passage.origin == Source::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(passage.from.port());
                 }
+                if let Some(peer) = self.peer(passage.from.ip(), passage.to.ip(), &has_standing) {
+                    peer.askers.clear();
+                    peer.has_response = true;
+                }
                 self.own_response(passage, status, has_standing);
             }
         }
     }
 
     /// Reads a message to a followed system.
-    pub(crate) fn received(&mut self, passage: &Passage<'_, '_>) {
+    pub(crate) fn received(&mut self, passage: &Passage<'_, '_>, has_standing: impl Fn() -> bool) {
         let (message, system) = (passage.message, passage.to.ip());
         let method = match message.start {
             StartLine::Request { method, .. } => method,
@@ -187,18 +211,16 @@ impl Reader {
         } else if method == b"INVITE" && !is_in_dialog(message) {
             self.invites.insert((system, ids::transaction(message)), ());
         }
-        if let Some(Followed { activity, had_sent: false, .. }) = self.systems.get_mut(&system)
-            && !activity.has_sent
-            && activity.askers.len() < MAX_ASKERS
-            && method != b"ACK"
-        {
-            let user = bindings::name(message.from().map(|from| from.user()).unwrap_or_default());
-            activity.askers.push((passage.from, ids::of(&[user.as_bytes()])));
+        if method != b"ACK" {
+            self.note_asker(passage, has_standing);
         }
     }
 
     fn own_request(&mut self, passage: &Passage<'_, '_>, method: &[u8], uri: &[u8]) {
         let (message, system) = (passage.message, passage.from.ip());
+        if !is_in_dialog(message) {
+            self.note_probe(passage, method, uri);
+        }
         let own = match method {
             // A proxy passes on a stranger's BYE, too.
             b"BYE" => {
@@ -222,7 +244,10 @@ impl Reader {
         }
         self.own.insert(key, own);
         if let Own::Register(trunk, wish) = own {
-            let asked = || TrunkStep::Asked { registrar: bindings::name(Uri::read(uri).host) };
+            let asked = || TrunkStep::Asked {
+                registrar: bindings::name(Uri::read(uri).host),
+                account: bindings::name(message.to().map(|to| to.user()).unwrap_or_default()),
+            };
             let step = if wish.is_removal() { TrunkStep::Withdrawn } else { asked() };
             self.note(system, Fact::Trunk(trunk, step), false);
         }
@@ -233,23 +258,31 @@ impl Reader {
         let key = || (system, ids::transaction(message));
         let (step, is_provoked) = match (status, method_of(message)) {
             (200..=299, b"REGISTER") => {
-                let accepted = self.registers.remove(&key()).and_then(|request| request.accepted(message));
+                let is_connected = matches!(passage.origin, Source::Connection | Source::ReportedConnection);
+                let port = is_connected.then_some(passage.from.port());
+                let accepted =
+                    self.registers.remove(&key()).and_then(|request| request.accepted(message, port));
                 if let Some(registration) = accepted {
                     self.note(system, Fact::Registration(Box::new(registration)), false);
                 }
                 return;
             }
-            // Keeps the table small while there is no flood.
             (300.., b"REGISTER") => {
-                self.registers.remove(&key());
+                if let Some(request) = self.registers.remove(&key()) {
+                    self.note_not_registered(passage, (&request, status), has_standing);
+                }
                 return;
             }
             (401 | 407, b"INVITE") => {
                 self.invites.remove(&key());
                 return;
             }
-            (180..=189, b"INVITE") if self.invites.get(&key()).is_some() => (CallStep::Ringing, false),
+            (180..=189, b"INVITE") if self.invites.get(&key()).is_some() => {
+                self.note_called(passage, status, has_standing());
+                (CallStep::Ringing, false)
+            }
             (200..=299, b"INVITE") if self.invites.remove(&key()).is_some() => {
+                self.note_called(passage, status, has_standing());
                 (CallStep::Answered { timer: message.session_expires() }, false)
             }
             (200..=299, b"INVITE") => (CallStep::Accepted { timer: message.session_expires() }, false),
@@ -258,6 +291,9 @@ impl Reader {
             (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
             (300.., b"INVITE") => {
                 let (opens, has_standing) = (self.invites.remove(&key()).is_some(), has_standing());
+                if opens {
+                    self.note_called(passage, status, has_standing);
+                }
                 (CallStep::Refused { status, is_known: opens && has_standing }, !has_standing)
             }
             _ => return,
@@ -269,6 +305,7 @@ impl Reader {
     /// party knows.
     fn peer_response(&mut self, passage: &Passage<'_, '_>, status: u16) {
         let (message, system) = (passage.message, passage.to.ip());
+        self.note_reply(passage, status);
         if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
             return;
         }
@@ -289,20 +326,17 @@ impl Reader {
     }
 
     fn note(&mut self, address: IpAddr, fact: Fact, is_provoked: bool) {
-        let Some(Followed { activity, provoked, .. }) = self.systems.get_mut(&address) else { return };
+        let Some(system) = self.systems.get_mut(&address) else { return };
         if is_provoked {
-            if *provoked < MAX_PROVOKED
-                && self.provoked < MAX_PROVOKED_IN_ALL
-                && activity.facts.len() < MAX_FACTS
-            {
-                (*provoked, self.provoked) = (*provoked + 1, self.provoked + 1);
-                activity.facts.push(fact);
+            if system.has_room_for_provoked(self.provoked) {
+                (system.provoked, self.provoked) = (system.provoked + 1, self.provoked + 1);
+                system.activity.facts.push(fact);
             }
-        } else if activity.facts.len() < MAX_FACTS && self.facts < MAX_FACTS_IN_ALL {
-            self.facts += 1;
-            activity.facts.push(fact);
+        } else if system.facts < MAX_FACTS && self.facts < MAX_FACTS_IN_ALL {
+            (system.facts, self.facts) = (system.facts + 1, self.facts + 1);
+            system.activity.facts.push(fact);
         } else {
-            activity.has_lost = true;
+            system.activity.has_lost = true;
         }
     }
 
@@ -314,9 +348,9 @@ impl Reader {
             });
             self.members = self.systems.values().filter(|system| system.is_member).count();
         }
-        (self.facts, self.provoked) = (0, 0);
+        (self.facts, self.provoked, self.signs, self.peers) = (0, 0, 0, 0);
         let taken = self.systems.iter_mut().filter_map(|(address, system)| {
-            (system.had_sent, system.provoked) = (system.activity.has_sent, 0);
+            (system.facts, system.provoked, system.signs) = (0, 0, 0);
             let idle = Activity::new(*address);
             (system.activity != idle).then(|| std::mem::replace(&mut system.activity, idle))
         });

@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 use super::activity::Grant;
 
 /// Phones register at least once an hour, unless one shows otherwise.
-pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_secs(3_600);
 /// The longest wait for all phones to refresh.
 const LONGEST_WAIT: Duration = Duration::from_secs(2 * 3_600);
 /// How long a report shows that TLS is no obstacle. Keep-alives in between are not reported.
 const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How much later than its packet the report of a message may come.
 const REPORT_TAKES: Duration = Duration::from_secs(10);
+/// How much later than its activity a sensor's clue about the same packet may come.
+const CLUE_TAKES: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sight {
@@ -26,6 +28,8 @@ pub(super) struct Sight {
     has_restarted: bool,
     /// The first and the last TLS data that no report has explained.
     encrypted: Option<(Timestamp, Timestamp)>,
+    /// The last data of a TLS client whose session lasts, or that returns.
+    client_at: Option<Timestamp>,
     reported_at: Option<Timestamp>,
     /// When it last answered on a port that is not watched.
     unwatched_at: Option<Timestamp>,
@@ -38,6 +42,7 @@ impl Sight {
             interval: None,
             has_restarted: false,
             encrypted: None,
+            client_at: None,
             reported_at: None,
             unwatched_at: None,
         }
@@ -60,8 +65,22 @@ impl Sight {
         }
     }
 
+    /// Goes on with the watch of the host from which the system has just moved.
+    pub(super) fn continue_from(&mut self, former: &Self) {
+        (self.since, self.interval) = (self.since.min(former.since), former.interval.or(self.interval));
+        self.reported_at = self.reported_at.or(former.reported_at);
+        self.encrypted = self.encrypted.or(former.encrypted);
+        self.unwatched_at = self.unwatched_at.or(former.unwatched_at);
+    }
+
+    pub(super) const fn has_tls_client(&mut self, now: Timestamp) {
+        self.client_at = Some(now);
+    }
+
+    /// Notes TLS data. That of a single short visit hides no phone.
     pub(super) fn encrypted(&mut self, now: Timestamp) {
-        if self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {
+        let is_client = self.client_at.is_some_and(|at| now.since(at) <= CLUE_TAKES);
+        if is_client && self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {
             let first = self.encrypted.filter(|(_, last)| now.since(*last) < HOUR).map(|(first, _)| first);
             self.encrypted = Some((first.unwrap_or(now), now));
         }

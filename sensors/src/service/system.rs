@@ -6,18 +6,26 @@ use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::activity::{Activity, Fact, Registration};
+use super::activity::{Activity, Fact, Grant, Registration};
 use super::calls::Calls;
+use super::carriers::Carriers;
+use super::ids::{self, Id};
+use super::judge::Counted;
+use super::offices::Offices;
 use super::phones::{LAPSED_LASTS, Phones};
-use super::reader::{MAX_ASKERS, MAX_FACTS};
+use super::presence::Presence;
+use super::reader::MAX_REPORTED;
+use super::refusals::Refusals;
+use super::registrations::Registrations;
+use super::responses::Responses;
 use super::sight::Sight;
 use super::trunks::Trunks;
 
 /// The most phones, and the most legs of calls, of one address.
 const MAX_PHONES: usize = 16_384;
 const MAX_LEGS: usize = 16_384;
-/// How soon a request must be followed by another to show that there is no answer.
-const REPEATED_WITHIN: Duration = Duration::from_secs(32);
+/// How long after a move the system's requests may stay unanswered through no fault of a peer.
+const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct System {
@@ -28,9 +36,20 @@ pub(super) struct System {
     pub(super) calls: Calls,
     pub(super) trunks: Trunks,
     pub(super) served: Option<(Timestamp, u16)>,
-    pub(super) sent_at: Option<Timestamp>,
-    /// The first request of a phone since then, and whether another has followed.
-    asked: Option<(Timestamp, bool)>,
+    pub(super) responses: Responses,
+    pub(super) registrations: Registrations,
+    pub(super) phones_calls: Refusals,
+    pub(super) carriers_calls: Refusals,
+    pub(super) carriers: Carriers,
+    pub(super) offices: Offices,
+    /// It has sent nothing since it stopped or restarted.
+    pub(super) is_stopped: bool,
+    /// From when on the silence of its peers counts.
+    pub(super) settled_at: Timestamp,
+    /// When its phones were last gone through.
+    pub(super) judged_at: Timestamp,
+    #[serde(skip)]
+    pub(super) counted: Counted,
 }
 
 impl System {
@@ -42,8 +61,16 @@ impl System {
             calls: Calls::default(),
             trunks: Trunks::default(),
             served: None,
-            sent_at: None,
-            asked: None,
+            responses: Responses::default(),
+            registrations: Registrations::default(),
+            phones_calls: Refusals::default(),
+            carriers_calls: Refusals::default(),
+            carriers: Carriers::default(),
+            offices: Offices::default(),
+            is_stopped: false,
+            settled_at: Timestamp::ZERO,
+            judged_at: Timestamp::ZERO,
+            counted: Counted::default(),
         }
     }
 
@@ -52,25 +79,18 @@ impl System {
         self.phones.len() + self.calls.len()
     }
 
-    pub(super) fn unanswered_since(&self) -> Option<Timestamp> {
-        self.asked.and_then(|(since, is_repeated)| is_repeated.then_some(since))
-    }
-
     /// Takes in an activity, and holds no more than `most` phones and legs afterwards.
     pub(super) fn hear(&mut self, activity: Activity, most: usize, now: Timestamp) {
-        let Activity { has_sent, served_on, has_reported, mut askers, facts, mut has_lost, .. } = activity;
-        askers.truncate(MAX_ASKERS);
-        if has_sent {
-            (self.sent_at, self.asked) = (Some(now), None);
-        } else if self.unanswered_since().is_none() && self.phones.has_any(&askers, now) {
-            let first = self.asked.filter(|(since, _)| now.since(*since) < REPEATED_WITHIN);
-            self.asked = Some(first.map_or((now, false), |(since, _)| (since, true)));
+        let Activity { served_on, has_reported, peers, facts, mut has_lost, .. } = activity;
+        self.is_stopped &= !activity.has_sent;
+        if activity.has_tls_client {
+            self.sight.has_tls_client(now);
         }
         self.served = served_on.map(|port| (now, port)).or(self.served);
         if has_reported {
             self.sight.reported(now);
         }
-        for fact in facts.into_iter().take(MAX_FACTS) {
+        for fact in facts.into_iter().take(MAX_REPORTED) {
             let has_room = self.len() < most;
             match fact {
                 Fact::Registration(registration) => has_lost |= !self.register(*registration, has_room, now),
@@ -78,63 +98,126 @@ impl System {
                     has_lost |= !self.calls.step(dialog, step, has_room && self.calls.len() < MAX_LEGS, now);
                 }
                 Fact::Trunk(trunk, step) => self.trunks.step(trunk, step, now),
+                Fact::Sign(sign) => self.hear_sign(sign, now),
             }
         }
+        self.hear_peers(&peers, now);
         if has_lost {
-            self.phones.forget_lapsed(Duration::ZERO, now);
-            self.lose(now);
+            self.phones.forget_lapsed(Duration::ZERO, |_| false, now);
+            self.lose(now, now);
+        } else if activity.has_lost_signs {
+            self.forget_open_requests();
         }
     }
 
     /// Returns false if there is no room for the phone.
     fn register(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
         let Registration { record, granted, contacts } = registration;
+        let fits = granted.is_none_or(|grant| self.grant(record, grant, has_room, now));
         if let Some(contacts) = contacts {
             self.phones.keep_only(record, &contacts, now);
         }
-        let Some(grant) = granted else { return true };
-        let is_new = !self.phones.has(record, grant.contact);
+        fits
+    }
+
+    fn grant(&mut self, record: Id, grant: Grant, has_room: bool, now: Timestamp) -> bool {
+        let (address, is_new) = (grant.address.ip(), !self.phones.has(record, grant.contact));
+        let former = self.phones.former_address(record, &grant).map(|former| former.ip());
+        let is_missed = self.offices.misses(former.unwrap_or(address));
         self.sight.granted(&grant, is_new, now);
+        self.registrations.accepted((record, address));
+        self.offices.is_back(address);
+        if former != Some(address) {
+            self.has_moved(ids::device(record, &grant.user_agent), now);
+            former.into_iter().for_each(|former| self.responses.moved(former));
+        }
+        if is_new {
+            self.carriers.is_phone(grant.address);
+        }
         let fits = !is_new || (has_room && self.phones.len() < MAX_PHONES);
         if fits {
-            self.phones.grant(record, grant, now);
+            self.phones.grant(record, grant, is_missed, now);
         }
         fits
+    }
+
+    fn has_moved(&mut self, device: Id, now: Timestamp) {
+        self.offices.has_moved(device).into_iter().for_each(|former| self.phones.leave_out(former, now));
+    }
+
+    /// Responses may have been missed. What fails already goes on failing.
+    fn forget_open_requests(&mut self) {
+        self.responses.bridge();
+        self.carriers.bridge();
+        self.phones.presences().for_each(Presence::bridge);
     }
 
     /// No sensor has watched between these times, which are close.
     pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
         self.phones.bridge(from, to);
+        self.phones.excuse(from, to);
         self.calls.bridge(to);
-        self.trunks.bridge();
-        self.asked = None;
+        self.trunks.bridge(to);
+        self.forget_open_requests();
     }
 
-    /// So much was missed that the counts are unknown.
-    pub(super) fn lose(&mut self, now: Timestamp) {
-        self.sight.lose(now);
+    /// So much was missed between these times that the counts are unknown.
+    pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
+        self.sight.lose(to);
+        self.phones.excuse(from, to);
         self.calls.end_all();
-        self.trunks.bridge();
-        self.asked = None;
+        self.trunks.bridge(to);
+        self.forget_open_requests();
     }
 
-    /// Forgets all phones and calls, and returns how many there were.
+    /// Forgets all phones and calls, and returns how many there were. Failures stay.
     pub(super) fn give_up(&mut self, now: Timestamp) -> usize {
         let held = self.len();
-        self.phones = Phones::default();
-        self.lose(now);
+        self.phones.forget_all();
+        self.lose(now, now);
         held - self.len()
     }
 
     pub(super) fn restarted(&mut self, now: Timestamp) {
         self.sight.restarted();
         self.calls.end_all();
+        self.phones.presences().for_each(Presence::restarted);
         self.trunks.restarted(now);
-        self.asked = None;
+        self.forget_open_requests();
+        self.is_stopped = true;
+    }
+
+    /// Takes over what its former host knew, with no more than `room` further phones.
+    pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
+        let present = Vec::from_iter(self.phones.present(now));
+        self.responses.merge(former.responses, |address| self.phones.has_address(address));
+        self.registrations.merge(former.registrations);
+        self.phones_calls.merge(former.phones_calls);
+        self.carriers_calls.merge(former.carriers_calls);
+        self.carriers.merge(former.carriers);
+        self.trunks.merge(former.trunks);
+        self.offices.merge(former.offices);
+        if !self.phones.merge(former.phones, MAX_PHONES.min(self.phones.len() + room)) {
+            self.sight.lose(now);
+        }
+        for (address, device) in present {
+            self.offices.is_back(address);
+            self.has_moved(device, now);
+        }
+        // It may not run yet.
+        self.is_stopped |= self.served.is_none();
+        self.served = self.served.or(former.served);
+        self.settled_at = now.after(SETTLES_WITHIN);
+        self.forget_open_requests();
     }
 
     pub(super) fn sweep(&mut self, now: Timestamp) {
-        self.phones.forget_lapsed(LAPSED_LASTS, now);
+        self.phones.forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
         self.calls.sweep(now);
+    }
+
+    /// Whether it has phones, calls or trunks, or has had phones.
+    pub(super) fn is_in_use(&self) -> bool {
+        self.len() != 0 || !self.trunks.is_empty() || self.registrations != Registrations::default()
     }
 }

@@ -1,5 +1,7 @@
 //! The host's half: keeps the phones, calls and trunks of all followed systems.
 
+mod transfer;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -7,15 +9,15 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::codec::{decode_state, encode_state};
 use log_format::ids::VpsId;
+use log_format::outcomes::Part;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::activity::Activity;
 use super::calls::Tally;
 use super::reader::MAX_MEMBERS;
-use super::sight::HOUR;
 use super::system::System;
-use super::{Phone, Summary, ids};
+use super::{Phone, Summary, count, ids};
 use crate::Coverage;
 
 /// The most phones and legs of calls of all systems together.
@@ -25,7 +27,9 @@ const MAX_GAP: Duration = Duration::from_secs(120);
 /// How often what has expired is removed.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 /// Part of the checksum of a saved tracker. Change it with the saved types and with the ids.
-const FORMAT: &[u8] = b"phones 1";
+const FORMAT: &[u8] = b"phones 2";
+/// Tells a saved tracker from an export in the checksum.
+const KIND: &[u8] = b"tracker";
 
 /// A virtual server of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,16 +106,17 @@ impl Tracker {
         self.resume(now);
         let mut held: usize = self.systems.values().map(System::len).sum();
         for activity in activities {
-            self.has_changed |= !activity.facts.is_empty();
-            if MAX_HELD < held + activity.facts.len() {
-                held -= self.take_places_for(activity.system, activity.facts.len(), now);
+            let changes = activity.changes();
+            self.has_changed |= changes != 0;
+            if MAX_HELD < held + changes {
+                held -= self.take_places_for(activity.system, changes, now);
             }
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
             system.hear(activity, MAX_HELD.saturating_sub(held), now);
             held += system.len();
         }
-        self.systems.values_mut().for_each(|system| system.trunks.settle(now));
+        self.systems.values_mut().for_each(|system| system.settle(now));
         if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
             self.sweep(now);
         }
@@ -138,7 +143,7 @@ impl Tracker {
         let (last, is_interrupted) = (self.heard_at, std::mem::take(&mut self.is_interrupted));
         if !self.is_current(now) {
             self.began_at = now;
-            self.systems.values_mut().for_each(|system| system.lose(now));
+            self.systems.values_mut().for_each(|system| system.lose(last, now));
         } else if is_interrupted {
             self.systems.values_mut().for_each(|system| system.bridge(last, now));
         }
@@ -155,8 +160,7 @@ impl Tracker {
         self.systems.values_mut().for_each(|system| system.sweep(now));
         if MAX_MEMBERS <= self.systems.values().filter(|system| system.owner.is_none()).count() {
             // Phones in a named network answer requests too, but have no phones of their own.
-            self.systems
-                .retain(|_, system| system.owner.is_some() || system.len() != 0 || !system.trunks.is_empty());
+            self.systems.retain(|_, system| system.owner.is_some() || system.is_in_use());
         }
     }
 
@@ -189,13 +193,24 @@ impl Tracker {
         self.has_changed = true;
     }
 
+    /// Forgets the failures of a part whose last evidence is not newer than `at`. New evidence makes
+    /// it fail again.
+    pub fn dismiss(&mut self, addresses: &[IpAddr], part: Part, at: Timestamp) {
+        for address in addresses {
+            let Some(system) = self.systems.get_mut(address) else { continue };
+            let before = system.outcomes(at);
+            system.dismiss(part, at);
+            self.has_changed |= system.outcomes(at) != before;
+        }
+    }
+
     fn systems_at<'a>(&'a self, addresses: &'a [IpAddr]) -> impl Iterator<Item = &'a System> {
         addresses.iter().filter_map(|address| self.systems.get(address))
     }
 
     /// The registered and lapsed phones of the system with these addresses.
     pub fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
-        self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).cloned().collect()
+        self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).collect()
     }
 
     /// The service of the system with these addresses.
@@ -207,9 +222,7 @@ impl Tracker {
                 summary.sources.push(phone.address);
                 if now < phone.until {
                     live.push(phone.address.ip());
-                } else {
-                    summary.lapsed += 1;
-                    summary.lapsed_last_hour += u32::from(now.since(phone.until) < HOUR);
+                    summary.unreachable += u32::from(phone.is_unreachable);
                 }
             }
             system.calls.add_to(&mut tally, now);
@@ -217,21 +230,25 @@ impl Tracker {
         }
         summary.sources.sort_unstable();
         summary.sources.dedup();
-        summary.trunks.sort_by(|one, other| one.registrar.as_bytes().cmp(other.registrar.as_bytes()));
+        summary
+            .trunks
+            .sort_by(|one, other| (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account)));
         summary.served = all().filter_map(|system| system.served).max();
-        if !self.is_current(now) || all().any(|system| system.sight.is_partial(now)) {
+        summary.known_phones = count(live.len());
+        if !self.is_current(now) {
             return summary;
         }
-        let sent_at = all().filter_map(|system| system.sent_at).max();
-        summary.unanswered_since =
-            all().filter_map(System::unanswered_since).filter(|since| sent_at < Some(*since)).min();
+        all().for_each(|system| system.add_outcomes(&mut summary.outcomes, now));
+        if all().any(|system| system.sight.is_partial(now)) {
+            return summary;
+        }
         // An address that has never served has nothing to wait for.
         let serving = || all().filter(|system| system.served.is_some());
         if summary.served.is_some() && serving().all(|system| system.sight.has_waited(now)) {
-            summary.phones = u32::try_from(live.len()).ok();
+            summary.phones = Some(summary.known_phones);
             live.sort_unstable();
             live.dedup();
-            summary.addresses = u32::try_from(live.len()).ok();
+            summary.addresses = Some(count(live.len()));
         }
         if summary.served.is_some() && serving().all(|system| system.sight.knows_calls(now)) {
             summary.calls = Some(tally.calls());
@@ -251,21 +268,28 @@ impl Tracker {
         if self.systems.is_empty() {
             return None;
         }
-        let mut bytes = encode_state(self).ok()?;
-        bytes.extend(ids::of(&[FORMAT, &bytes]).to_le_bytes());
-        Some(bytes)
+        Some(sealed(KIND, encode_state(self).ok()?))
     }
 
     /// The tracker that was saved; `None` if the bytes are damaged or of another format.
     pub fn restore(bytes: &[u8], now: Timestamp) -> Option<Self> {
-        let (state, checksum) = bytes.split_last_chunk()?;
-        if ids::of(&[FORMAT, state]).to_le_bytes() != *checksum {
-            return None;
-        }
+        let state = unsealed(KIND, bytes)?;
         let mut tracker = Self { is_interrupted: true, ..decode_state(state).ok()? };
         if !tracker.is_current(now) {
             tracker.resume(now);
         }
         Some(tracker)
     }
+}
+
+/// Appends the checksum.
+fn sealed(kind: &[u8], mut state: Vec<u8>) -> Vec<u8> {
+    state.extend(ids::of(&[FORMAT, kind, &state]).to_le_bytes());
+    state
+}
+
+/// The state, if its checksum is right.
+fn unsealed<'b>(kind: &[u8], bytes: &'b [u8]) -> Option<&'b [u8]> {
+    let (state, checksum) = bytes.split_last_chunk()?;
+    (ids::of(&[FORMAT, kind, state]).to_le_bytes() == *checksum).then_some(state)
 }

@@ -1,9 +1,10 @@
 //! The registrations of one system at its carriers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::Text;
+use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -11,20 +12,21 @@ use super::activity::TrunkStep;
 use super::ids::Id;
 use super::{Trunk, TrunkState};
 
-/// The most trunks of one system. Further ones are not followed.
+/// The most trunks of one system. A new one takes the place of one that does not fail.
 const MAX_TRUNKS: usize = 64;
 /// How long a refusal waits for the success that follows a challenge or a 423.
 const GRACE: Duration = Duration::from_secs(5);
 /// How long a REGISTER waits for a final response. A system gives up after 32 seconds.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// How long a failing trunk is remembered after its last attempt. Systems give up after a 403.
-const FAILING_LASTS: Duration = Duration::from_secs(24 * 3_600);
-/// How long a trunk is remembered after a restart of its system, unless it is tried again.
-const AFTER_RESTART: Duration = Duration::from_secs(120);
+/// How long after its end a registration may still be renewed.
+const RENEWED_WITHIN: Duration = Duration::from_secs(10);
+/// How long after its first message a system has tried all its trunks.
+const STARTS_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Held {
     registrar: Text,
+    account: Text,
     /// With its beginning; `None` until the first attempt has an outcome.
     state: Option<(TrunkState, Timestamp)>,
     /// The first of the requests that have no response yet.
@@ -32,7 +34,9 @@ struct Held {
     /// The last status and the first time of refusals that may still be followed by success.
     refusal: Option<(u16, Timestamp)>,
     asked_at: Timestamp,
-    forget_at: Timestamp,
+    /// The length and the end of its last registration.
+    lasts: Duration,
+    until: Timestamp,
 }
 
 impl Held {
@@ -43,84 +47,154 @@ impl Held {
         }
     }
 
-    fn is_failing(&self) -> bool {
-        self.state.is_some_and(|(state, _)| state != TrunkState::Registered)
+    fn fault(&self) -> Option<CarrierFault> {
+        match self.state?.0 {
+            TrunkState::Registered => None,
+            TrunkState::Refused(status) => Some(CarrierFault::Refuses(status)),
+            TrunkState::Unanswered => Some(CarrierFault::Silent),
+            TrunkState::Expired => Some(CarrierFault::Expired),
+        }
+    }
+
+    const fn is_registered(&self) -> bool {
+        matches!(self.state, Some((TrunkState::Registered, _)))
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(super) struct Trunks(BTreeMap<Id, Held>);
+pub(super) struct Trunks {
+    held: BTreeMap<Id, Held>,
+    /// Up to [`MAX_TRUNKS`] of those that have signed off.
+    withdrawn: BTreeSet<Id>,
+}
 
 impl Trunks {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.held.is_empty()
+    }
+
+    /// Returns false if all places are taken by trunks that fail.
+    fn make_room(&mut self, id: Id) -> bool {
+        if self.held.len() < MAX_TRUNKS || self.held.contains_key(&id) {
+            return true;
+        }
+        let sound = self.held.iter().filter(|(_, held)| held.fault().is_none());
+        let spare = sound.min_by_key(|(_, held)| (held.refusal.is_some(), held.asked_at)).map(|(id, _)| *id);
+        spare.is_some_and(|spare| self.held.remove(&spare).is_some())
     }
 
     pub(super) fn step(&mut self, id: Id, step: TrunkStep, now: Timestamp) {
         match step {
-            TrunkStep::Asked { registrar } if self.0.len() < MAX_TRUNKS || self.0.contains_key(&id) => {
-                let new = Held {
+            TrunkStep::Asked { registrar, account } => {
+                if !self.make_room(id) {
+                    return;
+                }
+                let held = self.held.entry(id).or_insert(Held {
                     registrar,
+                    account,
                     state: None,
                     waits_since: None,
                     refusal: None,
                     asked_at: now,
-                    forget_at: now,
-                };
-                let held = self.0.entry(id).or_insert(new);
+                    lasts: Duration::ZERO,
+                    until: now,
+                });
                 held.waits_since.get_or_insert(now);
-                (held.asked_at, held.forget_at) = (now, now.after(FAILING_LASTS));
+                held.asked_at = now;
+                self.withdrawn.remove(&id);
             }
-            TrunkStep::Asked { .. } => {}
             TrunkStep::Refused { status } => {
-                let Some(held) = self.0.get_mut(&id) else { return };
+                let Some(held) = self.held.get_mut(&id) else { return };
                 held.waits_since = None;
                 held.refusal = Some((status, held.refusal.map_or(now, |(_, first)| first)));
             }
             TrunkStep::Accepted { seconds } => {
-                let Some(held) = self.0.get_mut(&id) else { return };
-                let (is_new, registrar) = (held.state.is_none(), held.registrar.clone());
+                let Some(held) = self.held.get_mut(&id) else { return };
                 held.enter(TrunkState::Registered, now);
-                held.forget_at = now.after(Duration::from_secs(seconds.into()) + PATIENCE);
-                if is_new {
-                    // The account was corrected. One that is still tried comes back by itself.
-                    self.0.retain(|_, other| other.registrar != registrar || !other.is_failing());
-                }
+                held.lasts = Duration::from_secs(seconds.into());
+                held.until = now.after(held.lasts);
             }
-            TrunkStep::Withdrawn => drop(self.0.remove(&id)),
+            TrunkStep::Withdrawn => {
+                self.held.remove(&id);
+                if MAX_TRUNKS <= self.withdrawn.len() {
+                    self.withdrawn.pop_first();
+                }
+                self.withdrawn.insert(id);
+            }
         }
     }
 
     /// Decides the attempts whose time is up. Call it only when all facts up to `now` are in.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        self.0.retain(|_, held| now < held.forget_at);
-        for held in self.0.values_mut() {
+        for held in self.held.values_mut() {
             match (held.waits_since, held.refusal) {
                 (Some(since), _) if PATIENCE <= now.since(since) => held.enter(TrunkState::Unanswered, since),
                 (None, Some((status, since))) if GRACE <= now.since(since) => {
                     held.enter(TrunkState::Refused(status), since);
+                }
+                (None, None) if held.is_registered() && RENEWED_WITHIN <= now.since(held.until) => {
+                    held.enter(TrunkState::Expired, held.until);
                 }
                 _ => {}
             }
         }
     }
 
-    /// No sensor has watched for a while, so the outcome of open attempts is not known.
-    pub(super) fn bridge(&mut self) {
-        self.0.values_mut().for_each(|held| (held.waits_since, held.refusal) = (None, None));
-    }
-
-    /// A system that starts tries all trunks that it still has. The start is noticed late, so an
-    /// attempt just before may be of the new run.
-    pub(super) fn restarted(&mut self, now: Timestamp) {
-        for held in self.0.values_mut().filter(|held| GRACE < now.since(held.asked_at)) {
-            (held.waits_since, held.forget_at) = (None, held.forget_at.min(now.after(AFTER_RESTART)));
+    /// Messages may have been missed, so open attempts have no known outcome, and a registration
+    /// may just have been renewed.
+    pub(super) fn bridge(&mut self, now: Timestamp) {
+        for held in self.held.values_mut() {
+            (held.waits_since, held.refusal) = (None, None);
+            held.until = held.until.max(now.after(held.lasts));
         }
     }
 
+    /// The attempts of the former run get no response. The start is noticed late, so an attempt just
+    /// before may be of the new run.
+    pub(super) fn restarted(&mut self, now: Timestamp) {
+        for held in self.held.values_mut().filter(|held| GRACE < now.since(held.asked_at)) {
+            held.waits_since = None;
+        }
+    }
+
+    /// The system does not run, so it gets time to register when it has started.
+    pub(super) fn postpone(&mut self, now: Timestamp) {
+        self.held.values_mut().for_each(|held| held.until = held.until.max(now.after(STARTS_WITHIN)));
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        let is_new = |held: &Held| at < held.asked_at || held.state.is_some_and(|(_, since)| at < since);
+        self.held.retain(|_, held| held.fault().is_none() || is_new(held));
+    }
+
+    /// Takes over the trunks of a former host that have had no outcome here.
+    pub(super) fn merge(&mut self, former: Self) {
+        for (id, held) in former.held {
+            if let Some(own) = self.held.get_mut(&id) {
+                if own.state.is_none() {
+                    (own.state, own.lasts, own.until) = (held.state, held.lasts, held.until);
+                }
+            } else if !self.withdrawn.contains(&id) && self.make_room(id) {
+                self.held.insert(id, held);
+            }
+        }
+        let room = MAX_TRUNKS.saturating_sub(self.withdrawn.len());
+        self.withdrawn.extend(former.withdrawn.into_iter().take(room));
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = Trunk> {
-        self.0.values().filter_map(|held| {
-            held.state.map(|(state, since)| Trunk { registrar: held.registrar.clone(), state, since })
+        self.held.values().filter_map(|held| {
+            let (state, since) = held.state?;
+            Some(Trunk { registrar: held.registrar.clone(), account: held.account.clone(), state, since })
         })
+    }
+
+    pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
+        let failure =
+            |held: &Held| Some(CarrierFailure { carrier: held.registrar.clone(), how: held.fault()? });
+        let mut failures = Vec::from_iter(self.held.values().filter_map(failure));
+        failures.sort_by(|one, other| one.carrier.cmp(&other.carrier));
+        let works = !self.withdrawn.is_empty() || self.held.values().any(Held::is_registered);
+        super::outcome((!failures.is_empty()).then_some(failures), works)
     }
 }

@@ -1,0 +1,229 @@
+//! Whether the carriers of a system take its calls and answer its checks.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::event::Text;
+use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::activity::{Purpose, Target};
+use super::ids::Id;
+use super::wait::Wait;
+
+/// The most peers of one system. A new one takes the place of one that does not fail.
+const MAX_CARRIERS: usize = 64;
+/// The most addresses that are kept of one.
+const MAX_ADDRESSES: usize = 8;
+/// Refusals of so many different numbers are a failure, and so are so many in a row.
+const NUMBERS: usize = 3;
+const ROW: u32 = 8;
+/// How soon a system passes a carrier's refusal on to its caller.
+const PASSED_ON_WITHIN: Duration = Duration::from_secs(5);
+
+/// The calls that a carrier has refused since it took one.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+struct Row {
+    /// No more than [`NUMBERS`].
+    numbers: BTreeSet<Id>,
+    count: u32,
+    status: u16,
+    at: Timestamp,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+struct Carrier {
+    /// Those that have responded, the oldest first.
+    addresses: VecDeque<SocketAddr>,
+    /// It has responded to a REGISTER or to a check without a user, or has answered a call.
+    is_known: bool,
+    answers_checks: bool,
+    takes_calls: bool,
+    checks: Wait,
+    calls: Wait,
+    /// Calls without a response that are not yet counted as failed.
+    unanswered: u32,
+    refused: Row,
+    used_at: Timestamp,
+}
+
+impl Carrier {
+    fn fault(&self) -> Option<CarrierFault> {
+        let refuses = NUMBERS <= self.refused.numbers.len() || ROW <= self.refused.count;
+        let refusal = refuses.then_some(CarrierFault::Refuses(self.refused.status));
+        self.is_silent().then_some(CarrierFault::Silent).or(refusal)
+    }
+
+    const fn is_silent(&self) -> bool {
+        self.checks.is_silent() || self.calls.is_silent()
+    }
+
+    fn responds_from(&mut self, address: SocketAddr) {
+        if !self.addresses.contains(&address) {
+            self.addresses.push_back(address);
+            self.addresses.drain(..self.addresses.len().saturating_sub(MAX_ADDRESSES));
+        }
+    }
+
+    fn answered_check(&mut self) {
+        // It was away altogether. Otherwise only a call shows that calls get through again.
+        if self.checks.is_silent() {
+            (self.calls, self.unanswered) = (Wait::default(), 0);
+        }
+        (self.checks, self.answers_checks) = (Wait::default(), true);
+    }
+
+    /// Returns whether the call has failed, if this response ends it.
+    fn answered_call(&mut self, number: Id, status: u16, now: Timestamp) -> Option<bool> {
+        self.answers_checks &= !self.checks.is_silent();
+        (self.checks, self.calls, self.unanswered) = (Wait::default(), Wait::default(), 0);
+        match status {
+            ..200 => return None,
+            200..=299 | 486 => (self.refused, self.takes_calls) = (Row::default(), true),
+            401..=403 | 407 | 408 | 488 | 500..=599 => {
+                let row = &mut self.refused;
+                if row.numbers.len() < NUMBERS {
+                    row.numbers.insert(number);
+                }
+                (row.count, row.status, row.at) = (row.count.saturating_add(1), status, now);
+                return Some(true);
+            }
+            _ => {}
+        }
+        Some(false)
+    }
+}
+
+/// By the host of the Request-URI.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Carriers(BTreeMap<Text, Carrier>);
+
+impl Carriers {
+    fn enter(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
+        if MAX_CARRIERS <= self.0.len() && !self.0.contains_key(host) {
+            let sound = self.0.iter().filter(|(_, held)| held.fault().is_none());
+            let spare = sound.min_by_key(|(_, held)| (held.is_known, held.used_at))?.0.clone();
+            self.0.remove(&spare);
+        }
+        let carrier = self.0.entry(host.clone()).or_default();
+        carrier.used_at = now;
+        Some(carrier)
+    }
+
+    pub(super) fn knows(&self, host: &Text) -> bool {
+        self.0.get(host).is_some_and(|held| held.is_known)
+    }
+
+    pub(super) fn has_address(&self, address: IpAddr) -> bool {
+        self.0.values().any(|held| held.is_known && held.addresses.iter().any(|own| own.ip() == address))
+    }
+
+    /// The system has sent a request. `is_new`: it is no retransmission.
+    pub(super) fn asked(&mut self, target: &Target, is_new: bool, now: Timestamp) {
+        let Some(carrier) = self.0.get_mut(&target.host).filter(|held| held.is_known) else { return };
+        match target.purpose {
+            Purpose::Check if carrier.answers_checks => carrier.checks.ask(now),
+            Purpose::Call { .. } => {
+                carrier.calls.ask(now);
+                carrier.unanswered = carrier.unanswered.saturating_add(is_new.into());
+            }
+            Purpose::Check | Purpose::Registration => {}
+        }
+    }
+
+    /// A peer has responded. `is_proof`: that shows it to be a carrier. Returns whether a call has
+    /// failed, if this response ends one.
+    pub(super) fn replied(
+        &mut self,
+        target: &Target,
+        status: u16,
+        is_proof: bool,
+        now: Timestamp,
+    ) -> Option<bool> {
+        let is_own_call = target.purpose == Purpose::Call { is_relayed: false };
+        if !is_proof && !is_own_call && !self.knows(&target.host) {
+            return None;
+        }
+        let carrier = self.enter(&target.host, now)?;
+        carrier.is_known |= is_proof;
+        carrier.responds_from(target.address);
+        match target.purpose {
+            Purpose::Check => carrier.answered_check(),
+            Purpose::Call { .. } => return carrier.answered_call(target.user, status, now),
+            Purpose::Registration => {}
+        }
+        None
+    }
+
+    /// A phone has registered from this address, so a peer that was only seen there is that phone.
+    pub(super) fn is_phone(&mut self, address: SocketAddr) {
+        self.0.retain(|_, held| held.addresses != [address]);
+    }
+
+    /// Whether a carrier may be the reason for which the system refuses a call now.
+    pub(super) fn explain_refusal(&self, now: Timestamp) -> bool {
+        let has_refused = |row: &Row| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
+        self.0.values().any(|held| held.is_silent() || has_refused(&held.refused))
+    }
+
+    /// Call it only when all facts up to `now` are in. Returns the calls that have failed silently.
+    pub(super) fn settle(&mut self, now: Timestamp) -> u32 {
+        let failed = self.0.values_mut().map(|held| {
+            held.checks.settle(now);
+            held.calls.settle(now);
+            if held.calls.is_silent() { std::mem::take(&mut held.unanswered) } else { 0 }
+        });
+        failed.fold(0, u32::saturating_add)
+    }
+
+    /// A response may have been missed.
+    pub(super) fn bridge(&mut self) {
+        for held in self.0.values_mut() {
+            held.checks.bridge();
+            held.calls.bridge();
+            held.unanswered = 0;
+        }
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        for held in self.0.values_mut().filter(|held| held.fault().is_some()) {
+            held.checks.dismiss(at);
+            held.calls.dismiss(at);
+            if held.refused.at <= at {
+                held.refused = Row::default();
+            }
+        }
+    }
+
+    /// Takes over what a former host knew, except where this one has seen a carrier work.
+    pub(super) fn merge(&mut self, former: Self) {
+        for (host, former) in former.0 {
+            let Some(own) = self.enter(&host, former.used_at) else { continue };
+            if !own.takes_calls && own.refused.count < former.refused.count {
+                own.refused = former.refused;
+            }
+            let is_back = own.takes_calls || (own.answers_checks && former.checks.is_silent());
+            if !is_back && former.calls.is_silent() {
+                own.calls = former.calls;
+            }
+            if !is_back && former.checks.is_silent() {
+                own.checks = former.checks;
+            }
+            own.is_known |= former.is_known;
+            own.answers_checks |= former.answers_checks;
+            own.takes_calls |= former.takes_calls;
+            former.addresses.into_iter().for_each(|address| own.responds_from(address));
+        }
+    }
+
+    pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
+        let failures =
+            Vec::from_iter((self.0.iter()).filter_map(|(host, held)| {
+                Some(CarrierFailure { carrier: host.clone(), how: held.fault()? })
+            }));
+        let works = self.0.values().any(|held| held.takes_calls || held.answers_checks);
+        super::outcome((!failures.is_empty()).then_some(failures), works)
+    }
+}

@@ -1,0 +1,38 @@
+//! The phones that are known to come and go, such as laptops. This outlasts their registrations.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::ids::Id;
+
+/// The most such phones of one system. Further ones are not remembered.
+const MAX_HABITS: usize = 4_096;
+/// How long one is remembered after its last absence: longer than a holiday.
+const HABIT_LASTS: Duration = Duration::from_secs(30 * 24 * 3_600);
+
+/// By address of record and user agent.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Habits(BTreeMap<Id, Timestamp>);
+
+impl Habits {
+    pub(super) fn note(&mut self, device: Id, now: Timestamp) {
+        if self.0.len() < MAX_HABITS || self.has(device) {
+            self.0.insert(device, now);
+        }
+    }
+
+    pub(super) fn has(&self, device: Id) -> bool {
+        self.0.contains_key(&device)
+    }
+
+    pub(super) fn sweep(&mut self, now: Timestamp) {
+        self.0.retain(|_, at| now.since(*at) < HABIT_LASTS);
+    }
+
+    pub(super) fn merge(&mut self, former: Self) {
+        former.0.into_iter().for_each(|(device, at)| self.note(device, at));
+    }
+}

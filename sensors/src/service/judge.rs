@@ -1,0 +1,196 @@
+//! Tells the signs of one system's phones from those of its carriers and of strangers, and gives
+//! each to the part of the service that it is about.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::outcomes::{Outcome, Outcomes, Part};
+use log_format::time::Timestamp;
+
+use super::activity::{Attempt, Peer, Purpose, Sign, Target};
+use super::ids::Id;
+use super::reader::{MAX_ASKERS, MAX_PEERS};
+use super::system::System;
+
+/// The most transactions that are remembered, so that a second sensor's report does not count.
+const MAX_COUNTED: usize = 256;
+/// How often the phones of a system are gone through.
+const JUDGE_EVERY: Duration = Duration::from_secs(2);
+
+/// The latest transactions that have counted, the oldest first.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Counted(VecDeque<Id>);
+
+impl Counted {
+    fn is_new(&mut self, id: Id) -> bool {
+        let is_new = !self.0.contains(&id);
+        if is_new {
+            self.0.push_back(id);
+            self.0.drain(..self.0.len().saturating_sub(MAX_COUNTED));
+        }
+        is_new
+    }
+}
+
+impl System {
+    pub(super) fn hear_peers(&mut self, peers: &BTreeMap<IpAddr, Peer>, now: Timestamp) {
+        for (address, peer) in peers.iter().take(MAX_PEERS) {
+            let is_phone = |(port, user): &(u16, Id)| self.phones.has_asker((*address, *port).into(), *user);
+            if peer.has_response {
+                self.responses.responded(*address, self.phones.has_address(*address), now);
+            } else if peer.askers.iter().take(MAX_ASKERS).any(is_phone) {
+                self.responses.asked(*address, now);
+            }
+        }
+    }
+
+    pub(super) fn hear_sign(&mut self, sign: Sign, now: Timestamp) {
+        match sign {
+            Sign::NotRegistered { id, record, source, status } => {
+                if self.phones.has_record_at(record, source) && self.counted.is_new(id) {
+                    let phones = || self.phones.present(now).count();
+                    self.registrations.refused((record, source), status, phones, now);
+                }
+            }
+            Sign::Called(attempt) => self.called(&attempt, now),
+            // The network may not yet know where a server has moved.
+            Sign::Asked(_) if now < self.settled_at => {}
+            Sign::Asked(target) if self.phones.has_peer(target.address, target.user) => {
+                if target.purpose == Purpose::Check {
+                    self.phones.checked(target.address, now);
+                }
+            }
+            Sign::Asked(target) => {
+                let is_new =
+                    matches!(target.purpose, Purpose::Call { .. }) && self.counted.is_new(!target.id);
+                self.carriers.asked(&target, is_new, now);
+            }
+            Sign::Replied(target, status) => self.replied(&target, status, now),
+            Sign::Closed { peer, port } => self.phones.closed(peer, port, now),
+        }
+    }
+
+    fn called(&mut self, attempt: &Attempt, now: Timestamp) {
+        let Attempt { id, source, caller, callee, record, status, has_standing } = *attempt;
+        let is_phone = self.phones.has_peer(source, caller);
+        if !(is_phone || self.is_carrier(source, has_standing)) {
+            return;
+        }
+        let is_fault = match status {
+            ..300 => return if is_phone { &mut self.phones_calls } else { &mut self.carriers_calls }.taken(),
+            403 | 488 => !is_phone,
+            _ => true,
+        };
+        // A system answers 503 for a callee that it cannot reach.
+        if !is_fault || self.phones.is_away(record, now) || !self.counted.is_new(id) {
+            return;
+        }
+        if !is_phone {
+            self.carriers_calls.refused(caller, status, now);
+        } else if !self.carriers.explain_refusal(now) {
+            self.phones_calls.refused(callee, status, now);
+        }
+    }
+
+    fn is_carrier(&self, source: SocketAddr, has_standing: bool) -> bool {
+        self.carriers.has_address(source.ip()) || (has_standing && !self.phones.has_address(source.ip()))
+    }
+
+    fn replied(&mut self, target: &Target, status: u16, now: Timestamp) {
+        let address = target.address;
+        if self.phones.has_peer(address, target.user) {
+            let is_missed = self.offices.misses(address.ip());
+            if target.purpose == Purpose::Check && self.phones.answered(address, is_missed, now) {
+                self.offices.is_back(address.ip());
+            }
+            return;
+        }
+        let is_proof = match target.purpose {
+            Purpose::Registration => true,
+            Purpose::Check => !target.has_user,
+            // Until all phones are known, the callee may be one of them.
+            Purpose::Call { .. } => {
+                matches!(status, 200..=299)
+                    && !self.phones.has_address(address.ip())
+                    && (target.is_number || self.sight.has_waited(now))
+            }
+        };
+        let ends_call = matches!(target.purpose, Purpose::Call { .. }) && 200 <= status;
+        if (!ends_call || self.counted.is_new(target.id))
+            && let Some(has_failed) = self.carriers.replied(target, status, is_proof, now)
+        {
+            self.calls.count_placed(1, has_failed, now);
+        }
+    }
+
+    /// Decides what has waited for long enough. Call it only when all facts up to `now` are in.
+    pub(super) fn settle(&mut self, now: Timestamp) {
+        if self.is_stopped {
+            self.trunks.postpone(now);
+        }
+        self.trunks.settle(now);
+        self.responses.settle(now);
+        let silent = self.carriers.settle(now);
+        self.calls.count_placed(silent, true, now);
+        if now.since(self.judged_at).max(self.judged_at.since(now)) < JUDGE_EVERY {
+            return;
+        }
+        if self.is_stopped || self.registrations.outcome().failure().is_some() {
+            self.phones.excuse(self.judged_at, now);
+        }
+        self.responses.failing().for_each(|address| self.phones.excuse_at(address, now));
+        self.phones.settle(now);
+        self.offices.judge(&self.phones, now);
+        self.judged_at = now;
+    }
+
+    pub(super) fn dismiss(&mut self, part: Part, at: Timestamp) {
+        match part {
+            Part::Responses => self.responses.dismiss(at),
+            Part::Registrations => self.registrations.dismiss(at),
+            Part::Calls => {
+                self.phones_calls.dismiss(at);
+                self.carriers_calls.dismiss(at);
+            }
+            Part::Carriers => self.carriers.dismiss(at),
+            Part::Trunks => self.trunks.dismiss(at),
+            Part::Offices => {
+                self.offices.dismiss(at);
+                self.phones.dismiss(at);
+            }
+        }
+    }
+
+    pub(super) fn outcomes(&self, now: Timestamp) -> Outcomes {
+        let mut outcomes = Outcomes::default();
+        self.add_outcomes(&mut outcomes, now);
+        outcomes
+    }
+
+    /// Adds the outcomes at this address to those at the system's other addresses.
+    pub(super) fn add_outcomes(&self, all: &mut Outcomes, now: Timestamp) {
+        let both = |one: Vec<_>, other: Vec<_>| [one, other].concat();
+        add(&mut all.responses, self.responses.outcome(), |(), ()| ());
+        add(&mut all.registrations, self.registrations.outcome(), u16::max);
+        add(&mut all.calls, self.phones_calls.outcome(), u16::max);
+        add(&mut all.calls, self.carriers_calls.outcome(), u16::max);
+        add(&mut all.carriers, self.carriers.outcome(), both);
+        add(&mut all.trunks, self.trunks.outcome(), both);
+        let has_phones = self.phones.present(now).next().is_some();
+        add(&mut all.offices, self.offices.outcome(has_phones), super::offices::sum);
+    }
+}
+
+fn add<Failure>(
+    all: &mut Outcome<Failure>,
+    one: Outcome<Failure>,
+    join: impl Fn(Failure, Failure) -> Failure,
+) {
+    *all = match (std::mem::take(all), one) {
+        (Outcome::Fails(first), Outcome::Fails(second)) => Outcome::Fails(join(first, second)),
+        (Outcome::Fails(failure), _) | (_, Outcome::Fails(failure)) => Outcome::Fails(failure),
+        (Outcome::Unknown, Outcome::Unknown) => Outcome::Unknown,
+        _ => Outcome::Works,
+    };
+}

@@ -1,0 +1,121 @@
+//! The addresses of which no phone is left, though phones are usually there.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::outcomes::{OfficesGone, Outcome};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::ids::Id;
+use super::phones::{Absence, Phones};
+
+/// The most gone offices of one system. Further ones are found when there is room.
+const MAX_GONE: usize = 1_024;
+/// The most phones of one by which it is recognised at a new address.
+const MAX_DEVICES: usize = 32;
+/// So many phones that had been there for so long, and so for a night, are missed.
+const STEADY_PHONES: usize = 2;
+const STEADY_AFTER: Duration = Duration::from_secs(16 * 3_600);
+/// So are so many that go within this time.
+const SUDDEN_PHONES: usize = 3;
+const SUDDEN_WITHIN: Duration = Duration::from_secs(150);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Gone {
+    size: OfficesGone,
+    devices: Vec<Id>,
+    /// When its last phone went.
+    at: Timestamp,
+}
+
+impl Gone {
+    /// Judges all phones of a place, which are absent. `is_all`: the system has no others.
+    fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
+        let telling = || absences.iter().filter(|absence| !absence.is_excused);
+        let steady = telling().filter(|absence| STEADY_AFTER <= absence.stayed).count();
+        let mut times = Vec::from_iter(telling().filter(|it| !it.comes_and_goes).map(|it| it.since));
+        times.sort_unstable();
+        let needed = if is_all && absences.len() == 2 { 2 } else { SUDDEN_PHONES };
+        let is_sudden = (times.iter().zip(times.iter().skip(needed - 1)))
+            .any(|(first, last)| last.since(*first) <= SUDDEN_WITHIN);
+        if steady < STEADY_PHONES && !is_sudden {
+            return None;
+        }
+        let offices = BTreeSet::from_iter(absences.iter().map(|absence| absence.address)).len();
+        Some(Self {
+            size: OfficesGone { offices: super::count(offices), phones: super::count(absences.len()) },
+            devices: telling().map(|absence| absence.device).take(MAX_DEVICES).collect(),
+            at: absences.iter().map(|absence| absence.since).max()?,
+        })
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Offices {
+    gone: BTreeMap<IpAddr, Gone>,
+    /// All phones of the system together.
+    all: Option<Gone>,
+}
+
+impl Offices {
+    /// Finds the offices that have gone.
+    pub(super) fn judge(&mut self, phones: &Phones, now: Timestamp) {
+        let (absences, is_none_left) = phones.of_empty_addresses(now);
+        for office in absences.chunk_by(|one, other| one.address == other.address) {
+            if let Some(first) = office.first()
+                && self.gone.len() < MAX_GONE
+                && !self.gone.contains_key(&first.address)
+                && let Some(gone) = Gone::judge(office, is_none_left && office.len() == absences.len())
+            {
+                self.gone.insert(first.address, gone);
+            }
+        }
+        if is_none_left && self.all.is_none() {
+            self.all = Gone::judge(&absences, true);
+        }
+    }
+
+    /// Whether the phones of this address are missed.
+    pub(super) fn misses(&self, address: IpAddr) -> bool {
+        self.all.is_some() || self.gone.contains_key(&address)
+    }
+
+    /// A phone at this address has registered or answered.
+    pub(super) fn is_back(&mut self, address: IpAddr) {
+        self.all = None;
+        self.gone.remove(&address);
+    }
+
+    /// A phone has registered at a new address. Returns the gone addresses where it was.
+    pub(super) fn has_moved(&mut self, device: Id) -> Vec<IpAddr> {
+        self.gone
+            .extract_if(.., |_, gone| gone.devices.contains(&device))
+            .map(|(address, _)| address)
+            .collect()
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        self.gone.retain(|_, gone| at < gone.at);
+        self.all.take_if(|gone| gone.at <= at);
+    }
+
+    pub(super) fn merge(&mut self, former: Self) {
+        self.all = self.all.take().or(former.all);
+        self.gone.extend(former.gone.into_iter().take(MAX_GONE.saturating_sub(self.gone.len())));
+    }
+
+    pub(super) fn outcome(&self, has_phones: bool) -> Outcome<OfficesGone> {
+        let single = self.gone.values().map(|gone| gone.size).reduce(sum);
+        let sizes = single.into_iter().chain(self.all.as_ref().map(|all| all.size));
+        super::outcome(sizes.max_by_key(|size| size.phones), has_phones)
+    }
+}
+
+pub(super) const fn sum(one: OfficesGone, other: OfficesGone) -> OfficesGone {
+    OfficesGone {
+        offices: one.offices.saturating_add(other.offices),
+        phones: one.phones.saturating_add(other.phones),
+    }
+}

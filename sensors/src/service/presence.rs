@@ -1,0 +1,91 @@
+//! Whether one registered phone is there, and for how long it has been.
+
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::wait::Wait;
+
+/// A connection that is closed sooner after its first REGISTER was not meant to be kept.
+const KEPT_AFTER: Duration = Duration::from_secs(5);
+/// How long a phone may take to connect again.
+const RECONNECTS_WITHIN: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Presence {
+    /// Since when it has been at its address without a break.
+    pub(super) since: Timestamp,
+    /// The system's port of its connection, and the first REGISTER over that.
+    pub(super) connection: Option<(u16, Timestamp)>,
+    pub(super) answers_checks: bool,
+    checks: Wait,
+    closed_at: Option<Timestamp>,
+    /// Its refresh may have been missed or turned down, so a lapse says nothing about its office.
+    pub(super) is_excused: bool,
+    /// It has registered elsewhere, or a person has dismissed its absence.
+    pub(super) is_left_out: bool,
+}
+
+impl Presence {
+    pub(super) fn new(since: Timestamp, connection: Option<(u16, Timestamp)>) -> Self {
+        Self {
+            since,
+            connection,
+            answers_checks: false,
+            checks: Wait::default(),
+            closed_at: None,
+            is_excused: false,
+            is_left_out: false,
+        }
+    }
+
+    /// Whether it has answered the last check whose time is up.
+    pub(super) const fn is_responsive(&self) -> bool {
+        self.answers_checks && !self.checks.is_silent()
+    }
+
+    /// Since when the system cannot reach it.
+    pub(super) fn unreachable_since(&self, now: Timestamp) -> Option<Timestamp> {
+        let closed_at = self.closed_at.filter(|at| RECONNECTS_WITHIN <= now.since(*at));
+        closed_at.into_iter().chain(self.checks.silent_since()).min()
+    }
+
+    pub(super) fn checked(&mut self, now: Timestamp) {
+        if self.answers_checks {
+            self.checks.ask(now);
+        }
+    }
+
+    pub(super) fn answered(&mut self) {
+        *self = Self {
+            answers_checks: true,
+            is_excused: self.is_excused,
+            ..Self::new(self.since, self.connection)
+        };
+    }
+
+    /// The system has closed a connection from this port of its own to the phone's address.
+    pub(super) fn closed(&mut self, port: u16, now: Timestamp) {
+        if let Some((_, since)) = self.connection.take_if(|(own, _)| *own == port)
+            && KEPT_AFTER <= now.since(since)
+        {
+            self.closed_at = Some(now);
+        }
+    }
+
+    pub(super) fn settle(&mut self, now: Timestamp) {
+        self.checks.settle(now);
+    }
+
+    /// An answer may have been missed.
+    pub(super) const fn bridge(&mut self) {
+        self.checks.bridge();
+    }
+
+    /// The system has stopped, which ends its connections through no fault of the phone.
+    pub(super) const fn restarted(&mut self) {
+        (self.connection, self.closed_at) = (None, None);
+        self.bridge();
+    }
+}

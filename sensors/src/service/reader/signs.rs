@@ -1,0 +1,186 @@
+//! Notes the signs of whether a system's service works. They have places of their own in a report,
+//! and those of sources without standing have few.
+
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::time::Timestamp;
+use sip::{Message, Uri};
+
+use super::{Followed, Passage, Reader, is_relayed};
+use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sign, Target};
+use crate::service::bindings::{self, Request};
+use crate::service::ids;
+
+/// The most signs between two reports: of one system, and of all.
+pub(in crate::service) const MAX_SIGNS: usize = 4_096;
+const MAX_SIGNS_IN_ALL: usize = 16_384;
+/// The most addresses in a report that have asked or got a response: of one system, and of all.
+pub(in crate::service) const MAX_PEERS: usize = 2_048;
+const MAX_PEERS_IN_ALL: usize = 16_384;
+/// Addresses without standing get a place only while fewer are taken: of one system, and of all.
+const MAX_STRANGERS: usize = 16;
+const MAX_STRANGERS_IN_ALL: usize = 4_096;
+/// The most senders of unanswered requests at one address.
+pub(in crate::service) const MAX_ASKERS: usize = 16;
+/// A user with so many digits is a telephone number, and no extension.
+const NUMBER_DIGITS: usize = 7;
+
+/// A request of the system that shows whether its receiver works.
+pub(super) struct Probe {
+    target: Target,
+    has_credentials: bool,
+    has_response: bool,
+}
+
+impl Reader {
+    /// The place of an address in a system's report.
+    pub(super) fn peer(
+        &mut self,
+        system: IpAddr,
+        address: IpAddr,
+        has_standing: impl Fn() -> bool,
+    ) -> Option<&mut Peer> {
+        let peers = &mut self.systems.get_mut(&system)?.activity.peers;
+        if !peers.contains_key(&address) {
+            let is_roomy = peers.len() < MAX_STRANGERS && self.peers < MAX_STRANGERS_IN_ALL;
+            if !(is_roomy || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && has_standing())) {
+                return None;
+            }
+            self.peers += 1;
+        }
+        Some(peers.entry(address).or_default())
+    }
+
+    /// Notes the sender of a request, unless its address has had a response.
+    pub(super) fn note_asker(&mut self, passage: &Passage<'_, '_>, has_standing: impl Fn() -> bool) {
+        if let Some(Peer { askers, has_response: false }) =
+            self.peer(passage.to.ip(), passage.from.ip(), has_standing)
+            && askers.len() < MAX_ASKERS
+        {
+            let user = passage.message.from().map(|from| from.user()).unwrap_or_default();
+            let asker = (passage.from.port(), ids::user(user));
+            if !askers.contains(&asker) {
+                askers.push(asker);
+            }
+        }
+    }
+
+    /// The system has answered a REGISTER with 300 or more.
+    pub(super) fn note_not_registered(
+        &mut self,
+        passage: &Passage<'_, '_>,
+        (request, status): (&Request, u16),
+        has_standing: impl Fn() -> bool,
+    ) {
+        let message = passage.message;
+        let is_refusal = match status {
+            401 | 407 => request.has_credentials && !is_stale(message),
+            _ => 400 <= status && status != 423,
+        };
+        if is_refusal {
+            self.note_sign(passage.from.ip(), has_standing(), || {
+                let (id, record) = (ids::transaction(message), ids::record(message.to()?.parts()));
+                Some(Sign::NotRegistered { id, record, source: request.source.ip(), status })
+            });
+        }
+    }
+
+    /// The system has responded to an INVITE that opens a call.
+    pub(super) fn note_called(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: bool) {
+        let message = passage.message;
+        if matches!(status, 180..=299 | 403 | 408 | 488 | 500..=599) {
+            self.note_sign(passage.from.ip(), has_standing, || {
+                let (from, to) = (message.from()?, message.to()?.parts());
+                Some(Sign::Called(Attempt {
+                    id: ids::transaction(message),
+                    source: passage.to,
+                    caller: ids::user(from.user()),
+                    callee: ids::user(to.user),
+                    record: ids::record(to),
+                    status,
+                    has_standing,
+                }))
+            });
+        }
+    }
+
+    /// The system has sent a request outside a dialog, or repeats it.
+    pub(super) fn note_probe(&mut self, passage: &Passage<'_, '_>, method: &[u8], uri: &[u8]) {
+        let (message, system, uri) = (passage.message, passage.from.ip(), Uri::read(uri));
+        let purpose = match (method, is_relayed(message)) {
+            (b"INVITE", is_relayed) => Purpose::Call { is_relayed },
+            (b"OPTIONS", false) => Purpose::Check,
+            (b"REGISTER", false) => Purpose::Registration,
+            _ => return,
+        };
+        let id = ids::transaction(message);
+        let target = Target {
+            id,
+            purpose,
+            address: passage.to,
+            host: bindings::name(uri.host),
+            user: ids::user(uri.user),
+            has_user: !uri.user.is_empty(),
+            is_number: NUMBER_DIGITS <= uri.user.iter().filter(|byte| byte.is_ascii_digit()).count(),
+        };
+        if self.probes.get(&(system, id)).is_some_and(|probe| probe.has_response) {
+            return;
+        }
+        if purpose != Purpose::Registration {
+            self.note_sign(system, true, || Some(Sign::Asked(target.clone())));
+        }
+        let probe = Probe { target, has_credentials: message.has_credentials(), has_response: false };
+        self.probes.insert((system, id), probe);
+    }
+
+    /// A response to a system counts only if it repeats the branch of the system's request.
+    pub(super) fn note_reply(&mut self, passage: &Passage<'_, '_>, status: u16) {
+        let (message, system) = (passage.message, passage.to.ip());
+        let Some(probe) = self.probes.get_mut(&(system, ids::transaction(message))) else { return };
+        if std::mem::replace(&mut probe.has_response, true) && status < 200 {
+            return;
+        }
+        let is_challenge = matches!(status, 401 | 407) && (!probe.has_credentials || is_stale(message));
+        let sign = Sign::Replied(probe.target.clone(), if is_challenge { Sign::GOES_ON } else { status });
+        self.note_sign(system, true, || Some(sign));
+    }
+
+    /// Whether this MAC address is known as that of the system.
+    pub(crate) fn has_sender(&self, system: IpAddr, sender: u64) -> bool {
+        self.systems.get(&system).is_some_and(|system| system.sender == sender)
+    }
+
+    /// A system has closed or reset a connection.
+    pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, has_standing: bool) {
+        self.note_sign(system.ip(), has_standing, || Some(Sign::Closed { peer, port: system.port() }));
+    }
+
+    /// A client has sent data in a TLS session with a followed system.
+    pub(crate) fn visited(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) {
+        if self.visitors.is_regular(system, client, now)
+            && let Some(Followed { activity, .. }) = self.enter(system)
+        {
+            activity.has_tls_client = true;
+        }
+    }
+
+    fn note_sign(&mut self, address: IpAddr, is_known: bool, sign: impl FnOnce() -> Option<Sign>) {
+        let Some(system) = self.systems.get_mut(&address) else { return };
+        if !is_known {
+            if system.has_room_for_provoked(self.provoked)
+                && let Some(sign) = sign()
+            {
+                self.note(address, Fact::Sign(sign), true);
+            }
+        } else if system.signs < MAX_SIGNS && self.signs < MAX_SIGNS_IN_ALL {
+            (system.signs, self.signs) = (system.signs + 1, self.signs + 1);
+            system.activity.facts.extend(sign().map(Fact::Sign));
+        } else {
+            system.activity.has_lost_signs = true;
+        }
+    }
+}
+
+fn is_stale(response: &Message<'_>) -> bool {
+    response.all_challenges().any(|challenge| challenge.stale)
+}

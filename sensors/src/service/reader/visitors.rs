@@ -1,0 +1,52 @@
+//! Tells TLS clients that may be phones from strangers that visit once.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+
+use crate::keyed::Key;
+use crate::table::Table;
+
+/// The most clients that are remembered; the oldest is evicted.
+const MAX_VISITORS: usize = 4_096;
+/// A session with data so far apart lasts.
+const LASTS_AFTER: Duration = Duration::from_secs(10);
+/// A client with so many visits, so far apart, returns.
+const VISITS: u8 = 3;
+const VISITS_APART: Duration = Duration::from_secs(30);
+/// After so long without data, a client is new again. Phones register more often.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(2 * 3_600);
+
+#[derive(Clone, Copy)]
+struct Visitor {
+    /// The port of its latest session, and the first data of that.
+    session: (u16, Timestamp),
+    visits: u8,
+    visited_at: Timestamp,
+}
+
+/// By the addresses of system and client.
+pub(super) struct Visitors(Table<(IpAddr, IpAddr), Visitor>);
+
+impl Visitors {
+    pub(super) fn new(key: Key) -> Self {
+        Self(Table::new(MAX_VISITORS, key))
+    }
+
+    /// Notes a client's data. Returns whether its session lasts, or it returns.
+    pub(super) fn is_regular(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) -> bool {
+        let (key, session) = ((system, client.ip()), (client.port(), now));
+        let Some(known) = self.0.get_mut(&key).filter(|it| now.since(it.visited_at) < FORGOTTEN_AFTER) else {
+            self.0.insert(key, Visitor { session, visits: 1, visited_at: now });
+            return false;
+        };
+        if known.session.0 != client.port() {
+            known.session = session;
+        }
+        if VISITS_APART <= now.since(known.visited_at) {
+            (known.visits, known.visited_at) = (known.visits.saturating_add(1), now);
+        }
+        VISITS <= known.visits || LASTS_AFTER <= now.since(known.session.1)
+    }
+}

@@ -1,0 +1,66 @@
+//! Whether a system takes calls. It has one series of refusals for its phones, and one for its
+//! carriers.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use log_format::outcomes::Outcome;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::ids::Id;
+
+/// So many refusals within this time, with so many parties, are a failure.
+const BURST: usize = 5;
+const BURST_WITHIN: Duration = Duration::from_secs(600);
+const BURST_PARTIES: usize = 3;
+/// So are so many in a row, with so many parties. No more are kept.
+const ROW: usize = 8;
+const ROW_PARTIES: usize = 2;
+
+/// The calls that were refused since one rang or was answered.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Refusals {
+    /// The oldest first, each with a phone's callee or a carrier's caller.
+    row: VecDeque<(Timestamp, Id)>,
+    failure: Option<u16>,
+    works: bool,
+}
+
+impl Refusals {
+    pub(super) fn refused(&mut self, party: Id, status: u16, now: Timestamp) {
+        self.row.push_back((now, party));
+        self.row.drain(..self.row.len().saturating_sub(ROW));
+        let has = |within: Duration, refusals: usize, parties: usize| {
+            let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
+            refusals <= recent().count() && parties <= BTreeSet::from_iter(recent().map(|it| it.1)).len()
+        };
+        if self.failure.is_some()
+            || has(BURST_WITHIN, BURST, BURST_PARTIES)
+            || has(Duration::MAX, ROW, ROW_PARTIES)
+        {
+            self.failure = Some(status);
+        }
+    }
+
+    pub(super) fn taken(&mut self) {
+        *self = Self { works: true, ..Self::default() };
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        if self.row.back().is_some_and(|(last, _)| *last <= at) {
+            *self = Self::default();
+        }
+    }
+
+    /// Takes over what a former host knew, unless this one has an outcome of its own.
+    pub(super) fn merge(&mut self, former: Self) {
+        if self.outcome() == Outcome::Unknown && former.row.len() <= ROW {
+            *self = former;
+        }
+    }
+
+    pub(super) fn outcome(&self) -> Outcome<u16> {
+        super::outcome(self.failure, self.works)
+    }
+}

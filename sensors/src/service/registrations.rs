@@ -1,0 +1,91 @@
+//! Whether a system accepts the registrations of phones that have worked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use log_format::outcomes::Outcome;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::ids::Id;
+
+/// The most refused phones that are remembered, in each of two tables.
+const MAX_REFUSED: usize = 1_024;
+/// So many refusals without a success are a failure: with 5xx of any phone, else of so many phones.
+const REFUSALS: u32 = 3;
+const PHONES: usize = 3;
+
+/// An address of record, and the address of its phone.
+type Asker = (Id, IpAddr);
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Registrations {
+    /// The phones that were refused since the last success, with the refusals that count.
+    refused: BTreeMap<Asker, u32>,
+    /// Of those refusals, the ones with 5xx.
+    faults: u32,
+    /// Phones that were refused before another one succeeded. They have a problem of their own.
+    apart: BTreeSet<Asker>,
+    refused_at: Timestamp,
+    failure: Option<u16>,
+    works: bool,
+}
+
+impl Registrations {
+    /// A known phone was refused. `phones` counts those that the system has.
+    pub(super) fn refused(&mut self, asker: Asker, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
+        let is_new = !self.refused.contains_key(&asker);
+        if self.apart.contains(&asker) || (is_new && MAX_REFUSED <= self.refused.len()) {
+            return;
+        }
+        self.refused_at = now;
+        let count = self.refused.entry(asker).or_default();
+        // The first challenge may be for a used nonce.
+        if is_new && matches!(status, 401 | 407) {
+            return;
+        }
+        *count = count.saturating_add(1);
+        self.faults = self.faults.saturating_add(matches!(status, 500..=599).into());
+        if self.failure.is_some() || REFUSALS <= self.faults || self.are_many(phones) {
+            self.failure = Some(status);
+        }
+    }
+
+    fn are_many(&self, phones: impl Fn() -> usize) -> bool {
+        let counts = || self.refused.values().copied().filter(|count| *count != 0);
+        let (refused, refusals) = (counts().count(), counts().fold(0, u32::saturating_add));
+        REFUSALS <= refusals && (PHONES <= refused || (refused == 2 && phones() <= 2 * refused))
+    }
+
+    pub(super) fn accepted(&mut self, asker: Asker) {
+        let refused = std::mem::take(&mut self.refused).into_iter().filter(|(_, count)| *count != 0);
+        for (other, _) in refused {
+            if MAX_REFUSED <= self.apart.len() {
+                self.apart.pop_first();
+            }
+            self.apart.insert(other);
+        }
+        self.apart.remove(&asker);
+        (self.faults, self.failure, self.works) = (0, None, true);
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        if self.refused_at <= at && self.failure.is_some() {
+            *self = Self { apart: std::mem::take(&mut self.apart), ..Self::default() };
+        }
+    }
+
+    /// Takes over what a former host knew, unless this one has an outcome of its own.
+    pub(super) fn merge(&mut self, former: Self) {
+        let fits = former.refused.len().max(former.apart.len()) <= MAX_REFUSED;
+        if fits && self.outcome() == Outcome::Unknown {
+            *self = former;
+        } else if fits && self.apart.is_empty() {
+            self.apart = former.apart;
+        }
+    }
+
+    pub(super) fn outcome(&self) -> Outcome<u16> {
+        super::outcome(self.failure, self.works)
+    }
+}

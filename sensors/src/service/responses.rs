@@ -1,0 +1,111 @@
+//! Whether a system responds to its own phones. The subject is an address, since a firewall in the
+//! guest drops all phones of an office.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::outcomes::Outcome;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::wait::APART;
+
+/// The most addresses that wait for a response. Further ones are not followed.
+const MAX_IGNORED: usize = 1_024;
+/// So many requests over so long a time are a failure.
+const REQUESTS: u8 = 3;
+const SPAN: Duration = Duration::from_secs(3);
+/// How soon a request must follow another to count with it. A phone repeats one for 32 seconds.
+const REPEATED_WITHIN: Duration = Duration::from_secs(64);
+
+/// An address whose phones have had no response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Ignored {
+    first: Timestamp,
+    last: Timestamp,
+    requests: u8,
+    /// It has asked in vain after the system responded to another address.
+    is_singled_out: bool,
+}
+
+impl Ignored {
+    fn fails(&self) -> bool {
+        REQUESTS <= self.requests && SPAN <= self.last.since(self.first)
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Responses {
+    ignored: BTreeMap<IpAddr, Ignored>,
+    /// The last response to a phone.
+    responded_at: Option<Timestamp>,
+}
+
+impl Responses {
+    /// A phone at this address has asked, and has no response yet.
+    pub(super) fn asked(&mut self, address: IpAddr, now: Timestamp) {
+        if MAX_IGNORED <= self.ignored.len() && !self.ignored.contains_key(&address) {
+            return;
+        }
+        let new = Ignored { first: now, last: now, requests: 1, is_singled_out: false };
+        let held = self.ignored.entry(address).or_insert(new);
+        if APART <= now.since(held.last) {
+            (held.last, held.requests) = (now, held.requests.saturating_add(1));
+            // A response in the same report may be the first after an outage of all.
+            held.is_singled_out |=
+                self.responded_at.is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);
+        }
+    }
+
+    /// The system has responded to this address. If that had failed, an outage of all is over.
+    pub(super) fn responded(&mut self, address: IpAddr, has_phones: bool, now: Timestamp) {
+        let held = self.ignored.remove(&address);
+        if held.is_some_and(|held| held.fails() && !held.is_singled_out) {
+            self.ignored.retain(|_, other| other.is_singled_out);
+        }
+        if has_phones || held.is_some() {
+            self.responded_at = Some(now);
+        }
+    }
+
+    /// The phones of this address have registered from another one.
+    pub(super) fn moved(&mut self, address: IpAddr) {
+        self.ignored.remove(&address);
+    }
+
+    /// Forgets requests that were not repeated, and an outage of all after which others are served.
+    pub(super) fn settle(&mut self, now: Timestamp) {
+        self.ignored.retain(|_, held| {
+            let is_over = !held.is_singled_out && Some(held.last) < self.responded_at;
+            now.since(held.last) < REPEATED_WITHIN || (held.fails() && !is_over)
+        });
+    }
+
+    pub(super) fn failing(&self) -> impl Iterator<Item = IpAddr> {
+        self.ignored.iter().filter(|(_, held)| held.fails()).map(|(address, _)| *address)
+    }
+
+    /// A response may have been missed.
+    pub(super) fn bridge(&mut self) {
+        self.ignored.retain(|_, held| held.fails());
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        self.ignored.retain(|_, held| at < held.last);
+    }
+
+    /// Takes over the failures of a former host, except at the addresses that were served here.
+    pub(super) fn merge(&mut self, former: Self, is_served: impl Fn(IpAddr) -> bool) {
+        self.responded_at = self.responded_at.or(former.responded_at);
+        for (address, held) in former.ignored.into_iter().filter(|(address, _)| !is_served(*address)) {
+            if self.ignored.len() < MAX_IGNORED {
+                self.ignored.insert(address, held);
+            }
+        }
+    }
+
+    pub(super) fn outcome(&self) -> Outcome<()> {
+        super::outcome(self.failing().next().map(drop), self.responded_at.is_some())
+    }
+}

@@ -1,0 +1,61 @@
+//! Requests of a system that a peer leaves without any response.
+
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// How long after the first request a peer is silent.
+const SILENT_AFTER: Duration = Duration::from_secs(10);
+/// A request that follows sooner may be the same packet, reported by a second sensor.
+pub(super) const APART: Duration = Duration::from_secs(1);
+/// How long the response to the second request may take.
+const RESPONSE_TAKES: Duration = Duration::from_secs(2);
+
+/// The requests since the peer's last response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Wait {
+    /// When the first and the second were sent.
+    open: Option<(Timestamp, Option<Timestamp>)>,
+    asked_at: Timestamp,
+    silent_since: Option<Timestamp>,
+}
+
+impl Wait {
+    pub(super) fn ask(&mut self, now: Timestamp) {
+        let (first, second) = self.open.get_or_insert((now, None));
+        if APART <= now.since(*first) {
+            second.get_or_insert(now);
+        }
+        self.asked_at = now;
+    }
+
+    /// Call it only when all facts up to `now` are in.
+    pub(super) fn settle(&mut self, now: Timestamp) {
+        if let Some((first, Some(second))) = self.open
+            && first.after(SILENT_AFTER).max(second.after(RESPONSE_TAKES)) <= now
+        {
+            self.silent_since.get_or_insert(first);
+        }
+    }
+
+    /// The first of the requests that have shown the peer to be silent.
+    pub(super) const fn silent_since(self) -> Option<Timestamp> {
+        self.silent_since
+    }
+
+    pub(super) const fn is_silent(self) -> bool {
+        self.silent_since.is_some()
+    }
+
+    /// A response may have been missed. A peer that is silent stays so.
+    pub(super) const fn bridge(&mut self) {
+        self.open = None;
+    }
+
+    pub(super) fn dismiss(&mut self, at: Timestamp) {
+        if self.asked_at <= at {
+            *self = Self::default();
+        }
+    }
+}
