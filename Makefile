@@ -259,6 +259,10 @@ BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
 test-month: setup-test $(BUILD)
 	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1)
 
+## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
+test-links: setup-test $(BUILD)
+	tests/faults/links.py --palisade $(PROGRAM) $(LINKS)
+
 ## follows each chapter of docs/disaster-recovery.md until the phones ring
 test-recovery: setup-test $(BUILD)
 	tests/faults/recovery.py --palisade $(PROGRAM)

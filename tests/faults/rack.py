@@ -132,10 +132,13 @@ class Host:
         # libfaketime names files there after process ids, which repeat on the other hosts.
         self.run("mount", "--types", "tmpfs", "shm", "/dev/shm")
         run(*f"ip link add {self.name} up master switch type veth peer name eth0 netns {self.init}".split())
-        self.run("ip", "-batch", "-", given=f"""link set lo up
-            link add br0 address 02:77:00:00:00:0{self.number} up type bridge forward_delay 0
+        self.run("ip", "link", "set", "lo", "up")
+        self.make_bridge()
+
+    def make_bridge(self) -> None:
+        self.run("ip", "-batch", "-", given=f"""link add br0 address 02:77:00:00:00:0{self.number} up type bridge forward_delay 0
             link set eth0 master br0 up
-            address add {self.address}/24 dev br0
+            address add 10.77.0.{self.number}/24 dev br0
             route add default via {GATEWAY}""")
 
     def power_off(self) -> None:
@@ -289,16 +292,17 @@ class Rack(contextlib.ExitStack):
         self.hosts: list[Host] = []
         self.addresses: dict[str, str] = {}
 
-    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False) -> None:
+    def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, kind: type[Host] = Host) -> None:
         """A cluster with a pool on each host and one network. `settings` go into each configuration."""
         run("ip", "-batch", "-", given=f"""link set lo up
             link add switch address 02:77:00:00:00:fe up type bridge
             address add {GATEWAY}/24 dev switch""")
         chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
         run("nft", "; ".join(["add table bridge rack", *chains]))
-        members = [f"--host=h{number}=10.77.0.{number}:7100" for number in (1, 2, 3)]
+        hosts = [kind(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
+        members = [f"--host={host.name}={host.address}:7100" for host in hosts]
         run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", "br0", *members)
-        self.hosts = [Host(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
+        self.hosts = hosts
         for host in self.hosts:
             host.configuration.write_text(f"{host.configuration.read_text()}\n{settings}\n")
             if fakes_clocks:

@@ -102,17 +102,24 @@ class Carrier:
         while not self.is_over:
             with contextlib.suppress(OSError, queue.Full):
                 data, sender = self.wire.recvfrom(4096)
-                said = sip.Received(data)
-                answer = sip.response("200 OK", said.fields)
-                if said.text.startswith("REGISTER "):
-                    number = said.fields["To"].partition("sip:")[2].partition("@")[0]
-                    self.contacts[number] = sender
-                    self.registrants.setdefault(number, set()).add(sender[0])
-                    answer.headers |= {"Contact": said.fields.get("Contact", ""), "Expires": "20"}
-                else:
-                    self.messages.put_nowait(said)
-                if not said.status:
-                    self.wire.sendto(bytes(answer), sender)
+                self.receive(sip.Received(data), sender)
+
+    def receive(self, said: sip.Received, sender: tuple[str, int]) -> None:
+        answer = sip.response("200 OK", said.fields)
+        if said.text.startswith("REGISTER "):
+            number = said.fields["To"].partition("sip:")[2].partition("@")[0]
+            self.contacts[number] = sender
+            self.registrants.setdefault(number, set()).add(sender[0])
+            answer.headers |= {"Contact": said.fields.get("Contact", ""), "Expires": "20"}
+        else:
+            self.messages.put_nowait(said)
+        if not said.status:
+            self.wire.sendto(bytes(answer), sender)
+
+    def session(self) -> str:
+        return "\r\n".join([
+            "v=0", f"o=- 1 1 IN IP4 {CARRIER[0]}", "s=-", f"c=IN IP4 {CARRIER[0]}", "t=0 0",
+            f"m=audio {self.media.getsockname()[1]} RTP/AVP 0", ""])
 
     def call(self, number: str, caller: str) -> bool:
         """Whether the system has answered, has recorded, and has hung up."""
@@ -120,9 +127,7 @@ class Carrier:
             return False
         invite = sip.request("INVITE", caller, CARRIER, system[0], to=number)
         invite.headers["Content-Type"] = "application/sdp"
-        invite.body = "\r\n".join([
-            "v=0", f"o=- 1 1 IN IP4 {CARRIER[0]}", "s=-", f"c=IN IP4 {CARRIER[0]}", "t=0 0",
-            f"m=audio {self.media.getsockname()[1]} RTP/AVP 0", ""])
+        invite.body = self.session()
         self.wire.sendto(bytes(invite), system)
         began, port, is_heard = time.monotonic(), 0, False
         for sent in itertools.count():
@@ -155,20 +160,29 @@ class Carrier:
 class Phone:
     """A baresip that registers once an hour, as desk phones do, and answers no call."""
 
-    def __init__(self, folder: Path, address: str, system: str) -> None:
+    # Seconds of a registration, and further lines of the configuration.
+    registers_for, settings = 3600, ""
+
+    def __init__(self, folder: Path, address: str, system: str, place: int = 0) -> None:
+        """Phones at one address differ in `place`, which gives each its account and its ports."""
         if not shutil.which("baresip"):
             raise SetupError("baresip is missing: run scripts/setup.sh test")
         add_address(address)
         folder.mkdir()
-        (folder / "accounts").write_text(f"<sip:100@{system}>;auth_pass={sip.password_of('100')};regint=3600\n")
+        self.folder, self.account, self.control = folder, str(100 + place), (address, 4444 + place)
+        (folder / "accounts").write_text(
+            f"<sip:{self.account}@{system}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         (folder / "config").write_text(
-            f"sip_listen {address}:5060\nnet_interface {address}\ncall_max_calls 16\nctrl_tcp_listen {address}:4444\n"
-            f"module_path /usr/lib/baresip/modules\n{modules}")
-        with open(folder / "baresip.log", "w") as log:
-            self.process = subprocess.Popen(["baresip", "-4", "-f", folder], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            f"sip_listen {address}:{5060 + 2 * place}\nnet_interface {address}\ncall_max_calls 16\nctrl_tcp_listen {address}:{self.control[1]}\n"
+            f"module_path /usr/lib/baresip/modules\n{modules}{self.settings}")
+        self.switch_on()
+
+    def switch_on(self) -> None:
+        with open(self.folder / "baresip.log", "a") as log:
+            self.process = subprocess.Popen(["baresip", "-4", "-f", self.folder], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.events, self.heard = socket.socket(), ""
-        wait("the phone starts", lambda: self.events.connect_ex((address, 4444)) == 0)
+        wait("the phone starts", lambda: self.events.connect_ex(self.control) == 0)
         self.events.setblocking(False)
 
     def close(self) -> None:
