@@ -8,6 +8,8 @@
 const MAX_RECORD: usize = 16_384 + 2_048;
 /// An encrypted TLS 1.3 record up to this length may be an alert: two bytes, the type and the tag.
 const MAX_ENCRYPTED_ALERT: usize = 24;
+/// The usual length of one with its header. A keep-alive of SIP is two bytes longer.
+const WHOLE_ALERT: usize = 24;
 /// A ClientHello is never shorter, and a Finished never longer.
 const MIN_CLIENT_HELLO: usize = 72;
 
@@ -45,7 +47,7 @@ pub(crate) fn beginning(bytes: &[u8]) -> Beginning {
 
 /// Whether a segment may hold just an alert, such as the one that ends a session.
 pub(crate) fn may_be_alert(bytes: &[u8]) -> bool {
-    matches!(bytes, [ALERT, 3, ..]) || bytes.len() <= MAX_ENCRYPTED_ALERT
+    matches!(bytes, [ALERT, 3, ..]) || bytes.len() <= WHOLE_ALERT
 }
 
 /// Reads the records of one direction.

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Id;
 
-/// The most such phones of one system. Further ones are not remembered.
+/// The most entries of one system. Further ones are not remembered.
 const MAX_HABITS: usize = 4_096;
 /// How long one is remembered after its last absence: longer than a holiday.
 const HABIT_LASTS: Duration = Duration::from_secs(30 * 24 * 3_600);
 
-/// By address of record and user agent.
+/// Phones, by address of record and user agent; and the addresses of record whose phones have left.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Habits(BTreeMap<Id, Timestamp>);
 
@@ -26,6 +26,10 @@ impl Habits {
 
     pub(super) fn has(&self, device: Id) -> bool {
         self.0.contains_key(&device)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn sweep(&mut self, now: Timestamp) {

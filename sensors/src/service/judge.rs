@@ -83,7 +83,10 @@ impl System {
             _ => true,
         };
         // A system answers 503 for a callee that it cannot reach.
-        if !is_fault || self.phones.is_away(record, now) || !self.counted.is_new(id) {
+        if !is_fault
+            || (matches!(status, 408 | 500..=599) && self.phones.is_away(record, now))
+            || !self.counted.is_new(id)
+        {
             return;
         }
         if !is_phone {

@@ -176,10 +176,13 @@ impl Phones {
         self.bindings.range(contacts_of(record)).any(|(_, held)| held.phone.address.ip() == address)
     }
 
-    /// Whether an address of record has phones, and all of them are gone.
+    /// Whether an address of record has had phones, or else the system has, and none is there.
     pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
         let mut phones = self.bindings.range(contacts_of(record)).peekable();
-        phones.peek().is_some() && phones.all(|(_, held)| held.gone_since(now).is_some())
+        if phones.peek().is_some() || self.habits.has(record) {
+            return phones.all(|(_, held)| held.gone_since(now).is_some());
+        }
+        (self.len() != 0 || !self.habits.is_empty()) && self.present(now).next().is_none()
     }
 
     /// The phones of the addresses where none is left, by address; and whether that is everywhere.
@@ -214,10 +217,10 @@ impl Phones {
         &mut self,
         keys: RangeInclusive<Key>,
         mut goes: impl FnMut(Key, &Binding) -> bool,
-    ) -> Vec<Binding> {
+    ) -> Vec<(Key, Binding)> {
         let removed = self.bindings.extract_if(keys, |key, held| goes(*key, held)).map(|(key, held)| {
             self.by_address.remove(&place(key, &held));
-            held
+            (key, held)
         });
         removed.collect()
     }
@@ -225,6 +228,9 @@ impl Phones {
     /// Removes the registered contacts of an address of record that the system no longer lists. If
     /// it lists none, the account has signed off, and its lapsed contacts go too.
     pub(super) fn keep_only(&mut self, record: Id, contacts: &[Id], now: Timestamp) {
+        if contacts.is_empty() {
+            self.habits.note(record, now);
+        }
         self.remove(contacts_of(record), |(_, contact), held| {
             contacts.is_empty() || (now < held.phone.until && !contacts.contains(&contact))
         });
@@ -248,7 +254,7 @@ impl Phones {
     /// which often comes back from another port. `is_missed`: its office was gone.
     pub(super) fn grant(&mut self, record: Id, grant: Grant, is_missed: bool, now: Timestamp) {
         let key = (record, grant.contact);
-        let before = self.remove(key..=key, |_, _| true).pop();
+        let before = self.remove(key..=key, |_, _| true).pop().map(|(_, held)| held);
         let twin = before.clone().or_else(|| self.twin(record, &grant).cloned());
         let Grant { account, address, user_agent, seconds, connection, .. } = grant;
         let device = ids::device(record, &user_agent);
@@ -292,7 +298,7 @@ impl Phones {
         self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.checked(now));
     }
 
-    /// This address has responded to the system's OPTIONS. Returns whether a registered phone has it.
+    /// This address has responded to the system's OPTIONS. Returns whether it is registered.
     pub(super) fn answered(&mut self, address: SocketAddr, is_missed: bool, now: Timestamp) -> bool {
         let mut is_registered = false;
         self.change_at(address.ip(), Some(address.port()), |held, habits| {
@@ -366,7 +372,10 @@ impl Phones {
         now: Timestamp,
     ) {
         let is_due = |held: &Binding| held.phone.until.after(long) <= now;
-        for held in self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip())) {
+        for ((record, _), held) in
+            self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip()))
+        {
+            self.habits.note(record, now);
             if NIGHT <= now.since(held.phone.until) {
                 self.habits.note(held.device, now);
             }

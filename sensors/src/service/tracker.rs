@@ -193,8 +193,8 @@ impl Tracker {
         self.has_changed = true;
     }
 
-    /// Forgets the failures of a part whose last evidence is not newer than `at`. New evidence makes
-    /// it fail again.
+    /// Forgets the failures of a part whose last evidence is not newer than `at`. New evidence
+    /// makes it fail again.
     pub fn dismiss(&mut self, addresses: &[IpAddr], part: Part, at: Timestamp) {
         for address in addresses {
             let Some(system) = self.systems.get_mut(address) else { continue };

@@ -149,8 +149,8 @@ impl Trunks {
         }
     }
 
-    /// The attempts of the former run get no response. The start is noticed late, so an attempt just
-    /// before may be of the new run.
+    /// The attempts of the former run get no response. The start is noticed late, so an attempt
+    /// just before may be of the new run.
     pub(super) fn restarted(&mut self, now: Timestamp) {
         for held in self.held.values_mut().filter(|held| GRACE < now.since(held.asked_at)) {
             held.waits_since = None;

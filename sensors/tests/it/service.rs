@@ -1,167 +1,22 @@
 //! Phones, calls and trunks, from frames through the engine to the tracker.
 
+mod carriers;
+mod host;
+mod moves;
+mod offices;
+mod system;
+mod week;
+
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use log_format::ids::VpsId;
 use proptest::prelude::*;
-use sensors::service::{Server, Summary, Tracker, TrunkState};
-use sensors::{Coverage, Policy, Vicinity};
-use sip::builder::{Request, Response};
+use sensors::service::{Summary, Tracker, TrunkState};
+use sip::builder::Response;
 
-use crate::wire::{PBX, Wire};
-
-const SYSTEM: [IpAddr; 1] = [IpAddr::V4(*PBX.ip())];
-const CARRIER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 9), 5060);
-
-/// A request, and the way on which it went.
-struct Sent {
-    bytes: Vec<u8>,
-    from: SocketAddrV4,
-    to: SocketAddrV4,
-}
-
-/// A host with one sensor and one server.
-struct Host {
-    wire: Wire,
-    tracker: Tracker,
-}
-
-fn desk(number: u16) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 1 + (number % 3) as u8), 10_000 + number)
-}
-
-fn contact(number: u16) -> String {
-    format!("<sip:{number}@{}>", desk(number))
-}
-
-impl Host {
-    /// The server has just been created.
-    fn new() -> Self {
-        let vicinity = Vicinity { addresses: Vec::new(), networks: vec!["198.51.100.0/24".parse().unwrap()] };
-        let wire = Wire::new(Policy { followed: vec![SYSTEM[0].into()], vicinity, ..Policy::default() });
-        let mut host = Self { tracker: Tracker::new(wire.now), wire };
-        host.place(1, true);
-        host
-    }
-
-    fn place(&mut self, id: u8, is_new: bool) {
-        let created_here = is_new.then_some(self.wire.now);
-        let server = Server {
-            id: VpsId::new([id; 16]),
-            partition: "acme".to_owned(),
-            addresses: SYSTEM.to_vec(),
-            created_here,
-        };
-        self.tracker.follow(&[server], &[], self.wire.now);
-    }
-
-    fn summary(&mut self) -> Summary {
-        self.tracker.hear(self.wire.engine.drain_activity(), self.wire.now);
-        self.tracker.summary(&SYSTEM, self.wire.now)
-    }
-
-    fn after(&mut self, seconds: u64) -> Summary {
-        self.summary();
-        for step in (0..seconds).step_by(60) {
-            self.wire.wait(Duration::from_secs(60.min(seconds - step)));
-            self.summary();
-        }
-        self.summary()
-    }
-
-    fn restart_palisade(&mut self, seconds: u64) {
-        self.summary();
-        let saved = self.tracker.save().unwrap();
-        self.wire.wait(Duration::from_secs(seconds));
-        self.tracker = Tracker::restore(&saved, self.wire.now).unwrap();
-        self.place(1, false);
-    }
-
-    /// Sends a request with these headers, and the usual ones for those that are missing.
-    fn ask(
-        &mut self,
-        (from, to): (SocketAddrV4, SocketAddrV4),
-        method: &str,
-        headers: &[(&str, &str)],
-    ) -> Sent {
-        let fresh = self.wire.fresh();
-        let usual = [
-            ("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK{fresh}")),
-            ("From", "<sip:0@pbx>;tag=caller".to_owned()),
-            ("To", "<sip:0@pbx>".to_owned()),
-            ("Call-ID", format!("id{fresh}")),
-            ("CSeq", format!("1 {method}")),
-            ("Max-Forwards", "70".to_owned()),
-        ];
-        let usual = usual.iter().filter(|(name, _)| headers.iter().all(|(given, _)| given != name));
-        let all = usual.map(|(name, value)| (*name, value.as_str())).chain(headers.iter().copied());
-        let request = Request::new(method, &format!("sip:{}", to.ip()));
-        let bytes = all.fold(request, |request, (name, value)| request.header(name, value)).build();
-        self.wire.send(from, to, &bytes);
-        Sent { bytes, from, to }
-    }
-
-    fn answer(&mut self, sent: &Sent, status: u16, headers: &[(&str, &str)]) {
-        let response = Response::to(&sip::parse(&sent.bytes).unwrap(), status, "So");
-        let response = headers.iter().fold(response, |response, (name, value)| response.header(name, value));
-        self.wire.send(sent.to, sent.from, &response.build());
-    }
-
-    fn ask_to_register(&mut self, number: u16, seconds: u32) -> Sent {
-        let (record, seconds) = (format!("<sip:{number}@pbx>"), seconds.to_string());
-        let (from, contact) = (format!("{record};tag=t"), contact(number));
-        let headers = [
-            ("From", &*from),
-            ("To", &record),
-            ("Contact", &contact),
-            ("Expires", &seconds),
-            ("User-Agent", "Desk 1"),
-        ];
-        self.ask((desk(number), PBX), "REGISTER", &headers)
-    }
-
-    fn register(&mut self, number: u16, seconds: u32) {
-        let sent = self.ask_to_register(number, seconds);
-        self.answer(&sent, 200, &[("Contact", &format!("{};expires={seconds}", contact(number)))]);
-    }
-
-    fn invite(&mut self, ends: (SocketAddrV4, SocketAddrV4), call: &str) -> Sent {
-        self.ask(ends, "INVITE", &[("Call-ID", call)])
-    }
-
-    fn call(&mut self, call: &str, headers: &[(&str, &str)]) -> Sent {
-        let sent = self.invite((desk(0), PBX), call);
-        self.answer(&sent, 200, headers);
-        sent
-    }
-
-    /// A request in a call of a phone, from the system or to it.
-    fn in_call(&mut self, call: &str, method: &str, is_from_system: bool) -> Sent {
-        let (caller, callee) = ("<sip:0@pbx>;tag=caller", "<sip:0@pbx>;tag=callee");
-        if is_from_system {
-            self.ask((PBX, desk(0)), method, &[("Call-ID", call), ("From", callee), ("To", caller)])
-        } else {
-            self.ask((desk(0), PBX), method, &[("Call-ID", call), ("From", caller), ("To", callee)])
-        }
-    }
-
-    fn register_trunk(&mut self, statuses: &[u16]) {
-        for status in statuses {
-            let sent = self.ask_carrier(&[]);
-            self.answer(&sent, *status, &[("Contact", "<sip:s@pbx>;expires=600")]);
-        }
-    }
-
-    fn ask_carrier(&mut self, headers: &[(&str, &str)]) -> Sent {
-        self.ask((PBX, CARRIER), "REGISTER", &[&[("Contact", "<sip:s@pbx>")], headers].concat())
-    }
-
-    fn trunks_after(&mut self, seconds: u64) -> Vec<TrunkState> {
-        self.after(seconds).trunks.iter().map(|trunk| trunk.state).collect()
-    }
-}
+use crate::wire::PBX;
+use host::{CARRIER, Host, SYSTEM, Sent, TLS, contact, desk};
 
 #[test]
 fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_day() {
@@ -176,12 +31,8 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
     );
     let phone = host.tracker.phones(&SYSTEM, host.wire.now).remove(0);
     assert_eq!([phone.account.visible(), phone.user_agent.visible()], ["7", "Desk 1"]);
-    let mut counts =
-        |seconds| Some(host.after(seconds)).map(|it| (it.phones, it.lapsed_last_hour, it.lapsed));
-    assert_eq!(
-        [counts(1), counts(3_600), counts(82_800)],
-        [(Some(0), 1, 1), (Some(0), 0, 1), (Some(0), 0, 0)].map(Some)
-    );
+    let mut counts = |seconds| Some(host.after(seconds)).map(|it| (it.phones, it.sources.len()));
+    assert_eq!([counts(1), counts(86_380), counts(20)], [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some));
 }
 
 #[test]
@@ -272,20 +123,6 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
 }
 
 #[test]
-fn a_failing_trunk_goes_when_it_is_corrected_or_not_tried_after_a_restart() {
-    let mut host = Host::new();
-    host.register_trunk(&[403]);
-    assert_eq!(host.trunks_after(10), [TrunkState::Refused(403)]);
-    host.tracker.restarted(&SYSTEM, host.wire.now);
-    assert_eq!(host.trunks_after(120), []);
-    host.register_trunk(&[403]);
-    host.after(10);
-    let corrected = host.ask_carrier(&[("To", "<sip:other@pbx>")]);
-    host.answer(&corrected, 200, &[]);
-    assert_eq!(host.trunks_after(0), [TrunkState::Registered]);
-}
-
-#[test]
 fn neither_a_relayed_register_nor_a_response_with_another_branch_is_about_a_trunk() {
     let mut host = Host::new();
     host.register_trunk(&[200]);
@@ -315,26 +152,6 @@ fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_coun
     host.wire.cards = vec![(PBX.ip().octets(), [2; 6])];
     let genuine = converse(&mut host);
     assert_eq!((genuine.phones, genuine.calls, genuine.trunks.len()), (Some(1), Some(1), 1));
-}
-
-#[test]
-fn only_repeated_requests_of_its_own_phones_make_a_system_silent() {
-    let mut host = Host::new();
-    host.register(1, 600);
-    host.after(1);
-    for _ in 0..3 {
-        host.ask_to_register(2, 600);
-        host.ask((desk(1), PBX), "OPTIONS", &[]);
-        assert_eq!(host.after(1).unanswered_since, None);
-    }
-    let first = host.wire.now;
-    host.ask_to_register(1, 600);
-    assert_eq!(host.after(1).unanswered_since, None);
-    let sent = host.ask_to_register(1, 600);
-    assert_eq!(host.after(1).unanswered_since, Some(first));
-    host.answer(&sent, 401, &[]);
-    let summary = host.summary();
-    assert_eq!((summary.unanswered_since, summary.served), (None, Some((host.wire.now, 5060))));
 }
 
 #[test]
@@ -368,16 +185,37 @@ fn tls_makes_the_counts_unknown_unless_the_system_reports() {
     for reports in [false, true] {
         let mut host = Host::new();
         host.register(1, 3_600);
-        let tls = SocketAddrV4::new(*PBX.ip(), 5061);
-        host.tracker.note_coverage(&[Coverage::Encrypted(tls.into())], host.wire.now);
+        host.visit(desk(5));
+        host.after(10);
+        host.send_record(desk(5), 21);
+        assert_eq!(host.summary().phones, None);
         if reports {
             let request = host.ask_to_register(2, 60).bytes;
             let response = Response::to(&sip::parse(&request).unwrap(), 200, "OK").build();
-            host.wire.report_tls(None, (desk(2), tls), &request);
-            host.wire.report_tls(None, (tls, desk(2)), &response);
+            host.wire.report_tls(None, (desk(2), TLS), &request);
+            host.wire.report_tls(None, (TLS, desk(2)), &response);
         }
         assert_eq!(host.summary().phones, reports.then_some(2));
     }
+}
+
+#[test]
+fn a_visitor_over_tls_makes_the_counts_unknown_only_if_it_returns() {
+    let (mut host, visitor) = (Host::new(), |port| SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 66), port));
+    host.register(1, 3_600);
+    host.visit(visitor(1));
+    host.after(20);
+    // The alert that ends the session.
+    host.send_record(visitor(1), 19);
+    for port in 2..9 {
+        host.visit(visitor(port));
+        assert_eq!(host.after(5).phones, Some(1));
+    }
+    host.after(10);
+    host.visit(visitor(9));
+    let summary = host.summary();
+    assert_eq!((summary.phones, summary.known_phones), (None, 1));
+    assert_eq!(summary.outcomes.registrations, log_format::outcomes::Outcome::Works);
 }
 
 #[test]
@@ -494,6 +332,7 @@ proptest! {
             let (summary, now) = (host.summary(), host.wire.now);
             let registered = phones.values().filter(|until| now < **until).count();
             prop_assert_eq!((summary.phones, summary.calls), (Some(registered as u32), Some(calls.len() as u32)));
+            prop_assert_eq!((summary.known_phones, summary.unreachable), (registered as u32, 0));
         }
     }
 

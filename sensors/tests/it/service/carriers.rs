@@ -1,0 +1,159 @@
+//! Whether carriers take calls and answer checks, and whether trunks register.
+
+use log_format::event::Text;
+use log_format::outcomes::CarrierFault::{Expired, Refuses, Silent};
+use log_format::outcomes::Outcome::{Fails, Unknown, Works};
+use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Part};
+use sensors::service::TrunkState;
+
+use super::host::{CARRIER, Host, SYSTEM, Sent, office};
+use crate::wire::PBX;
+
+pub(super) fn fails(how: CarrierFault) -> Outcome<Vec<CarrierFailure>> {
+    Fails(vec![CarrierFailure { carrier: Text::new(b"192.0.2.9"), how }])
+}
+
+pub(super) fn register(host: &mut Host, account: &str, status: u16) {
+    let sent = host.ask_carrier(&[("To", &format!("<sip:{account}@carrier>"))]);
+    host.answer(&sent, status, &[("Expires", "600")]);
+}
+
+fn repeat_in_vain(host: &mut Host, sent: &Sent) -> Outcome<Vec<CarrierFailure>> {
+    host.after(2);
+    host.repeat(sent);
+    host.outcomes(8).carriers
+}
+
+#[test]
+fn a_carrier_fails_if_it_refuses_three_numbers_or_eight_calls_in_a_row() {
+    for (calls, expected) in [
+        (&[(1, 403), (2, 403), (1, 403), (2, 403)][..], Unknown),
+        (&[(1, 403), (2, 503), (3, 404), (4, 402)], fails(Refuses(402))),
+        (&[(1, 407), (2, 407), (3, 407)], fails(Refuses(407))),
+        (&[(1, 503); 7], Unknown),
+        (&[(1, 503); 8], fails(Refuses(503))),
+        (&[(1, 403), (2, 403), (3, 486), (4, 403)], Works),
+        (&[(1, 403), (2, 403), (3, 403), (4, 200)], Works),
+        (&[(1, 404), (2, 484), (3, 480), (4, 487), (5, 603)], Unknown),
+    ] {
+        let mut host = Host::with_twin();
+        calls.iter().for_each(|(number, status)| host.dial_out(*number, *status));
+        assert_eq!(host.outcomes(0).carriers, expected, "{calls:?}");
+    }
+}
+
+#[test]
+fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
+    let (mut host, [phone]) = (Host::with_twin(), office(1));
+    host.sign_on(&[phone], 3_600);
+    for (number, status) in [(1, 486), (2, 403), (3, 403), (4, 403)] {
+        let challenged = host.reach(CARRIER, ("INVITE", number), &[]);
+        host.answer(&challenged, 407, &[]);
+        host.dial_out(number, status);
+        host.dial((phone.at, phone.user), number, 480);
+    }
+    assert_eq!(host.summary().failed_percent, Some(75));
+    host.restart_palisade(600);
+    assert_eq!(host.outcomes(200_000).carriers, fails(Refuses(403)));
+    host.dismiss(Part::Carriers);
+    assert_eq!(host.outcomes(0).carriers, Works);
+}
+
+#[test]
+fn neither_a_phone_nor_the_target_of_a_relayed_call_is_a_carrier() {
+    let (mut host, [phone]) = (Host::new(), office(1));
+    host.sign_on(&[phone], 3_600);
+    for number in 0..10 {
+        let relayed =
+            [("Via", &*format!("SIP/2.0/UDP a;branch=z9hG4bK{number}, SIP/2.0/UDP b;branch=z9hG4bKb"))];
+        for sent in
+            [host.reach(phone.at, ("INVITE", number), &[]), host.reach(CARRIER, ("INVITE", number), &relayed)]
+        {
+            host.answer(&sent, 503, &[]);
+        }
+    }
+    assert_eq!(host.outcomes(0).carriers, Unknown);
+}
+
+#[test]
+fn a_carrier_that_had_answered_checks_is_silent_after_ten_seconds_and_two_packets() {
+    let mut host = Host::with_twin();
+    host.register_trunk(&[200]);
+    let ignored = host.ask((PBX, CARRIER), "OPTIONS", &[]);
+    assert_eq!(repeat_in_vain(&mut host, &ignored), Unknown);
+    host.answer(&ignored, 404, &[]);
+    let sent = host.ask((PBX, CARRIER), "OPTIONS", &[]);
+    assert_eq!(host.outcomes(30).carriers, Works);
+    assert_eq!(repeat_in_vain(&mut host, &sent), fails(Silent));
+    host.restart_palisade(600);
+    assert_eq!(host.outcomes(60).carriers, fails(Silent));
+    host.answer(&sent, 200, &[]);
+    assert_eq!(host.outcomes(0).carriers, Works);
+}
+
+#[test]
+fn a_call_without_any_response_fails_while_one_that_is_tried_does_not() {
+    let mut host = Host::with_twin();
+    host.dial_out(1, 200);
+    let tried = host.reach(CARRIER, ("INVITE", 2), &[]);
+    host.answer(&tried, 100, &[]);
+    assert_eq!(repeat_in_vain(&mut host, &tried), Works);
+    let lost = host.reach(CARRIER, ("INVITE", 3), &[]);
+    assert_eq!(repeat_in_vain(&mut host, &lost), fails(Silent));
+    assert_eq!(host.summary().failed_percent, Some(50));
+    host.dial_out(4, 486);
+    assert_eq!(host.outcomes(0).carriers, Works);
+}
+
+#[test]
+fn a_refused_trunk_outlasts_other_accounts_a_full_table_restarts_and_days() {
+    let mut host = Host::new();
+    register(&mut host, "line1", 403);
+    assert_eq!(host.outcomes(10).trunks, fails(Refuses(403)));
+    (2..200).for_each(|number| register(&mut host, &format!("line{number}"), 200));
+    host.summary();
+    host.tracker.restarted(&SYSTEM, host.wire.now);
+    host.restart_palisade(600);
+    let summary = host.after(200_000);
+    assert_eq!((summary.outcomes.trunks, summary.trunks.len()), (fails(Refuses(403)), 64));
+    assert_eq!(summary.trunks[0].account.visible(), "line1");
+    register(&mut host, "line1", 200);
+    assert_eq!(host.outcomes(0).trunks, Works);
+}
+
+#[test]
+fn a_trunk_that_runs_out_is_expired_until_it_signs_off() {
+    let mut host = Host::new();
+    host.register_trunk(&[200]);
+    assert_eq!(
+        [609, 1].map(|seconds| host.trunks_after(seconds)),
+        [[TrunkState::Registered], [TrunkState::Expired]]
+    );
+    assert_eq!(host.outcomes(200_000).trunks, fails(Expired));
+    host.ask_carrier(&[("Expires", "0")]);
+    assert_eq!(host.outcomes(0).trunks, Works);
+}
+
+#[test]
+fn a_trunk_whose_renewal_may_have_been_missed_gets_its_time_again() {
+    let mut host = Host::new();
+    host.register_trunk(&[200]);
+    host.after(580);
+    host.restart_palisade(10);
+    assert_eq!([600, 10].map(|seconds| host.outcomes(seconds).trunks), [Works, fails(Expired)]);
+}
+
+#[test]
+fn a_dismissed_trunk_is_forgotten_until_it_is_refused_again() {
+    let mut host = Host::new();
+    register(&mut host, "line1", 403);
+    register(&mut host, "line2", 200);
+    host.after(10);
+    let at = host.wire.now;
+    host.dismiss(Part::Trunks);
+    assert_eq!(host.trunks_after(10), [TrunkState::Registered]);
+    register(&mut host, "line1", 403);
+    host.after(10);
+    host.tracker.dismiss(&SYSTEM, Part::Trunks, at);
+    assert_eq!(host.outcomes(0).trunks, fails(Refuses(403)));
+}

@@ -1,0 +1,364 @@
+//! A host whose sensor sees the messages that a test sends.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::time::Duration;
+
+use log_format::ids::VpsId;
+use log_format::outcomes::{Outcomes, Part};
+use sensors::service::{Server, Summary, Tracker, TrunkState};
+use sensors::{Policy, Vicinity};
+use sip::builder::{Request, Response};
+
+use crate::connections::{ACK, SYN, packet};
+use crate::wire::{PBX, Wire};
+
+pub(super) const SYSTEM: [IpAddr; 1] = [IpAddr::V4(*PBX.ip())];
+pub(super) const TLS: SocketAddrV4 = SocketAddrV4::new(*PBX.ip(), 5061);
+pub(super) const CARRIER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 9), 5060);
+
+/// A request, and the way on which it went.
+pub(super) struct Sent {
+    pub(super) bytes: Vec<u8>,
+    pub(super) from: SocketAddrV4,
+    pub(super) to: SocketAddrV4,
+}
+
+/// A host with one sensor and one server.
+pub(super) struct Host {
+    pub(super) wire: Wire,
+    pub(super) tracker: Tracker,
+    pub(super) messages: u64,
+    has_twin: bool,
+    /// The next sequence number in each direction.
+    connections: BTreeMap<(SocketAddrV4, SocketAddrV4), u32>,
+}
+
+pub(super) fn desk(number: u16) -> SocketAddrV4 {
+    SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 1 + (number % 3) as u8), 10_000 + number)
+}
+
+pub(super) fn contact(number: u16) -> String {
+    format!("<sip:{number}@{}>", desk(number))
+}
+
+impl Host {
+    /// The server has just been created.
+    pub(super) fn new() -> Self {
+        let vicinity =
+            Vicinity { addresses: SYSTEM.to_vec(), networks: vec!["198.51.100.0/24".parse().unwrap()] };
+        let wire = Wire::new(Policy { followed: vec![SYSTEM[0].into()], vicinity, ..Policy::default() });
+        let mut host = Self {
+            tracker: Tracker::new(wire.now),
+            wire,
+            messages: 0,
+            has_twin: false,
+            connections: BTreeMap::new(),
+        };
+        host.place(1, true);
+        host
+    }
+
+    pub(super) fn place(&mut self, id: u8, is_new: bool) {
+        let created_here = is_new.then_some(self.wire.now);
+        let server = Server {
+            id: VpsId::new([id; 16]),
+            partition: "acme".to_owned(),
+            addresses: SYSTEM.to_vec(),
+            created_here,
+        };
+        self.tracker.follow(&[server], &[], self.wire.now);
+    }
+
+    pub(super) fn summary(&mut self) -> Summary {
+        let activities = self.wire.engine.drain_activity();
+        if self.has_twin {
+            self.tracker.hear(activities.clone(), self.wire.now);
+        }
+        self.tracker.hear(activities, self.wire.now);
+        self.tracker.note_coverage(&self.wire.engine.drain_coverage(), self.wire.now);
+        self.tracker.summary(&SYSTEM, self.wire.now)
+    }
+
+    pub(super) fn after(&mut self, seconds: u64) -> Summary {
+        self.summary();
+        for step in (0..seconds).step_by(60) {
+            self.wire.wait(Duration::from_secs(60.min(seconds - step)));
+            self.summary();
+        }
+        self.summary()
+    }
+
+    pub(super) fn restart_palisade(&mut self, seconds: u64) {
+        self.summary();
+        let saved = self.tracker.save().unwrap();
+        self.wire.wait(Duration::from_secs(seconds));
+        self.tracker = Tracker::restore(&saved, self.wire.now).unwrap();
+        self.place(1, false);
+    }
+
+    /// Sends a request with these headers, and the usual ones for those that are missing.
+    pub(super) fn ask(
+        &mut self,
+        ends: (SocketAddrV4, SocketAddrV4),
+        method: &str,
+        headers: &[(&str, &str)],
+    ) -> Sent {
+        self.ask_for(&format!("sip:{}", ends.1.ip()), ends, method, headers)
+    }
+
+    fn ask_for(
+        &mut self,
+        uri: &str,
+        (from, to): (SocketAddrV4, SocketAddrV4),
+        method: &str,
+        headers: &[(&str, &str)],
+    ) -> Sent {
+        let fresh = self.wire.fresh();
+        let usual = [
+            ("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK{fresh}")),
+            ("From", "<sip:0@pbx>;tag=caller".to_owned()),
+            ("To", "<sip:0@pbx>".to_owned()),
+            ("Call-ID", format!("id{fresh}")),
+            ("CSeq", format!("1 {method}")),
+            ("Max-Forwards", "70".to_owned()),
+        ];
+        let usual = usual.iter().filter(|(name, _)| headers.iter().all(|(given, _)| given != name));
+        let all = usual.map(|(name, value)| (*name, value.as_str())).chain(headers.iter().copied());
+        let request = Request::new(method, uri);
+        let bytes = all.fold(request, |request, (name, value)| request.header(name, value)).build();
+        self.send((from, to), &bytes);
+        Sent { bytes, from, to }
+    }
+
+    pub(super) fn answer(&mut self, sent: &Sent, status: u16, headers: &[(&str, &str)]) {
+        let response = Response::to(&sip::parse(&sent.bytes).unwrap(), status, "So");
+        let response = headers.iter().fold(response, |response, (name, value)| response.header(name, value));
+        self.send((sent.to, sent.from), &response.build());
+    }
+
+    pub(super) fn ask_to_register(&mut self, number: u16, seconds: u32) -> Sent {
+        let (record, seconds) = (format!("<sip:{number}@pbx>"), seconds.to_string());
+        let (from, contact) = (format!("{record};tag=t"), contact(number));
+        let headers = [
+            ("From", &*from),
+            ("To", &record),
+            ("Contact", &contact),
+            ("Expires", &seconds),
+            ("User-Agent", "Desk 1"),
+        ];
+        self.ask((desk(number), PBX), "REGISTER", &headers)
+    }
+
+    pub(super) fn register(&mut self, number: u16, seconds: u32) {
+        let sent = self.ask_to_register(number, seconds);
+        self.answer(&sent, 200, &[("Contact", &format!("{};expires={seconds}", contact(number)))]);
+    }
+
+    pub(super) fn invite(&mut self, ends: (SocketAddrV4, SocketAddrV4), call: &str) -> Sent {
+        self.ask(ends, "INVITE", &[("Call-ID", call)])
+    }
+
+    pub(super) fn call(&mut self, call: &str, headers: &[(&str, &str)]) -> Sent {
+        let sent = self.invite((desk(0), PBX), call);
+        self.answer(&sent, 200, headers);
+        sent
+    }
+
+    /// A request in a call of a phone, from the system or to it.
+    pub(super) fn in_call(&mut self, call: &str, method: &str, is_from_system: bool) -> Sent {
+        let (caller, callee) = ("<sip:0@pbx>;tag=caller", "<sip:0@pbx>;tag=callee");
+        if is_from_system {
+            self.ask((PBX, desk(0)), method, &[("Call-ID", call), ("From", callee), ("To", caller)])
+        } else {
+            self.ask((desk(0), PBX), method, &[("Call-ID", call), ("From", caller), ("To", callee)])
+        }
+    }
+
+    pub(super) fn register_trunk(&mut self, statuses: &[u16]) {
+        for status in statuses {
+            let sent = self.ask_carrier(&[]);
+            self.answer(&sent, *status, &[("Contact", "<sip:s@pbx>;expires=600")]);
+        }
+    }
+
+    pub(super) fn ask_carrier(&mut self, headers: &[(&str, &str)]) -> Sent {
+        self.ask((PBX, CARRIER), "REGISTER", &[&[("Contact", "<sip:s@pbx>")], headers].concat())
+    }
+
+    pub(super) fn trunks_after(&mut self, seconds: u64) -> Vec<TrunkState> {
+        self.after(seconds).trunks.iter().map(|trunk| trunk.state).collect()
+    }
+}
+
+/// A phone with its own account.
+#[derive(Clone, Copy)]
+pub(super) struct Device {
+    pub(super) user: u16,
+    pub(super) at: SocketAddrV4,
+    pub(super) agent: &'static str,
+}
+
+/// The phones of the office with this number.
+pub(super) fn office<const PHONES: usize>(number: u8) -> [Device; PHONES] {
+    std::array::from_fn(|place| {
+        let user = 100 * u16::from(number) + place as u16;
+        Device {
+            user,
+            at: SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, number), 10_000 + user),
+            agent: "Desk 1",
+        }
+    })
+}
+
+pub(super) const CREDENTIALS: (&str, &str) =
+    ("Authorization", r#"Digest username="a", realm="pbx", nonce="n", uri="sip:pbx", response="0""#);
+
+impl Host {
+    /// Two sensors report everything.
+    pub(super) fn with_twin() -> Self {
+        Self { has_twin: true, ..Self::new() }
+    }
+
+    pub(super) fn outcomes(&mut self, seconds: u64) -> Outcomes {
+        self.after(seconds).outcomes
+    }
+
+    pub(super) fn dismiss(&mut self, part: Part) {
+        self.summary();
+        self.tracker.dismiss(&SYSTEM, part, self.wire.now);
+    }
+
+    /// The host to which the server moves, after this time. It has not imported the bytes yet.
+    pub(super) fn successor(&mut self, seconds: u64) -> (Self, Vec<u8>) {
+        self.summary();
+        let mut next = Self::new();
+        next.wire.now = self.wire.now.after(Duration::from_secs(seconds));
+        next.tracker = Tracker::new(next.wire.now);
+        next.place(1, false);
+        (next, self.tracker.export(&SYSTEM).unwrap())
+    }
+
+    pub(super) fn import(&mut self, bytes: &[u8]) {
+        self.summary();
+        self.tracker.import(VpsId::new([1; 16]), bytes, self.wire.now);
+    }
+
+    pub(super) fn moved(&mut self, seconds: u64) -> Self {
+        let (mut next, bytes) = self.successor(seconds);
+        next.import(&bytes);
+        next
+    }
+
+    /// A REGISTER without a response.
+    pub(super) fn knock(&mut self, phone: Device, seconds: u32, more: &[(&str, &str)]) -> Sent {
+        let record = format!("<sip:{}@pbx>", phone.user);
+        let (from, contact) = (format!("{record};tag=t"), format!("<sip:{}@{}>", phone.user, phone.at));
+        let seconds = seconds.to_string();
+        let headers = [
+            ("From", &*from),
+            ("To", &record),
+            ("Contact", &contact),
+            ("Expires", &seconds),
+            ("User-Agent", phone.agent),
+        ];
+        self.ask((phone.at, PBX), "REGISTER", &[&headers, more].concat())
+    }
+
+    pub(super) fn sign_on(&mut self, phones: &[Device], seconds: u32) {
+        for phone in phones {
+            let sent = self.knock(*phone, seconds, &[CREDENTIALS]);
+            self.answer(&sent, 200, &[]);
+        }
+    }
+
+    pub(super) fn turn_down(&mut self, phones: &[Device], status: u16) {
+        for phone in phones {
+            let sent = self.knock(*phone, 600, &[CREDENTIALS]);
+            self.answer(&sent, status, &[]);
+        }
+    }
+
+    /// A call to the system, and its response.
+    pub(super) fn dial(&mut self, (source, caller): (SocketAddrV4, u16), callee: u32, status: u16) -> Sent {
+        let (from, to) = (format!("<sip:{caller}@pbx>;tag=t"), format!("<sip:{callee}@pbx>"));
+        let sent = self.ask((source, PBX), "INVITE", &[("From", &from), ("To", &to)]);
+        self.answer(&sent, status, &[]);
+        sent
+    }
+
+    /// A request of the system for this user.
+    pub(super) fn reach(
+        &mut self,
+        to: SocketAddrV4,
+        (method, user): (&str, u32),
+        more: &[(&str, &str)],
+    ) -> Sent {
+        self.ask_for(&format!("sip:{user}@{}", to.ip()), (PBX, to), method, more)
+    }
+
+    /// A call of the system to its carrier, and the response.
+    pub(super) fn dial_out(&mut self, number: u32, status: u16) {
+        let sent = self.reach(CARRIER, ("INVITE", 1_632_960_000 + number), &[CREDENTIALS]);
+        self.answer(&sent, status, &[]);
+    }
+
+    /// The system sends OPTIONS to these phones, and they answer.
+    pub(super) fn check(&mut self, phones: &[Device]) {
+        for phone in phones {
+            let sent = self.reach(phone.at, ("OPTIONS", phone.user.into()), &[]);
+            self.answer(&sent, 200, &[]);
+        }
+    }
+
+    /// The system sends OPTIONS to these phones twice in vain, and twelve seconds pass.
+    pub(super) fn check_in_vain(&mut self, phones: &[Device]) -> Summary {
+        let ask = |phone: &Device| self.reach(phone.at, ("OPTIONS", phone.user.into()), &[]);
+        let sent = Vec::from_iter(phones.iter().map(ask));
+        self.after(2);
+        sent.iter().for_each(|sent| self.repeat(sent));
+        self.after(10)
+    }
+
+    pub(super) fn repeat(&mut self, sent: &Sent) {
+        self.send((sent.from, sent.to), &sent.bytes);
+    }
+
+    fn send(&mut self, ends: (SocketAddrV4, SocketAddrV4), bytes: &[u8]) {
+        self.messages += 1;
+        if self.connections.contains_key(&ends) {
+            self.segment(ends, ACK, bytes);
+        } else {
+            self.wire.send(ends.0, ends.1, bytes);
+        }
+    }
+
+    /// Opens a connection, over which all messages between its ends go from now on.
+    pub(super) fn connect(&mut self, client: SocketAddrV4, server: SocketAddrV4) {
+        self.connections.extend([((client, server), 100), ((server, client), 900)]);
+        self.segment((client, server), SYN, b"");
+        self.segment((server, client), SYN | ACK, b"");
+        self.segment((client, server), ACK, b"");
+    }
+
+    pub(super) fn segment(&mut self, (from, to): (SocketAddrV4, SocketAddrV4), flags: u8, payload: &[u8]) {
+        let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
+        let next = |ends| self.connections.get(&ends).copied().unwrap_or(0);
+        let numbers = (next((from, to)), next((to, from)));
+        self.wire.frame(&packet((end(from), end(to)), numbers, flags, payload));
+        let length = payload.len() as u32 + u32::from(flags & SYN != 0);
+        self.connections.entry((from, to)).and_modify(|next| *next += length);
+    }
+
+    /// A client opens a TLS session, and sends data.
+    pub(super) fn visit(&mut self, client: SocketAddrV4) {
+        self.connect(client, TLS);
+        self.segment((client, TLS), ACK, &[&[0x16, 3, 1, 0, 80, 1][..], &[7; 79]].concat());
+        self.send_record(client, 100);
+        self.send_record(client, 100);
+    }
+
+    pub(super) fn send_record(&mut self, client: SocketAddrV4, length: u8) {
+        self.segment((client, TLS), ACK, &[vec![0x17, 3, 3, 0, length], vec![7; length.into()]].concat());
+    }
+}

@@ -1,0 +1,118 @@
+//! What a server takes along to another host.
+
+use log_format::ids::VpsId;
+use log_format::outcomes::CarrierFault::Refuses;
+use log_format::outcomes::Outcome::{Fails, Works};
+use log_format::outcomes::Outcomes;
+use sensors::service::Summary;
+
+use super::carriers::{fails, register};
+use super::host::{Host, SYSTEM, office};
+use super::offices::gone;
+use super::system::ask_in_vain;
+use crate::wire::PBX;
+
+/// A host at whose server every part fails.
+fn troubled() -> (Host, Outcomes) {
+    let (mut host, phones) = (Host::new(), office::<3>(1));
+    host.sign_on(&phones, 3_600);
+    host.sign_on(&office::<3>(2), 60);
+    register(&mut host, "line1", 403);
+    host.after(70);
+    host.turn_down(&phones, 503);
+    (1..=5).for_each(|callee| drop(host.dial((phones[0].at, 100), callee, 500)));
+    (1..=3).for_each(|number| host.dial_out(number, 402));
+    let outcomes = Outcomes {
+        responses: Fails(()),
+        registrations: Fails(503),
+        calls: Fails(500),
+        carriers: fails(Refuses(402)),
+        trunks: fails(Refuses(403)),
+        offices: gone(1, 3),
+    };
+    assert_eq!(ask_in_vain(&mut host, &phones, |_| {}), outcomes);
+    (host, outcomes)
+}
+
+#[test]
+fn all_failures_move_along_and_the_counts_stay_known_after_a_short_gap() {
+    for (gap, phones) in [(15, Some(3)), (300, None)] {
+        let (mut host, outcomes) = troubled();
+        let summary = host.moved(gap).after(60);
+        assert_eq!((summary.phones, summary.known_phones, summary.outcomes), (phones, 3, outcomes));
+    }
+}
+
+#[test]
+fn what_the_new_host_has_seen_itself_wins() {
+    let ((mut next, bytes), [one], [two]) = (troubled().0.successor(15), office(1), office(2));
+    next.sign_on(&[one, two], 600);
+    next.dial((one.at, one.user), 1, 200);
+    next.dial_out(1, 200);
+    register(&mut next, "line1", 200);
+    next.import(&bytes);
+    let all_work = Outcomes {
+        responses: Works,
+        registrations: Works,
+        calls: Works,
+        carriers: Works,
+        trunks: Works,
+        offices: Works,
+    };
+    let summary = next.after(10);
+    assert_eq!((summary.phones, summary.outcomes), (Some(4), all_work));
+}
+
+#[test]
+fn the_outage_of_a_move_is_blamed_on_no_office_and_no_carrier() {
+    for gap in [15, 300] {
+        let (mut host, phones) = (Host::new(), office::<3>(1));
+        host.sign_on(&phones, 60);
+        host.check(&phones);
+        host.register_trunk(&[200]);
+        let check = host.ask((PBX, super::host::CARRIER), "OPTIONS", &[]);
+        host.answer(&check, 200, &[]);
+        host.call("call", &[]);
+        host.after(40);
+        let mut next = host.moved(gap);
+        for _ in 0..2 {
+            next.repeat(&check);
+            next.check_in_vain(&phones);
+        }
+        let Summary { outcomes, calls, .. } = next.after(120);
+        assert_eq!(
+            (outcomes.offices.failure(), &outcomes.carriers, &outcomes.trunks),
+            (None, &Works, &Works)
+        );
+        assert_eq!(calls.unwrap_or(0), 0);
+    }
+}
+
+#[test]
+fn an_office_that_goes_after_a_move_is_missed() {
+    let (mut host, phones) = (Host::new(), office::<3>(1));
+    host.sign_on(&phones, 3_600);
+    host.check(&phones);
+    let mut next = host.moved(15);
+    next.after(30);
+    assert_eq!(next.check_in_vain(&phones).outcomes.offices, gone(1, 3));
+}
+
+#[test]
+fn damaged_bytes_and_those_of_another_server_are_ignored() {
+    let mut host = troubled().0;
+    let (mut next, bytes) = host.successor(15);
+    for place in 0..bytes.len() {
+        let mut damaged = bytes.clone();
+        damaged[place] ^= 1;
+        next.import(&damaged);
+        next.import(&bytes[..place]);
+    }
+    next.import(&host.tracker.save().unwrap());
+    next.place(2, false);
+    next.import(&bytes);
+    next.tracker.import(VpsId::new([2; 16]), &bytes, next.wire.now);
+    assert_eq!(next.summary(), Summary::default());
+    next.tracker.follow(&[], &[], next.wire.now);
+    assert_eq!(next.tracker.export(&SYSTEM), None);
+}
