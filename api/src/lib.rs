@@ -11,7 +11,6 @@
 //!
 //! Tests: beside the code, and in `src/tests/` over real connections.
 
-pub mod alerts;
 mod app;
 pub mod audit;
 mod auth;

@@ -144,7 +144,7 @@ fn exposition(cluster: &ClusterView, measures: &Measures, (version, now): (&str,
         host(&mut to, own);
     }
     to.family(Gauge, "palisade_alerts", "Dangers noticed about any host; cluster status names them.")
-        .value(cluster.alerts().len());
+        .value(cluster.dangers().len());
     sensor(&mut to, measures);
     firewall(&mut to, measures);
     drop_delays(&mut to, &measures.drop_delays);

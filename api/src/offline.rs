@@ -7,11 +7,9 @@ mod hosting;
 use std::net::IpAddr;
 
 use api_types::protection::{Backtested, Explanation};
-use log_format::ids::{ClusterId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
 use projections::backtest::{Backtest, Penalties};
 use projections::decide::HostState;
-use projections::host_status::Presence;
 use projections::read::{AllowedRow, AttackFilter, AttackOrder, HostRow, ReadModels};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -27,7 +25,7 @@ use crate::dto::membership::join_token;
 use crate::dto::settings::firewall_settings;
 use crate::dto::shown;
 use crate::dto::summary::summary;
-use crate::ports::{ClusterView, HostView, Role};
+use crate::ports::ClusterView;
 
 /// The names that [`view`] accepts.
 pub const VIEWS: [&str; 18] = [
@@ -54,7 +52,7 @@ pub const VIEWS: [&str; 18] = [
 /// One read model as it was at `now`: an object, or `items` of a list; `None` if no read model has
 /// this name.
 pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
-    let cluster = cluster(views);
+    let cluster = ClusterView::from_log(views);
     let threshold = views.settings.current().block_threshold;
     let around = Surroundings { threshold, view: &cluster };
     Some(match name {
@@ -80,7 +78,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
 
 /// Why an address was blocked at `now`, or why not, like `GET /ip/{address}?at=`.
 pub fn explain(views: &ReadModels, (address, port): (IpAddr, Option<u16>), now: Timestamp) -> Explanation {
-    let cluster = cluster(views);
+    let cluster = ClusterView::from_log(views);
     let around = Surroundings { threshold: views.settings.current().block_threshold, view: &cluster };
     let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
         Naming::Forgotten
@@ -134,41 +132,4 @@ fn host(row: &HostRow) -> Value {
         "log_index": log_index.get(),
         "excluded": exclusion.as_ref().map(excluded),
     })
-}
-
-/// The hosts as the log has them, with removed ones and without the state that hosts report.
-pub(crate) fn cluster(views: &ReadModels) -> ClusterView {
-    let host = |row: &HostRow| HostView {
-        id: row.host,
-        name: row.name.visible(),
-        address: row.peer,
-        role: Role::Unknown,
-        presence: match row.state {
-            HostState::Active => Presence::Active,
-            HostState::Inactive { .. } => Presence::Inactive,
-            HostState::Removed => Presence::Unknown,
-        },
-        last_heard: None,
-        unknown_since: None,
-        applied: None,
-        commit: None,
-        status: None,
-        clock_offset_ms: None,
-        tests: row.tests.clone(),
-        exclusion: row.exclusion.clone(),
-    };
-    ClusterView {
-        is_from_log: true,
-        cluster: ClusterId::new([0; 16]),
-        this: HostId::new(0),
-        leader: None,
-        is_removed: false,
-        term: Term::new(0),
-        commit: LogIndex::default(),
-        applied: views.applied(),
-        staleness: std::time::Duration::ZERO,
-        authorities: Vec::new(),
-        provisional_blocks: 0,
-        hosts: views.hosts.rows().map(host).collect(),
-    }
 }

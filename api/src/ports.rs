@@ -38,8 +38,7 @@ use tokio::sync::watch;
 
 pub use self::audit::*;
 pub use self::cluster::{
-    ClusterView, ExemptBecause, ExemptNetwork, HostView, NamedBy, ProjectionView, RebuildEnd, RebuildView,
-    Role, StateHash,
+    ExemptBecause, ExemptNetwork, NamedBy, ProjectionView, RebuildEnd, RebuildView, StateHash, local_facts,
 };
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
@@ -54,6 +53,7 @@ pub use self::processes::{Guard, ProcessView};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
+pub use projections::cluster_view::{ClusterView, HostView, Role};
 
 /// Has commands carried out.
 pub trait Submit: Send + Sync + 'static {

@@ -103,6 +103,7 @@ impl Viewer<'_> {
             | MailEvent::AlertsRaised(_)
             | MailEvent::AlertsEnded(_)
             | MailEvent::AlertSilenced(_)
+            | MailEvent::AlertDismissed(_)
             | MailEvent::Retried(_) => false,
         }
     }
@@ -161,6 +162,7 @@ impl Viewer<'_> {
             E::NetworkRemoved(event) => network(&event.name),
             E::NetworkServicesSet(event) => network(&event.name),
             E::NetworkClassified(event) => network(&event.network),
+            E::FaultObserved(_) => false,
             E::BridgeObserved(event) => network(&event.network),
             E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),
             E::PartitionListed(event) => partition(&event.partition),

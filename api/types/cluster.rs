@@ -15,7 +15,7 @@ mod setup;
 mod summary;
 mod task;
 
-pub use self::alert::{AlertSubject, ClusterAlert, PutSilence};
+pub use self::alert::{AffectedServer, AlertSubject, ClusterAlert, Fate, PutSilence};
 pub use self::entry::{Entry, EntryEvent, EntryField, EntryList, EventClass, FieldValue};
 pub use self::host::{
     Alert, Behind, Cluster, ConsensusRole, DropDelay, Excluded, FirewallMode, Host, HostFirewall, HostGeo,

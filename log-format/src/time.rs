@@ -71,6 +71,21 @@ impl fmt::Debug for Timestamp {
     }
 }
 
+/// Formats a duration in its two largest units, such as `2 h 5 min`.
+pub fn seconds_in_words(seconds: u64) -> String {
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
+    let mut left = seconds;
+    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
+        |(length, unit)| {
+            let count = left / length;
+            left %= length;
+            (count, unit)
+        },
+    );
+    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
+    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

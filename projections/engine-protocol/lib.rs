@@ -37,7 +37,8 @@ pub use self::repository::{
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::vitals::{
-    Ask, Ending, EndingCause, Pause, PoolFault, PoolVitals, Question, Reply, ServerVitals, Vitals,
+    Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
+    ServerVitals, Vitals,
 };
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],

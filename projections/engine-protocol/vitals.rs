@@ -31,6 +31,49 @@ pub struct ServerVitals {
     pub ending_count: u32,
     /// The last five lines before the last ending. They come from the guest, so they are untrusted.
     pub last_output: Vec<String>,
+    /// What was last measured of the present run.
+    #[serde(default)]
+    pub gauges: Gauges,
+}
+
+/// Whether a running server is on the network, and how near it is to its limits. `None`: unknown.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gauges {
+    /// Whether it is on the network, as far as its own port shows.
+    pub connection: Option<Connection>,
+    /// The bytes in a container's volume.
+    pub disk: Option<Fill>,
+    /// A container's processes and threads.
+    pub processes: Option<Fill>,
+}
+
+/// Whether a running server is on the network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Connection {
+    /// It is, or it has no network.
+    Connected,
+    /// Its lease has ended, so the kernel passes nothing.
+    LeaseEnded,
+    /// A port is out of its bridge, or the guest has set its card down.
+    PortUnplugged,
+    /// A container's card lacks its address.
+    AddressMissing,
+}
+
+/// How much of a limit is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fill {
+    /// What is used.
+    pub used: u64,
+    /// The limit.
+    pub limit: u64,
+}
+
+impl Fill {
+    /// Whether at least this share of the limit is used.
+    pub fn reaches(self, percent: u8) -> bool {
+        u128::from(self.limit) * u128::from(percent) <= u128::from(self.used) * 100
+    }
 }
 
 /// Why a server that has its processes does not run.

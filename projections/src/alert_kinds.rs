@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::{Alert, Severity};
+use log_format::outcomes::Part;
 
 /// The most bytes of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
@@ -47,23 +48,37 @@ kinds! {
     NoLeader = "no-leader", Critical, SET_UP, "No Leader";
     HostInactive = "host-inactive", Critical, Some(0), "Host Down";
     EnginesDown = "engines-down", Critical, Some(20), "Engine Service Down";
+    HostStalled = "host-stalled", Critical, Some(0), "Host Stalled";
+    UplinkDown = "uplink-down", Critical, Some(4), "Uplink Down";
     FailoverHeld = "failover-held", Critical, Some(0), "Failover Needs a Person";
     ServerStranded = "server-stranded", Critical, Some(0), "Server Without a Host";
     PoolGone = "pool-gone", Critical, Some(2), "Pool Gone";
     PoolReadOnly = "pool-read-only", Critical, Some(2), "Pool Read-Only";
+    HostDiskFull = "host-disk-full", Critical, Some(2), "Disk of a Host Full";
+    ServerOffNetwork = "server-off-network", Critical, Some(10), "Server Off the Network";
     ServerSilent = "server-silent", Critical, Some(0), "Server Not Answering";
     ServerKeepsEnding = "server-keeps-ending", Critical, Some(0), "Server Keeps Ending";
     ServerPaused = "server-paused", Critical, Some(3), "Server Paused";
     ServerFailed = "server-failed", Critical, Some(12), "Server Failed";
-    SystemSilent = "system-silent", Critical, Some(0), "Telephone System Not Answering";
+    ServerDiskFull = "server-disk-full", Critical, Some(10), "Disk of a Server Full";
+    ProcessesAtLimit = "processes-at-limit", Critical, Some(10), "Server at Its Limit of Processes";
+    SystemSilent = "system-silent", Critical, Some(8), "Telephone System Not Answering";
+    RegistrationsFailing = "registrations-failing", Critical, Some(10), "Registrations Failing";
+    CallsFailing = "calls-failing", Critical, Some(10), "Calls Failing";
     PhonesBlocked = "phones-blocked", Critical, Some(5), "Phones Blocked";
     TrunkUnregistered = "trunk-unregistered", Critical, Some(15), "Trunk Not Registered";
+    CarrierFailing = "carrier-failing", Critical, Some(10), "Carrier Failing";
     FirewallFailing = "firewall-failing", Critical, Some(10), "Firewall Failing";
     Unprotected = "unprotected", Critical, Some(0), "Telephone System Unprotected";
     Twin = "twin", Critical, SET_UP, "Copied Host";
     Secrets = "secrets", Critical, SET_UP, "Secrets Readable";
     PhonesGone = "phones-gone", Warning, Some(15), "Phones Gone";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
+    HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
+    ServerDiskNearlyFull = "server-disk-nearly-full", Warning, Some(30), "Disk of a Server Nearly Full";
+    ProcessesNearLimit = "processes-near-limit", Warning, Some(30), "Server Near Its Limit of Processes";
+    SiteFull = "site-full", Warning, Some(0), "Quota of a Source Used Up";
+    SiteNearlyFull = "site-nearly-full", Warning, Some(30), "Quota of a Source Nearly Used Up";
     DrainStuck = "drain-stuck", Warning, Some(30), "Drain Stuck";
     RunFailed = "run-failed", Warning, Some(2), "Replication Failed";
     SiteUnreachable = "site-unreachable", Warning, Some(30), "Site Not Answering";
@@ -100,6 +115,15 @@ kinds! {
     FilterObserved = "filter-observed", Notice, SET_UP, "Address Filter Only Observes";
 }
 
+const PARTS: [(AlertKind, Part); 6] = [
+    (AlertKind::SystemSilent, Part::Responses),
+    (AlertKind::RegistrationsFailing, Part::Registrations),
+    (AlertKind::CallsFailing, Part::Calls),
+    (AlertKind::CarrierFailing, Part::Carriers),
+    (AlertKind::TrunkUnregistered, Part::Trunks),
+    (AlertKind::PhonesGone, Part::Offices),
+];
+
 impl AlertKind {
     /// Reads [`Self::name`].
     pub fn from_name(name: &str) -> Option<Self> {
@@ -109,6 +133,12 @@ impl AlertKind {
     /// The kind of an alert; `None` if a newer host has raised one that this version lacks.
     pub fn of(alert: &Alert) -> Option<Self> {
         Self::from_name(&alert.kind)
+    }
+
+    /// The part of a telephone system's service that an alert of this kind is about. A host
+    /// remembers such failures until the part works, so a person may dismiss them.
+    pub fn part(self) -> Option<Part> {
+        PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
     /// The place of an alert in a list: by severity, and then in the order of the table.

@@ -1,21 +1,45 @@
-//! Alerts: their kinds, their sentences, and when a trouble that was found becomes one.
+//! Alerts. Hosts report facts, and this module alone makes alerts of them and of the log.
+//!
+//! ```text
+//! log, pings ──────> findings ─────┐             ┌─> the log ─> mail, webhook
+//!                                  ├─> Tracker ──┤
+//! a host's facts ──> own_findings ─┘             └─> open ───> API, shell, console, metrics
+//! ```
 
+mod affected;
+mod cluster;
+mod copies;
 mod direct;
+mod failover;
+mod faults;
+mod hosts;
+mod list;
+mod own;
+mod phones;
+mod remotes;
+mod servers;
 mod tracker;
 
 use std::collections::BTreeMap;
 
-use log_format::event::{Alert, AlertSubject, Subject, SubjectKind};
+use log_format::event::{Alert, AlertSubject, HostFault, Subject, SubjectKind};
 use log_format::ids::HostId;
 use log_format::seal::hex;
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
+pub use self::affected::{Affected, Fate, affected, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
+pub use self::list::{findings, is_orphan, open, recorded};
+pub use self::own::{
+    FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
+};
+pub use self::phones::{PhoneFacts, Side};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::SYSTEM;
 use crate::decide::Vps;
+use crate::read::{Hosting, ReadModels};
 
 /// The bytes of a hash that make an alert's id.
 const ID_BYTES: usize = 5;
@@ -66,10 +90,7 @@ impl About {
 
     /// The id that an alert of this kind about this subject has.
     pub fn id(&self, kind: AlertKind) -> String {
-        self.id_of_word(kind.name())
-    }
-
-    fn id_of_word(&self, kind: &str) -> String {
+        let kind = kind.name();
         // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
         let host = self.host.filter(|_| self.subject.kind == SubjectKind::Pool).unwrap_or_default();
         let hash = Sha256::digest(format!("{kind} {} {host} {}", self.subject.kind.name(), self.subject.id));
@@ -92,12 +113,6 @@ impl About {
             remedy: cut(remedy),
         }
     }
-
-    /// The same for a kind that a host has sent as a word, which this version may not know.
-    pub fn alert_of_word(&self, word: &str, text: &str, remedy: &str) -> Alert {
-        let alert = self.alert(AlertKind::from_name(word).unwrap_or(AlertKind::Version), text, remedy);
-        Alert { id: self.id_of_word(word), kind: cut(word), ..alert }
-    }
 }
 
 /// Adds the servers that an alert about a host, a pool or a job concerns.
@@ -108,6 +123,27 @@ pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Vps>) ->
 /// Adds the error message that has caused an alert.
 pub fn with_error(alert: Alert, error: &str) -> Alert {
     Alert { error: cut(error), ..alert }
+}
+
+/// Whether the log has an open alert of one of these kinds about a subject.
+fn is_open(views: &ReadModels, about: &About, kinds: &[AlertKind]) -> bool {
+    kinds.iter().any(|kind| views.mail.alerts.get(&about.id(*kind)).is_some())
+}
+
+/// Whether a host and its engine service answer, as far as the log knows.
+fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
+    shown.is_active(host)
+        && shown.compute.host(host).is_none_or(|known| known.is_answering)
+        && shown.compute.fault_since(host, &HostFault::Stalled).is_none()
+}
+
+/// The host that alone can see an alert's trouble, and so ends it. The alerts about a server go with
+/// it to its next host.
+fn keeper(views: &ReadModels, alert: &Alert) -> Option<HostId> {
+    match alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server) {
+        Some(server) => alert.reporter.and(views.compute.vps(server.id)).map(|vps| vps.place.host),
+        None => alert.reporter,
+    }
 }
 
 fn cut(text: &str) -> String {

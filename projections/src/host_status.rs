@@ -9,6 +9,8 @@ use log_format::event::{Country, FileDigest, TestOutcome};
 use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
 
+use crate::alert_kinds::AlertKind;
+
 /// What a host reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HostStatus {
@@ -36,24 +38,39 @@ pub struct HostStatus {
     pub authority: Option<[u8; 32]>,
     /// Which kinds of events it reads.
     pub level: Level,
+    /// Whether its disk will soon be nearly full.
+    pub is_disk_filling: bool,
+    /// Whether it has needed a renewal of its leases for some seconds.
+    pub misses_renewals: bool,
     /// Dangers that it has noticed.
-    pub alerts: Vec<Alert>,
+    pub dangers: Vec<Danger>,
 }
 
-/// A danger that needs an administrator.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Alert {
+/// A danger that only an administrator can end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Danger {
     /// The host that it is about, which may be another than the one that noticed it.
     pub host: HostId,
-    /// A word for programs, such as `clock`; newer hosts may send others.
-    pub kind: String,
-    /// What is wrong and what to do.
-    pub detail: String,
+    /// The alert that it causes.
+    pub kind: AlertKind,
+    /// What is wrong.
+    pub trouble: String,
+    /// What to do; empty if the trouble says that.
+    pub remedy: String,
 }
 
-impl Alert {
-    /// Maximum alerts that one host reports: one about each other member, and its own.
+impl Danger {
+    /// The most dangers that one host reports: one about each other member, and its own.
     pub const MOST: usize = 40;
+
+    /// The trouble, followed by the remedy.
+    pub fn detail(&self) -> String {
+        if self.remedy.is_empty() {
+            self.trouble.clone()
+        } else {
+            format!("{}. {}", self.trouble, self.remedy)
+        }
+    }
 }
 
 /// What a host's firewall does.

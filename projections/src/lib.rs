@@ -27,6 +27,7 @@ pub mod alerts;
 pub mod audit;
 pub mod backtest;
 mod block_table;
+pub mod cluster_view;
 mod countries;
 pub mod decide;
 mod digest;

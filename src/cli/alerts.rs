@@ -1,6 +1,7 @@
-//! `palisade alerts`: lists the cluster's alerts, and silences one.
+//! `palisade alerts`: lists the cluster's alerts, and silences or dismisses one.
 
-use api_types::cluster::{ClusterAlert, PutSilence};
+use api_types::cluster::{AffectedServer, ClusterAlert, PutSilence};
+use api_types::compute::seconds_in_words;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
@@ -38,6 +39,14 @@ enum Command {
         #[command(flatten)]
         host: Host,
     },
+    /// End an alert whose subject will not come back, such as a removed trunk or a closed office
+    Dismiss {
+        /// The alert's id, or its first four characters
+        #[arg(value_parser = named)]
+        id: String,
+        #[command(flatten)]
+        host: Host,
+    },
     /// End an alert's silence
     Unsilence {
         /// The alert's id, or its first four characters
@@ -56,6 +65,10 @@ pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), F
             let silence = PutSilence { seconds: u32::try_from(*length).unwrap_or(u32::MAX) };
             ask::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
             println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
+        }
+        Some(Command::Dismiss { id, host }) => {
+            ask::send_empty::<IgnoredAny>(host, "POST", &format!("/alerts/{}/dismissal", escaped(id)))?;
+            println!("dismissed the alert {id}; it comes back if the failure is seen again");
         }
         Some(Command::Unsilence { id, host }) => {
             ask::send_empty::<IgnoredAny>(host, "DELETE", &path(id))?;
@@ -83,7 +96,21 @@ fn paragraph(alert: &ClusterAlert) -> String {
         times.into_iter().filter_map(|(word, at)| Some(format!("  {word} {}", or_never(Some(at.as_ref()?)))));
     let head = plain(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
     let remedy = alert.ended_at.is_none().then(|| format!("\n  {}", plain(&alert.remedy)));
-    format!("{head}{}\n  {}{}", String::from_iter(times), plain(&alert.text), remedy.unwrap_or_default())
+    let rows = String::from_iter(alert.affected.iter().filter_map(row));
+    let trouble = plain(if rows.is_empty() { &alert.text } else { &alert.headline });
+    format!("{head}{}\n  {trouble}{}{rows}", String::from_iter(times), remedy.unwrap_or_default())
+}
+
+/// What becomes of a server whose host does not serve it.
+fn row(row: &AffectedServer) -> Option<String> {
+    let spaced = |word: &str| word.replace('_', " ");
+    let to = row.to.as_ref().map(|host| format!(" to {}", host.name)).unwrap_or_default();
+    let hold = row.hold.as_ref().map(|hold| format!(" ({})", spaced(hold.as_str()))).unwrap_or_default();
+    let age =
+        row.point_age_seconds.map(|age| format!(", copy {} old", seconds_in_words(age))).unwrap_or_default();
+    let (name, fate) =
+        (format!("{} ({})", row.server.name, row.partition), spaced(row.fate.as_ref()?.as_str()));
+    Some(format!("\n    {}", plain(&format!("{name:<32} {fate}{to}{hold}{age}"))))
 }
 
 /// One line for each alert, with its remedy. Alerts that differ only in their subject share one.

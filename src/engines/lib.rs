@@ -34,7 +34,7 @@ mod volume;
 mod wire;
 
 pub use client::{Client, UNKNOWN_REQUEST};
-pub use network::bridges::{BridgeView, Interface, inspect_bridge};
+pub use network::bridges::{BridgeView, Interface, Uplink, inspect_bridge};
 pub use process::{boot_id, since_boot};
 pub use qemu::virtualization;
 pub use service::prefetch::fetch_template;

@@ -20,6 +20,7 @@ mod filters;
 mod fitness;
 mod floods;
 pub(crate) mod folder;
+mod gauges;
 mod health;
 mod hooks;
 mod image_cache;
@@ -126,6 +127,7 @@ pub(crate) struct Service {
     locks: ServerLocks,
     runs: Arc<Runs>,
     pool_checks: PoolChecks,
+    readings: gauges::Readings,
     checks: RunningChecks,
     private_links: PrivateLinks,
     meters: Meters,
@@ -178,6 +180,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         locks: ServerLocks::default(),
         runs,
         pool_checks: PoolChecks::default(),
+        readings: gauges::Readings::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),
         meters: Meters::default(),
@@ -199,6 +202,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     spawn_background(&service, Service::watch_runs)?;
     spawn_background(&service, Service::watch_pool_faults)?;
     spawn_background(&service, Service::watch_limits)?;
+    spawn_background(&service, Service::watch_gauges)?;
     spawn_background(&service, Service::watch_output)?;
     spawn_background(&service, Service::watch_pools)?;
     spawn_background(&service, Service::watch_networks)?;

@@ -52,6 +52,7 @@ use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, LogIndex, Origi
 use log_format::time::Timestamp;
 use projections::decide::Model;
 use projections::plan::lapses::Lapses;
+use projections::plan::stalls::Stalls;
 use projections::projection::Folded;
 use projections::read::ReadModels;
 use sha2::{Digest, Sha256};
@@ -180,6 +181,7 @@ pub struct Node {
     dropped_reads: Vec<Ticket>,
     peers: Peers,
     lapses: Lapses,
+    stalls: Stalls,
     membership: Membership,
     /// Leadership that is being handed over on request.
     transfer: Option<Transfer>,
@@ -220,6 +222,7 @@ impl Node {
             dropped_reads: Vec::new(),
             peers,
             lapses: Lapses::default(),
+            stalls: Stalls::default(),
             membership: Membership::default(),
             transfer: None,
             tracker: ChapterTracker::default(),
@@ -375,6 +378,8 @@ impl Node {
         self.drive(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
         self.lapses.follow(self.model.compute(), now.monotonic);
+        self.stalls
+            .follow(self.peers.progress((self.applied, self.core.status().commit), now), now.monotonic);
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();

@@ -12,6 +12,7 @@ use log_format::ids::{ClusterId, HostId, Level, LogIndex, Term};
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, HostState, Model};
 use projections::host_status::{DiskState, HostStatus, Presence};
+use projections::plan::stalls::Progress;
 
 use crate::panic_open::Switch;
 
@@ -178,6 +179,19 @@ impl Peers {
         let middle = i128::from(sent_at.nanos()).midpoint(i128::from(now.wall.nanos()));
         let offset = (i128::from(received_at.nanos()) - middle) / 1_000_000;
         peer.clock_offset_ms = i64::try_from(offset).unwrap_or(i64::MAX);
+    }
+
+    /// The progress of the hosts that are heard, this one included.
+    pub(super) fn progress(
+        &self,
+        (applied, commit): (LogIndex, LogIndex),
+        now: Now,
+    ) -> impl Iterator<Item = (HostId, Progress)> {
+        let heard = self.peers.iter().filter(move |(host, _)| self.silence_of(**host, now).is_none());
+        let said = heard.map(|(host, peer)| (*host, peer.said.applied, &peer.said.status));
+        said.chain([(self.own, applied, &self.own_status)]).map(move |(host, applied, status)| {
+            (host, Progress { applied, is_behind: applied < commit, misses_renewals: status.misses_renewals })
+        })
     }
 
     /// Hosts whose presence differs from what the log says.

@@ -376,7 +376,8 @@ impl Node {
         }
         let leader =
             Leader { host: self.identity.host, since: speculation.began.1, now: now.monotonic, log_now: at };
-        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter();
+        let stalled = self.stalls.due(self.model.compute(), leader.since, leader.now);
+        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter().chain(stalled);
         bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();
         bodies.extend(settings.geo_to_restore(at).map(|geo| CommandBody::ChangeSettings {

@@ -1,11 +1,11 @@
 //! Alerts as a caller may see them.
 
 use api_types::Time;
-use api_types::cluster::{AlertSubject, ClusterAlert, HostName};
+use api_types::cluster::{AffectedServer, AlertSubject, ClusterAlert, HostName};
 use api_types::compute::VpsName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
 use log_format::time::Timestamp;
-use projections::alerts::sentence;
+use projections::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
 use projections::decide::Rights;
 
 use super::compute::{ComputeView, escape_for_display};
@@ -21,6 +21,9 @@ pub(crate) fn for_reader(
     let own = alert.servers.first().filter(|_| *kind == SubjectKind::Server);
     let servers = alert.servers.iter().filter(|server| sees(&server.partition));
     ClusterAlert {
+        headline: escape_for_display(&headline(alert, &[])),
+        affected: Vec::new(),
+        dismissible: false,
         id: escape_for_display(&alert.id),
         kind: escape_for_display(&alert.kind),
         severity: alert.severity.name().to_owned(),
@@ -77,6 +80,26 @@ impl ComputeView<'_> {
     ) -> ClusterAlert {
         let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
         let host = alert.host.map(|host| self.host(host));
-        ClusterAlert { silenced_until: until.map(Time::from), ..for_reader(alert, host, ended_at, sees) }
+        let mut rows = affected(self.hosting, alert, ended_at.is_none());
+        rows.retain(|row| sees(&row.server.partition));
+        let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
+        ClusterAlert {
+            silenced_until: until.map(Time::from),
+            headline: escape_for_display(&headline(alert, &rows)),
+            affected: rows.iter().map(|row| self.affected_server(row)).collect(),
+            dismissible: is_recorded && AlertKind::of(alert).and_then(AlertKind::part).is_some(),
+            ..for_reader(alert, host, ended_at, sees)
+        }
+    }
+
+    fn affected_server(self, row: &Affected<'_>) -> AffectedServer {
+        AffectedServer {
+            server: VpsName::new(row.server.id, &row.server.name),
+            partition: row.server.partition.clone(),
+            fate: row.fate.map(|fate| fate.name().into()),
+            to: row.fate.and_then(Fate::target).map(|host| self.host(host)),
+            point_age_seconds: row.point_age.map(|age| age.as_secs()),
+            hold: row.hold.map(|hold| hold.name().into()),
+        }
     }
 }

@@ -21,24 +21,26 @@ mod vps;
 
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
+pub use projections::read::escape_for_display;
+pub(crate) use projections::read::{has_left, hosts_for_servers, site_of};
 
 pub(crate) use self::customer::{
     partition_address, partition_block, partition_countries, partition_list_entry,
 };
-pub(crate) use self::host_servers::has_left;
-pub(crate) use self::site::{site_of, takeover_change};
+
+pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};
 pub(crate) use self::usage::with_rows;
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine_protocol::{FailureSentence, Progress, Recognised};
-use log_format::event::{self, HostRole, Text};
+use log_format::event::{self};
 use log_format::ids::{HostId, JobId};
 use log_format::time::Timestamp;
-use projections::decide::{Compute, HostState};
-use projections::read::ReadModels;
+use projections::read::{Hosting, ReadModels};
 
 use crate::brief::without_shell_advice;
 
@@ -47,9 +49,7 @@ use crate::ports::HostHealth;
 /// Builds the API's responses about virtual servers from the read models at one point in time.
 #[derive(Clone, Copy)]
 pub(crate) struct ComputeView<'a> {
-    pub(crate) views: &'a ReadModels,
-    pub(crate) compute: &'a Compute,
-    pub(crate) now: Timestamp,
+    pub(crate) hosting: Hosting<'a>,
     /// The progress that hosts report for the current step of each running task.
     pub(crate) progress: &'a [(JobId, Progress)],
     /// What hosts have last seen of their servers.
@@ -60,12 +60,18 @@ pub(crate) struct ComputeView<'a> {
     pub(crate) staleness: Duration,
 }
 
+impl<'a> Deref for ComputeView<'a> {
+    type Target = Hosting<'a>;
+
+    fn deref(&self) -> &Hosting<'a> {
+        &self.hosting
+    }
+}
+
 impl<'a> ComputeView<'a> {
     pub(crate) const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self {
-            views,
-            compute: &views.compute,
-            now,
+            hosting: Hosting::new(views, now),
             progress: &[],
             health: &[],
             is_past: false,
@@ -73,24 +79,9 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    pub(crate) fn host_name(self, host: HostId) -> String {
-        self.views.hosts.get(host).map(|row| row.name.visible()).unwrap_or_default()
-    }
-
     pub(crate) fn host(self, host: HostId) -> HostName {
         HostName { id: host.to_string(), name: self.host_name(host) }
     }
-
-    pub(crate) fn is_active(self, host: HostId) -> bool {
-        self.views.hosts.get(host).is_some_and(|row| row.state == HostState::Active)
-    }
-}
-
-/// The hosts that may run virtual servers: all except removed and sensor-only ones.
-pub(crate) fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
-    let rows =
-        views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
-    rows.map(|row| row.host)
 }
 
 fn vps_problem(problem: &event::Problem) -> VpsProblem {
@@ -101,9 +92,4 @@ fn vps_problem(problem: &event::Problem) -> VpsProblem {
 
 fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {
     Cause { code: code.into(), name: name.map(str::to_owned), error: error.map(str::to_owned) }
-}
-
-/// Makes untrusted text from another host or a virtual server safe to display.
-pub fn escape_for_display(text: &str) -> String {
-    text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }

@@ -54,7 +54,7 @@ fn drop_delay_of(host_status::DropDelay { p50, p99 }: host_status::DropDelay) ->
 
 /// Every host of the view, in its order.
 pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
-    let alerts = view.alerts();
+    let alerts = view.dangers();
     let ClusterView {
         is_from_log: _,
         cluster: _,
@@ -88,7 +88,7 @@ fn convert(
     host: HostView,
     this: HostId,
     committed: LogIndex,
-    alerts: &[host_status::Alert],
+    alerts: &[host_status::Danger],
     servers: ComputeView<'_>,
 ) -> Host {
     let HostView { id, name, applied, status, .. } = host;
@@ -125,7 +125,7 @@ fn convert(
         alerts: alerts
             .iter()
             .filter(|alert| alert.host == id)
-            .map(|alert| Alert { kind: alert.kind.clone(), detail: alert.detail.clone() })
+            .map(|alert| Alert { kind: alert.kind.name().to_owned(), detail: alert.detail() })
             .collect(),
         draining: servers.compute.is_draining(id),
         long_lease_until: servers.long_lease_until(id).map(Time::from),

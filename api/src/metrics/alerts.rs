@@ -1,15 +1,17 @@
 //! The metrics of alerts.
 
+use projections::alerts;
+
 use super::{Exposition, Kind, escaped};
-use crate::alerts;
 use crate::app::App;
+use crate::ports::TaskView;
 
 pub(super) fn exposition(app: &App) -> String {
     let (reads, mut to) = (&app.ports.reads, Exposition::default());
     let (cluster, tasks, now) = (reads.cluster(), reads.tasks(), reads.now());
     let views = reads.views();
     to.family(Kind::Gauge, "palisade_alert", "An open alert of the cluster; always 1.");
-    for alert in alerts::open(&views, &cluster, &tasks, now) {
+    for alert in alerts::open(&views, &cluster, &TaskView::failing(&tasks), now) {
         let [id, kind, subject] = [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
         let (severity, silenced) =
             (alert.severity.name(), views.mail.alerts.silenced_until(&alert.id, now).is_some());

@@ -35,7 +35,7 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_wanted", "Whether a server is to run.", |of| Some(of.is_wanted.into())),
     ("palisade_vps_answering", "Whether a server answers; no series if that is unknown.", |of| {
         let state = &of.service()?.state;
-        (*state != ServiceState::Unknown).then(|| (*state == ServiceState::Answering).into())
+        (*state != ServiceState::Unknown).then(|| (*state != ServiceState::Silent).into())
     }),
     ("palisade_vps_phones", "The phones that are registered at a server.", |of| {
         of.service()?.phones.map(f64::from)

@@ -1,13 +1,13 @@
 //! The views of servers, alerts and users, as the API shows their past to the provider.
 
 use log_format::time::Timestamp;
+use projections::alerts;
 use projections::decide::Rights;
 use projections::read::ReadModels;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::list;
-use crate::alerts;
 use crate::dto::api_token;
 use crate::dto::compute::{ComputeView, Run};
 use crate::dto::user;

@@ -1,18 +1,12 @@
 //! The state of hosts and projections as one host knows it. None of it is in the log.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddr;
-use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{RuleMode, Text};
-use log_format::ids::{ClusterId, HostId, LogIndex, Term};
-use log_format::time::Timestamp;
-use projections::decide::Exclusion;
-use projections::host_status::{Alert, FirewallMode, HostStatus, Presence};
+use log_format::ids::{HostId, LogIndex};
 use projections::projection::Progress;
-use projections::read::SystemTest;
+use projections::read::{LocalFacts, ReadModels};
 
 /// A feed that lists an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,114 +108,11 @@ pub enum RebuildEnd {
     },
 }
 
-/// The cluster as one host sees it. Soft state: none of it is in the log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterView {
-    /// Whether this is made of the log alone, which does not say what hosts did at a moment.
-    pub is_from_log: bool,
-    /// Which cluster.
-    pub cluster: ClusterId,
-    /// The host that answers.
-    pub this: HostId,
-    /// The leader, if one is known.
-    pub leader: Option<HostId>,
-    /// The current term.
-    pub term: Term,
-    /// What the cluster has committed, as far as this host knows.
-    pub commit: LogIndex,
-    /// What this host has applied.
-    pub applied: LogIndex,
-    /// How old what this host shows may be: the time since a leader last spoke to it; zero for the
-    /// leader itself.
-    pub staleness: Duration,
-    /// Whether the host that answers was removed from the cluster: then it knows no leader, and
-    /// never will.
-    pub is_removed: bool,
-    /// Hashes of the keys of the authorities that this host trusts, the oldest first; empty before
-    /// it has looked.
-    pub authorities: Vec<[u8; 32]>,
-    /// Provisional blocks in force on this host alone: its sensor acted, the cluster has not
-    /// decided yet.
-    pub provisional_blocks: u32,
-    /// Every enrolled host, in order of its id.
-    pub hosts: Vec<HostView>,
-}
-
-impl ClusterView {
-    /// The alerts of all hosts that answer, one for each host and kind.
-    pub fn alerts(&self) -> Vec<Alert> {
-        let heard = self.hosts.iter().filter(|host| host.unknown_since.is_none());
-        let mut alerts: Vec<Alert> =
-            heard.flat_map(|host| &host.status).flat_map(|status| status.alerts.clone()).collect();
-        alerts.sort();
-        alerts.dedup_by(|one, other| (one.host, &one.kind) == (other.host, &other.kind));
-        alerts
-    }
-}
-
-/// One host's soft state.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HostView {
-    /// The host.
-    pub id: HostId,
-    /// The name that people see.
-    pub name: String,
-    /// Where its peers reach it.
-    pub address: Option<SocketAddr>,
-    /// Its part in consensus.
-    pub role: Role,
-    /// Whether it answers.
-    pub presence: Presence,
-    /// How long ago it was last heard, by this host's monotonic clock; `None`: never since this
-    /// host's start.
-    pub last_heard: Option<Duration>,
-    /// Since when the host that answers does not know what this one does: when it was last heard,
-    /// or the start of the host that answers. `None`: it is heard, and what follows is true now.
-    pub unknown_since: Option<Timestamp>,
-    /// What it has applied.
-    pub applied: Option<LogIndex>,
-    /// What it knows to be committed.
-    pub commit: Option<LogIndex>,
-    /// What it reports about itself; `None`: it has not reported yet.
-    pub status: Option<HostStatus>,
-    /// Its wall clock minus this host's, in milliseconds.
-    pub clock_offset_ms: Option<i64>,
-    /// The telephone systems that it protects, as tests found.
-    pub tests: BTreeMap<SocketAddr, SystemTest>,
-    /// The order that excludes it from protection.
-    pub exclusion: Option<Exclusion>,
-}
-
-impl HostView {
-    /// What its firewall does, once it has reported.
-    pub fn firewall(&self) -> Option<FirewallMode> {
-        self.status.as_ref().map(|status| status.firewall.mode)
-    }
-}
-
-/// A host's part in consensus.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the terms are Raft's own")]
-pub enum Role {
-    Leader,
-    Follower,
-    Candidate,
-    PreCandidate,
-    Learner,
-    /// It has not told.
-    Unknown,
-}
-
-impl Role {
-    /// The name in API, console and command line.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Leader => "leader",
-            Self::Follower => "follower",
-            Self::Candidate => "candidate",
-            Self::PreCandidate => "pre-candidate",
-            Self::Learner => "learner",
-            Self::Unknown => "unknown",
-        }
-    }
+/// What a host knows of an address from its own row in the log, and from the feeds that name it.
+pub fn local_facts(views: &ReadModels, this: HostId, named: &[NamedBy]) -> LocalFacts {
+    let enforced = Vec::from_iter(named.iter().filter(|named| named.mode == RuleMode::Enforce));
+    let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
+    let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);
+    let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
+    LocalFacts { feeds, exclusion, ..LocalFacts::default() }
 }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use engine_protocol::Connection;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
+pub use projections::alerts::ServerCondition;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{PhoneList, Service, VpsEndings};
@@ -33,21 +35,9 @@ pub struct ServerHealth {
     pub service: Service,
     /// Its ends that were not asked for.
     pub endings: Option<VpsEndings>,
-}
-
-/// Whether a server that is to run serves.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ServerCondition {
-    /// It has no process, or has not answered yet in this run.
-    Starting,
-    /// It answers, or is not expected to.
-    Running,
-    /// It runs, and does not answer.
-    Silent,
-    /// It is paused or frozen.
-    Paused,
-    /// It ends soon after each start.
-    KeepsEnding,
+    /// Whether its port shows it on the network.
+    #[serde(default)]
+    pub connection: Option<Connection>,
 }
 
 /// Which phones a host is to list.

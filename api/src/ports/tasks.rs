@@ -1,6 +1,7 @@
 //! Background tasks of a host, as monitoring sees them.
 
 use log_format::time::Timestamp;
+use projections::alerts::FailingTask;
 
 /// Where a background task runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,5 +52,13 @@ impl TaskView {
         self.runs = self.runs.saturating_add(1);
         self.last_run = Some(at);
         self.problem = problem;
+    }
+}
+
+impl TaskView {
+    /// Those of these tasks that fail, as the alerts need them.
+    pub fn failing<'a>(tasks: impl IntoIterator<Item = &'a Self>) -> Vec<FailingTask> {
+        let failing = |task: &Self| Some(FailingTask { name: task.name, problem: task.problem.clone()? });
+        tasks.into_iter().filter_map(failing).collect()
     }
 }

@@ -59,7 +59,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let row = |(network, named): (IpNet, _)| {
             let mut row = endpoint((network, named));
             let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
-            let best = seen.max_by_key(|service| (service.state == ServiceState::Answering, service.phones));
+            let best = seen.max_by_key(|service| {
+                (
+                    service.state == ServiceState::Failing,
+                    service.state == ServiceState::Answering,
+                    service.phones,
+                )
+            });
             let is_shown = is_present && views.compute.sender_of(network.addr()).is_none();
             row.service = is_shown.then(|| best.cloned().unwrap_or_default());
             row

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use api_types::protection::Explanation;
-use log_format::event::{Privilege, RuleMode};
+use log_format::event::Privilege;
 use projections::read::LocalFacts;
 use projections::read::PartitionView;
 use serde::Deserialize;
@@ -69,10 +69,5 @@ pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let (this, named) = (reads.cluster().this, reads.named_by(address));
     let (country, opened, is_partner) =
         (reads.country_of(address), reads.opened(), reads.has_registered(address));
-    let views = reads.views();
-    let enforced: Vec<_> = named.iter().filter(|named| named.mode == RuleMode::Enforce).collect();
-    let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
-    let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);
-    let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
-    LocalFacts { feeds, country, is_partner, opened, exclusion }
+    LocalFacts { country, is_partner, opened, ..crate::ports::local_facts(&reads.views(), this, &named) }
 }

@@ -26,7 +26,6 @@ use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
-use crate::offline;
 use crate::ports::{At, ClusterView, Past};
 use crate::searches::Kept;
 
@@ -99,9 +98,11 @@ impl ReadContext {
     pub(super) fn cluster(&self) -> ClusterView {
         let present = self.app.ports.reads.cluster();
         match &self.past {
-            Some(past) => {
-                ClusterView { cluster: present.cluster, this: present.this, ..offline::cluster(&past.views) }
-            }
+            Some(past) => ClusterView {
+                cluster: present.cluster,
+                this: present.this,
+                ..ClusterView::from_log(&past.views)
+            },
             None => present,
         }
     }

@@ -36,14 +36,26 @@ impl Health for Lookout {
             let (condition, endings) = (Some(ServerCondition::KeepsEnding), Some(endings));
             (
                 vps.id.to_string(),
-                ServerHealth { log_since: vps.condition.1, condition, service: Default::default(), endings },
+                ServerHealth {
+                    log_since: vps.condition.1,
+                    connection: None,
+                    condition,
+                    service: Default::default(),
+                    endings,
+                },
             )
         });
         let busy = self.0.views().compute.named("busy").map(|vps| {
             let service = Service { calls: Some(2), ..Service::default() };
             (
                 vps.id.to_string(),
-                ServerHealth { log_since: vps.condition.1, condition: None, service, endings: None },
+                ServerHealth {
+                    log_since: vps.condition.1,
+                    connection: None,
+                    condition: None,
+                    service,
+                    endings: None,
+                },
             )
         });
         Arc::new(HostHealth { servers: servers.into_iter().chain(busy).collect(), ..HostHealth::default() })

@@ -140,7 +140,7 @@ impl Site {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));
         let (cluster, now) = (world.cluster(), world.now());
-        let findings = crate::alerts::findings(&world.views(), &cluster, now);
+        let findings = projections::alerts::findings(&world.views(), &cluster, now);
         let changes = self.tracker.changes(&findings, &world.views().mail.alerts, now);
         world.submit_command(CommandBody::mail(AlertsRaised { alerts: changes.raised, is_silenced: false }));
         world.submit_command(CommandBody::mail(AlertsEnded { alerts: changes.ended, is_silenced: false }));

@@ -134,7 +134,8 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         // These paths name nothing of the caller.
         let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}", "/holdings"];
         let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
-        let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
+        let removed =
+            ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence", "/alerts/{alert}/dismissal"];
         (is_foreign_token
             || (is_outside && path == "/partitions/{partition}")
             || is_of_protection(route)

@@ -114,7 +114,7 @@ pub(super) fn refusal(answer: &Answer) -> String {
 
 pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
     let (cluster, now) = (Reads::cluster(&*host.world), host.world.now());
-    let findings = crate::alerts::findings(&host.world.views(), &cluster, now);
+    let findings = projections::alerts::findings(&host.world.views(), &cluster, now);
     findings.found.iter().filter(|alert| alert.kind == kind).count()
 }
 

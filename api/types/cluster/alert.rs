@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HostName;
 use crate::Time;
-use crate::compute::VpsName;
+use crate::compute::{HoldReason, VpsName};
 
 /// A trouble that needs an administrator.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -28,12 +28,47 @@ pub struct ClusterAlert {
     /// Null while the beginning is not known.
     pub since: Option<Time>,
     pub ended_at: Option<Time>,
+    /// What is wrong, in about a dozen words.
+    pub headline: String,
+    /// A row for each of `servers`, in the order of their fates.
+    pub affected: Vec<AffectedServer>,
+    /// Whether a person can end the alert, since it rests on what a host remembers.
+    pub dismissible: bool,
     /// What is wrong, in one sentence.
     pub text: String,
     /// What to do.
     pub remedy: String,
     /// Until then the alert causes no mail and no message to the webhook.
     pub silenced_until: Option<Time>,
+}
+
+/// A server that an alert affects.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct AffectedServer {
+    pub server: VpsName,
+    pub partition: String,
+    /// Null unless the alert is open, and is about a host or a pool that does not serve.
+    pub fate: Option<Fate>,
+    /// The host to which the server goes, or has gone.
+    pub to: Option<HostName>,
+    /// How old the recovery point for its takeover was when the trouble began.
+    pub point_age_seconds: Option<u64>,
+    /// Why its automatic failover waits for a person.
+    pub hold: Option<HoldReason>,
+}
+
+words! {
+    /// What becomes of a server whose host does not serve it.
+    Fate {
+        FailingOver = "failing_over",
+        BeingTakenOver = "being_taken_over",
+        Moved = "moved",
+        NeedsPerson = "needs_person",
+        NoPoint = "no_point",
+        StaysPluggedIn = "stays_plugged_in",
+    }
 }
 
 /// What an alert is about.

@@ -19,6 +19,8 @@ pub struct VpsNetwork {
     pub own: Option<bool>,
     /// The hosts that lack the network's bridge, and so cannot run its servers.
     pub bridge_missing: Vec<MissingBridge>,
+    /// The hosts whose bridge of the network leads nowhere, as when a cable is out.
+    pub without_uplink: Vec<HostName>,
     pub gateway: String,
     pub decoys: bool,
     /// The name servers of the network's guests. Without any, guests get those of their host.

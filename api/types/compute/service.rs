@@ -11,8 +11,14 @@ use crate::Time;
 #[serde(default)]
 pub struct Service {
     pub state: ServiceState,
+    /// Who keeps phones from working, while the state is failing.
+    pub failing: Vec<FailingSide>,
     /// The registered phones.
     pub phones: Option<u32>,
+    /// The registered phones that are known, while there may be more.
+    pub at_least_phones: Option<u32>,
+    /// The registered phones that no longer answer the system.
+    pub unreachable_phones: u32,
     /// The calls in progress.
     pub calls: Option<u32>,
     /// The addresses from which its phones are registered.
@@ -28,7 +34,10 @@ impl Default for Service {
     fn default() -> Self {
         Self {
             state: ServiceState::Unknown,
+            failing: Vec::new(),
             phones: None,
+            at_least_phones: None,
+            unreachable_phones: 0,
             calls: None,
             addresses: None,
             blocked_addresses: None,
@@ -44,6 +53,7 @@ impl Default for Service {
 #[serde(default)]
 pub struct Trunk {
     pub registrar: String,
+    pub account: String,
     pub state: TrunkState,
     /// The SIP status with which the carrier has refused.
     pub status: Option<u16>,
@@ -80,6 +90,8 @@ pub struct Phone {
     pub until: Time,
     pub registered: bool,
     pub blocked: bool,
+    /// Whether it is registered, and no longer answers the system.
+    pub unreachable: bool,
     /// Null for a named telephone system that is no virtual server.
     pub server: Option<VpsName>,
     /// The address of the telephone system.
@@ -107,12 +119,27 @@ pub struct PhoneList {
 
 words! {
     /// Whether a telephone system answers.
-    ServiceState { Answering = "answering", Silent = "silent", Unknown = "unknown" }
+    ServiceState { Answering = "answering", Failing = "failing", Silent = "silent", Unknown = "unknown" }
+}
+
+words! {
+    /// Who keeps phones from working: the system itself, a carrier, an office, or a block.
+    FailingSide { System = "system", Carrier = "carrier", Office = "office", Block = "block" }
+}
+
+words! {
+    /// Why a server that runs is off the network.
+    OffNetwork {
+        LeaseEnded = "lease_ended",
+        PortUnplugged = "port_unplugged",
+        AddressMissing = "address_missing",
+        UplinkDown = "uplink_down",
+    }
 }
 
 words! {
     /// The carrier's answer to the registration of a trunk.
-    TrunkState { Registered = "registered", Refused = "refused", Unanswered = "unanswered" }
+    TrunkState { Registered = "registered", Refused = "refused", Unanswered = "unanswered", Expired = "expired" }
 }
 
 words! {

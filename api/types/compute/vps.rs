@@ -4,8 +4,8 @@ use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, FilteredPackets, PoolKind, Service, Trunks, VpsBackup, VpsEndings, VpsExposure,
-    VpsFailover, VpsProblem,
+    AddressFilter, FilteredPackets, OffNetwork, PoolKind, Service, Trunks, VpsBackup, VpsEndings,
+    VpsExposure, VpsFailover, VpsProblem,
 };
 use crate::Time;
 use crate::cluster::HostName;
@@ -23,6 +23,8 @@ pub struct Vps {
     /// The server's state. `unknown` means that its host or the host's engine service does not
     /// answer. A server whose service is checked is `starting` until its first answer.
     pub state: ServerState,
+    /// Why the state is off_network.
+    pub off_network: Option<OffNetwork>,
     pub since: Time,
     pub wanted: WantedState,
     /// Whether the server's host has reported the result of the last start, stop or change.
@@ -257,6 +259,7 @@ words! {
         Starting = "starting",
         Running = "running",
         NotAnswering = "not_answering",
+        OffNetwork = "off_network",
         Paused = "paused",
         KeepsEnding = "keeps_ending",
         Stopping = "stopping",

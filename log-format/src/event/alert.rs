@@ -141,3 +141,19 @@ impl AlertSilenced {
         out.word("seconds", self.seconds);
     }
 }
+
+/// An administrator has ended an alert whose subject will not come back, such as a removed trunk.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AlertDismissed {
+    /// The alert's id.
+    pub alert: String,
+    /// The alert's kind.
+    pub kind: String,
+}
+
+impl AlertDismissed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("alert", &self.alert);
+        out.string("kind", &self.kind);
+    }
+}

@@ -347,6 +347,8 @@ events! {
         0x0a0c AlertSilenced(AlertSilenced), schema 1, Audit, level 10;
         /// A server has declined a message, and has said when to try again.
         0x0a0d Deferred(MessageDeferred), schema 1, Control, level 15;
+        /// An administrator has dismissed an alert.
+        0x0a0e AlertDismissed(AlertDismissed), schema 1, Audit, level 16;
     }
     /// The cluster's licence.
     License(LicenseEvent) in Box {
@@ -507,5 +509,7 @@ events! {
         0x0c4a ServerRemembered(ServerRemembered), schema 1, Control, level 16;
         /// The months of usage follow another time zone.
         0x0c4b BillingZoneSet(BillingZoneSet), schema 1, Audit, level 16;
+        /// A fault of a host has begun, or is over.
+        0x0c4c FaultObserved(FaultObserved), schema 1, Control, level 16;
     }
 }

@@ -42,6 +42,8 @@ pub enum Feature {
     ImportOrigin,
     /// The log records the provider's limits, and what a customer's volumes and tasks take.
     CustomerTerms,
+    /// The log records the faults of hosts that answer.
+    HostFaults,
 }
 
 impl Feature {
@@ -54,7 +56,8 @@ impl Feature {
             | Self::RepositoryOutlivesHost
             | Self::FailbackToAnyHost
             | Self::ImportOrigin
-            | Self::CustomerTerms => 16,
+            | Self::CustomerTerms
+            | Self::HostFaults => 16,
         };
         Level::new(first) <= level
     }

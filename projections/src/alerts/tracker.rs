@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use engine_protocol::Fill;
 use log_format::event::Alert;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -20,6 +21,11 @@ pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
 /// How long the trouble of a flapping alert must be gone before it ends. This bounds its mails.
 pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
+/// The share of a limit from which there is a warning, and the share below which that ends.
+const NEAR_LIMIT_PERCENT: (u8, u8) = (90, 85);
+/// The share from which a limit counts as reached.
+pub(super) const AT_LIMIT_PERCENT: u8 = 98;
+
 /// What a host has found at one look.
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
@@ -29,6 +35,8 @@ pub struct Findings {
     pub explained: BTreeSet<String>,
     /// The ids of the troubles that it cannot judge now. Their alerts neither begin nor end.
     pub undecided: BTreeSet<String>,
+    /// The ids of the alerts that another host has raised, and that this one has to end.
+    pub adopted: BTreeSet<String>,
 }
 
 impl Findings {
@@ -36,6 +44,23 @@ impl Findings {
     pub fn add(&mut self, alert: Alert, is_explained: bool) {
         self.explained.extend(is_explained.then(|| alert.id.clone()));
         self.found.push(alert);
+    }
+
+    /// Adds the warning before a limit, or the alert at it. The warning outlasts that alert.
+    pub(super) fn add_limit(
+        &mut self,
+        log: &Alerts,
+        (fill, is_at_limit): (Fill, bool),
+        warning: Alert,
+        alert: Alert,
+    ) {
+        let near = if log.get(&warning.id).is_some() { NEAR_LIMIT_PERCENT.1 } else { NEAR_LIMIT_PERCENT.0 };
+        if is_at_limit {
+            self.undecided.insert(warning.id);
+            self.found.push(alert);
+        } else if fill.reaches(near) {
+            self.found.push(warning);
+        }
     }
 }
 
@@ -93,7 +118,8 @@ impl Tracker {
         };
         let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
         let (before, mut ended) = (std::mem::take(&mut self.gone), Vec::new());
-        for alert in log.open().map(|open| &open.alert).filter(|alert| alert.reporter == self.reporter) {
+        let is_own = |alert: &&Alert| alert.reporter == self.reporter || findings.adopted.contains(&alert.id);
+        for alert in log.open().map(|open| &open.alert).filter(is_own) {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
                 let since = before.get(&alert.id).copied().unwrap_or(now);
                 self.gone.insert(alert.id.clone(), since);

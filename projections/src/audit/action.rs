@@ -97,6 +97,7 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::MailChosen => ("notifications.choose", USER),
         Kind::LoginMailOrdered => ("mail.send-login", USER),
         Kind::MessagesRetried => ("outbox.retry", &[]),
+        Kind::AlertDismissed => ("alert.dismiss", &[("alert", "alert")]),
         Kind::AlertSilenced => ("alert.silence", &[("alert", "alert")]),
         Kind::AlertsRaised | Kind::AlertsEnded | Kind::SipAnswered => return None,
         Kind::NetworkDefined => ("network.define", &[("name", "network")]),
@@ -149,7 +150,11 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
         Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,
         Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
-        Kind::JobPlanned | Kind::BridgeObserved | Kind::NetworkClassified | Kind::SlotsReset => return None,
+        Kind::JobPlanned
+        | Kind::BridgeObserved
+        | Kind::FaultObserved
+        | Kind::NetworkClassified
+        | Kind::SlotsReset => return None,
         Kind::PointMeasured | Kind::PointChecked | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
             return None;
         }

@@ -20,6 +20,7 @@ use super::access::sessions;
 use super::cluster::{authorities, chapters, hosts, join_tokens};
 use super::protection::{denylist, endpoints, feeds, lists, release, settings, standing};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
+use crate::alert_kinds::AlertKind;
 
 /// The id of commands that the cluster issues by itself. They are repeated while they are due and
 /// decided against the current state, so their ids are not remembered: under an attack they would
@@ -419,7 +420,9 @@ impl CommandBody {
             {
                 CommandPriority::Ordinary
             }
-            Self::Mail(event) if is_about_an_attempt(event) => CommandPriority::Necessary,
+            Self::Mail(event) if is_about_an_attempt(event) || tells_of_a_full_disk(event) => {
+                CommandPriority::Necessary
+            }
             Self::Compute(asked) if asked.makes_a_server() => CommandPriority::Ordinary,
             Self::Mail(_)
             | Self::BlockAddress { .. }
@@ -599,4 +602,10 @@ impl Command {
             .collect();
         Envelope { command: self.id, origin: self.origin, accepted_at, events }
     }
+}
+
+/// Whether an event raises the alert about a full disk, which that disk must not hold back.
+fn tells_of_a_full_disk(event: &MailEvent) -> bool {
+    let is_its = |alert| AlertKind::of(alert) == Some(AlertKind::HostDiskFull);
+    matches!(event, MailEvent::AlertsRaised(raised) if raised.alerts.iter().any(is_its))
 }

@@ -1,13 +1,16 @@
 //! The mail about alerts that have begun or ended.
 
 use log_format::event::{Alert, Event, MailEvent, SubjectKind};
-use log_format::time::Timestamp;
+use log_format::time::{Timestamp, seconds_in_words};
 
 use super::{RenderedMail, Writer, visible};
-use crate::alerts::{AlertKind, sentence};
+use crate::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
+use crate::read::Hosting;
 
 /// The most alerts that a mail spells out.
 const MAX_ALERTS_IN_A_MAIL: usize = 30;
+/// The most servers in its table.
+const MAX_ROWS: usize = 40;
 
 impl Writer<'_> {
     /// The mail about the alerts of an event; `None` for other events.
@@ -31,7 +34,14 @@ impl Writer<'_> {
             let sentence = plain(&sentence(alert, |_| true));
             if is_over { format!("This is over: {sentence}.") } else { format!("{sentence}.") }
         };
-        let mut mail = self.new_mail(&title(first, is_over), at, words(first));
+        // A sentence would name each server twice, so an alert with fates has a table instead.
+        let rows = affected(Hosting::new(self.views, at), first, !is_over);
+        let has_fates = rows.iter().any(|row| row.fate.is_some());
+        let lead = if has_fates { format!("{}.", plain(&headline(first, &rows))) } else { words(first) };
+        let mut mail = self.new_mail(&title(first, is_over), at, lead);
+        if has_fates {
+            mail = self.with_table(mail, first, &rows, at);
+        }
         if let Some(detail) = subject_detail(first, others.len()) {
             mail = mail.with_subject_detail(&detail);
         }
@@ -52,6 +62,37 @@ impl Writer<'_> {
             mail = mail.note(format!("`palisade alerts --all` shows {more} more."));
         }
         Some(mail.link("Open the console", self.url(&page_of(first))))
+    }
+
+    fn with_table(
+        &self,
+        mail: RenderedMail,
+        alert: &Alert,
+        rows: &[Affected<'_>],
+        at: Timestamp,
+    ) -> RenderedMail {
+        let shown = Hosting::new(self.views, at);
+        let cells = |row: &Affected<'_>| {
+            [
+                visible(&row.server.name),
+                visible(&row.server.partition),
+                row.fate.map_or("is deleted", |fate| fate.in_words(1)).to_owned(),
+                row.fate.and_then(Fate::target).map(|host| self.host_name(host)).unwrap_or_default(),
+                row.point_age.map(|age| seconds_in_words(age.as_secs())).unwrap_or_default(),
+            ]
+        };
+        let head = ["Server", "Customer", "State", "To", "Age of copy"].map(str::to_owned);
+        let mut mail = mail.table([head].into_iter().chain(rows.iter().take(MAX_ROWS).map(cells)).collect());
+        if let more @ 1.. = rows.len().saturating_sub(MAX_ROWS) {
+            mail = mail.note(format!("`palisade alerts` shows {more} more servers."));
+        }
+        let holds = rows.iter().filter_map(|row| {
+            Some((row.server, shown.hold_in_words(shown.compute.vps(row.server.id)?, row.hold?)))
+        });
+        for (server, why) in holds.take(MAX_ROWS) {
+            mail = mail.note(format!("{} does not fail over: {}.", visible(&server.name), plain(&why)));
+        }
+        mail.fact("Details", alert.text.split_once("; ").map(|(_, more)| plain(more)).unwrap_or_default())
     }
 }
 

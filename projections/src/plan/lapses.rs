@@ -8,11 +8,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::JobKind;
+use log_format::event::{HostFault, JobKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, Report, Vps};
+use crate::decide::{Compute, Job, Outage, Report, Vps};
+
+/// How long a lost uplink or a broken pool lasts before servers leave. By then the other hosts have
+/// reported it too, if they share it.
+pub(crate) const FAULT_SETTLES: Duration = Duration::from_secs(8);
 
 /// A host that leads the cluster, at one moment. The durations are times of its monotonic clock.
 #[derive(Debug, Clone, Copy)]
@@ -67,10 +71,18 @@ impl Lapses {
         // A failover begins only once it need not wait, so a host that returns sooner keeps its
         // servers.
         let is_due = |vps: &&Vps| {
-            (self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader))
-                && matches!(compute.failover_of(vps, leader.log_now), Some(Ok(_)))
+            let has_waited = match compute.outage_of(vps) {
+                Some((Outage::Host, _)) => {
+                    self.has_ended(compute, vps, leader) || self.is_unplugged(compute, vps, leader)
+                }
+                Some((Outage::Pool | Outage::Uplink, since)) => FAULT_SETTLES <= leader.log_now.since(since),
+                None => false,
+            };
+            has_waited && matches!(compute.failover_of(vps, leader.log_now), Some(Ok(_)))
         };
-        let down = compute.engine_hosts().filter(|host| compute.down_since(*host).is_some());
+        let is_down =
+            |host: &HostId| compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some();
+        let down = compute.engine_hosts().filter(is_down);
         let failing = down.flat_map(|host| compute.servers_by_priority(host)).filter(is_due);
         lapsed.chain(failing.map(|vps| Report::FailOver(vps.id))).collect()
     }
@@ -96,11 +108,16 @@ impl Lapses {
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
 
-    /// Whether a server is likely off the network since its host's engine service is down. That is
-    /// no proof, so its takeover waits for the lease once more.
+    /// Whether a server is likely off the network since its host has stalled, or its engine service
+    /// is down. That is no proof, so its takeover waits for the lease once more.
     fn is_unplugged(&self, compute: &Compute, vps: &Vps, leader: Leader) -> bool {
-        let failed = compute.host(vps.place.host).filter(|known| !known.is_answering);
-        failed.is_some_and(|known| compute.wait_after_renewal(vps) <= leader.log_now.since(known.failed_at))
-            && !compute.is_away(vps.place.host)
+        let (host, has_passed) = (vps.place.host, |wait, since| wait <= leader.log_now.since(since));
+        compute.host(host).is_some_and(|known| {
+            let lease = Duration::from_secs(known.lease_seconds.into());
+            (!known.is_answering && has_passed(compute.wait_after_renewal(vps), known.failed_at))
+                || compute
+                    .fault_since(host, &HostFault::Stalled)
+                    .is_some_and(|since| has_passed(lease, since))
+        }) && !compute.is_away(vps.place.host)
     }
 }

@@ -25,6 +25,8 @@ use crate::decide::{Compute, HostLeases, Report};
 /// How often leases are renewed. Several renewals may fail before the shortest lease ends, so a
 /// short outage unplugs no server.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
+/// The time after its last renewal from which a host says that it misses renewals.
+pub(super) const MISSED_AFTER: Duration = Duration::from_secs(5);
 /// How often a host that stops asks for a majority before it gives up its long lease.
 const MAX_ATTEMPTS_TO_LEAVE: u8 = 2;
 
@@ -89,6 +91,8 @@ pub struct Leases {
     phase: Phase,
     /// When the last attempt began, and the time of the terms that it saw.
     began: Option<(Duration, Timestamp)>,
+    /// When the first attempt began that has not led to a renewal.
+    unrenewed_since: Option<Duration>,
     /// An action waits for a renewal that begins at this time or later.
     wanted: Option<Duration>,
     /// When the last attempt with an outcome began, and that outcome.
@@ -111,6 +115,7 @@ impl Leases {
             host,
             phase: Phase::Resting,
             began: None,
+            unrenewed_since: None,
             wanted: None,
             outcome: None,
             inherited: None,
@@ -141,6 +146,11 @@ impl Leases {
         self.outcome.as_ref().map(|(_, outcome)| outcome)
     }
 
+    /// The time from which the host misses renewals, unless one succeeds before.
+    pub fn misses_renewals_from(&self) -> Option<Duration> {
+        self.unrenewed_since.map(|since| since + MISSED_AFTER - RENEWAL_INTERVAL)
+    }
+
     /// Begins a stop of the process in order.
     pub(super) fn leave(&mut self, absence: Absence) {
         self.leaving = Some(Leaving { absence, reported: None, failed_attempts: 0, has_left: false });
@@ -169,9 +179,10 @@ impl Leases {
             self.began = Some((at.now, since));
             if self.is_needed(at) {
                 self.phase = Phase::Confirming(at.now);
+                self.unrenewed_since.get_or_insert(at.now);
                 effects.push(Effect::Confirm);
             } else {
-                self.outcome = None;
+                (self.outcome, self.unrenewed_since) = (None, None);
             }
         }
     }
@@ -360,6 +371,7 @@ impl Leases {
             (Purpose::Last, _) => self.end_leaving(),
             (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
             (Purpose::Renewal { asked, known, seconds, mut resumed }, Ok(_)) => {
+                self.unrenewed_since = None;
                 resumed.truncate(LeasesWaived::MAX);
                 if !resumed.is_empty() {
                     self.spent.extend(resumed.iter().copied());

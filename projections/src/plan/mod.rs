@@ -13,4 +13,5 @@ pub mod reconciler;
 pub mod remote;
 pub mod servers;
 pub mod site_request;
+pub mod stalls;
 pub mod state;

@@ -2,9 +2,9 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Absence, BridgeState, ComputeEvent, Condition, GuestAccess, ImageOffer, JobEnded, JobKind, JobOutcome,
-    JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged,
-    VpsEntered, Whereabouts,
+    Absence, BridgeState, ComputeEvent, Condition, FaultObserved, GuestAccess, HostFault, ImageOffer,
+    JobEnded, JobKind, JobOutcome, JobStarted, PoolChange, Resource, RunClaimed, Site, SiteRole,
+    SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
 
@@ -232,6 +232,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.job))
         }
         ComputeEvent::VpsEntered(entered) => describe_access(entered),
+        ComputeEvent::FaultObserved(observed) => describe_fault(&host(observed.host), observed),
         ComputeEvent::BridgeObserved(observed) => {
             let has = match observed.state {
                 BridgeState::Own | BridgeState::Other => "has the bridge",
@@ -477,5 +478,20 @@ fn describe_run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> Stri
             named(schedule),
             counted(servers.len() as u64, "virtual server")
         ),
+    }
+}
+
+fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserved) -> String {
+    match (fault, seconds) {
+        (HostFault::Stalled, Some(_)) => format!("{host} has stalled."),
+        (HostFault::Stalled, None) => format!("{host} works again."),
+        (HostFault::Uplink(name), Some(_)) => {
+            format!("{host} has lost its uplink to the network {}.", named(name))
+        }
+        (HostFault::Uplink(name), None) => {
+            format!("{host} has its uplink to the network {} again.", named(name))
+        }
+        (HostFault::Pool(name), Some(_)) => format!("{host} cannot write to its pool {}.", named(name)),
+        (HostFault::Pool(name), None) => format!("{host} can write to its pool {} again.", named(name)),
     }
 }

@@ -39,6 +39,9 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
         }
         MailEvent::AlertsRaised(raised) => describe_alerts(&raised.alerts, "begun"),
         MailEvent::AlertsEnded(ended) => describe_alerts(&ended.alerts, "ended"),
+        MailEvent::AlertDismissed(dismissed) => {
+            format!("The alert {} was dismissed.", named(&dismissed.alert))
+        }
         MailEvent::AlertSilenced(silenced) => match silenced.seconds {
             0 => format!("The alert {} is no longer silenced.", named(&silenced.alert)),
             seconds => {

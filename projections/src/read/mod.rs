@@ -7,6 +7,7 @@ mod compute_text;
 mod entries;
 mod event_text;
 mod filter;
+mod hosting;
 mod license_text;
 mod mail_text;
 mod protection;
@@ -29,6 +30,9 @@ pub use cluster::hosts::{HostRow, HostsView, MAX_TESTED_SYSTEMS, SystemTest};
 pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
+pub use hosting::{
+    Hosting, actor_name, escape_for_display, filtered_in_words, has_left, hosts_for_servers, site_of,
+};
 pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension, FilterError,
     KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, Shared, SourceRow,
@@ -108,7 +112,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 27;
+    pub(crate) const STATE_VERSION: u32 = 28;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {

@@ -1,6 +1,7 @@
 //! The rules for virtual servers. The simulator runs the same rules against engines and faults.
 
 mod addresses;
+mod alerts;
 mod attackers;
 mod bridges;
 mod capacity;
@@ -8,6 +9,7 @@ mod commands;
 mod copies;
 mod drain;
 mod failover;
+mod faults;
 mod following;
 mod idle;
 mod images;

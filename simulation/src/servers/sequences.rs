@@ -3,7 +3,7 @@
 //! written. See docs/internals/testing/sequences.md.
 //!
 //! ```text
-//!  seed ──> steps ──> World = source + site + repository ──> six rules, after every half second
+//!  seed ──> steps ──> World = source + site + repository ──> seven rules, after every half second
 //!             ^                                                  │
 //!             └────────────── leave steps out while it fails ────┘
 //! ```
@@ -27,7 +27,7 @@ pub use self::commands::COMMANDS;
 pub use self::steps::{Step, draw, every_step};
 use self::world::World;
 
-/// A check of one of the six rules.
+/// A check of one of the seven rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Check {
     /// A server's newest write is on no disk any more.
@@ -66,6 +66,10 @@ pub enum Check {
     StaysOff,
     /// The advised commands lead to no running server.
     DeadEnd,
+    /// A server stays off the network, although it could fail over.
+    NoFailover,
+    /// A server is off the network, and no critical alert says so.
+    OffUntold,
 }
 
 impl Check {
@@ -77,7 +81,8 @@ impl Check {
             Self::OutdatedCopy | Self::OutdatedFailover | Self::NotCopiedAgain => 3,
             Self::FewerCopies | Self::RemovalUntold | Self::RepositoryForgotten => 4,
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
-            Self::StaysOff | Self::DeadEnd => 6,
+            Self::StaysOff | Self::DeadEnd | Self::NoFailover => 6,
+            Self::OffUntold => 7,
         }
     }
 }

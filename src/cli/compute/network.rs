@@ -226,4 +226,13 @@ fn add(arguments: &Add) -> Result<(), Failure> {
 
 fn print_missing_bridges(network: &VpsNetwork) {
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
+    for host in &network.without_uplink {
+        println!(
+            "{}",
+            plain(&format!(
+                "host {} does not reach the network {}; check the cable at its bridge {}",
+                host.name, network.name, network.bridge
+            ))
+        );
+    }
 }

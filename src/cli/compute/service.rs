@@ -83,13 +83,16 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let check = format!("{}{restarts}", plain(&vps.check));
     let mut rows =
         Vec::from_iter((vps.wanted == WantedState::Running).then(|| ("service", in_words(&vps.service))));
+    rows.extend(
+        vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
+    );
     rows.extend(vps.service.trunks.iter().map(|trunk| {
         let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
         (
             "trunk",
             plain(&format!(
                 "{}: {}{status} since {}",
-                trunk.registrar,
+                [trunk.account.as_str(), &trunk.registrar].join("@").trim_start_matches('@'),
                 trunk.state,
                 format_time(&trunk.since)
             )),
@@ -105,6 +108,12 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     rows
 }
 
+/// The phones in a table: `6+` where there may be more.
+pub(super) fn phones_cell(service: &Service) -> String {
+    let known = service.phones.map(|count| count.to_string());
+    known.or(service.at_least_phones.map(|count| format!("{count}+"))).unwrap_or_default()
+}
+
 fn in_words(service: &Service) -> String {
     let count = |count: Option<u32>, one, many| {
         count.map_or(format!("{many} unknown"), |count| counted(count.into(), one, many))
@@ -112,9 +121,17 @@ fn in_words(service: &Service) -> String {
     let addresses = service.addresses.filter(|count| 0 < *count);
     let at = addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
     let blocked = service.blocked_addresses.filter(|count| 0 < *count);
+    let sides = Vec::from_iter(service.failing.iter().map(ToString::to_string)).join(", ");
+    let at_least =
+        service.at_least_phones.map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
     let parts = [
-        Some(plain(service.state.as_str())),
-        Some(count(service.phones, "phone", "phones") + &at.unwrap_or_default()),
+        Some(plain(&if sides.is_empty() {
+            service.state.to_string()
+        } else {
+            format!("{} ({sides})", service.state)
+        })),
+        Some(at_least.unwrap_or_else(|| count(service.phones, "phone", "phones")) + &at.unwrap_or_default()),
+        (0 < service.unreachable_phones).then(|| format!("{} unreachable", service.unreachable_phones)),
         Some(count(service.calls, "call", "calls")),
         service
             .failed_percent

@@ -47,7 +47,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 11> = Table {
             format_addresses(vps.address.as_ref(), all_addresses(vps)),
             text_or_empty(vps.mac.as_ref()),
             bytes_in_words(vps.memory_bytes),
-            vps.service.phones.map(|count| count.to_string()).unwrap_or_default(),
+            super::service::phones_cell(&vps.service),
             vps.service.calls.map(|count| count.to_string()).unwrap_or_default(),
             plain(&vps.partition),
             vps.recovery.as_ref().map(format_recovery_age).unwrap_or_default(),
@@ -260,6 +260,7 @@ pub(super) fn wait_until_settled(host: &Host, vps: &str) -> Result<Vps, Failure>
             }
             ServerState::Running
             | ServerState::NotAnswering
+            | ServerState::OffNetwork
             | ServerState::Paused
             | ServerState::KeepsEnding
             | ServerState::Stopped
@@ -336,6 +337,7 @@ pub(super) fn format_location(vps: &Vps) -> String {
         ServerState::Running => ("runs", ""),
         ServerState::Starting => ("starts", "; it has not answered yet"),
         ServerState::NotAnswering => ("runs", "; it does not answer"),
+        ServerState::OffNetwork => ("runs", "; it is off the network"),
         ServerState::Paused => ("is paused", ""),
         ServerState::KeepsEnding => ("keeps ending", "; `palisade vps logs` shows its output"),
         ServerState::Creating

@@ -9,6 +9,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use engine_protocol::Fill;
 use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 
 use super::Container;
@@ -89,6 +90,13 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
     }
     let rate = rate.map_or("max".to_owned(), |rate| rate.to_string());
     vec![(IO_FILE_V2, format!("{device} rbps={rate} wbps={rate}"))]
+}
+
+/// The processes and threads of a running container, with their limit.
+pub(crate) fn processes(place: &InstanceDir) -> Option<Fill> {
+    let container = Container::find(place)?;
+    let pids = Cgroup::of(&container.cgroups()?, "pids").ok()?;
+    Some(Fill { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
 }
 
 /// Gives a running container its recorded limits. One that an earlier version started gets the

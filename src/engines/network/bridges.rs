@@ -46,6 +46,19 @@ pub struct BridgeView {
     /// Whether the host has an address in the range, or a route that overlaps it. Default routes
     /// and Palisade's own bridges do not count.
     pub is_range_reached: bool,
+    /// Whether the bridge leads to the network's gateway; `None`: it is not there.
+    pub uplink: Option<Uplink>,
+}
+
+/// Whether a bridge leads out of its host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Uplink {
+    /// A port that is no server's has a carrier, or the host is the gateway itself.
+    Up,
+    /// None of those ports has a carrier.
+    Down,
+    /// It has no such port, which may be on purpose.
+    NoPort,
 }
 
 /// Reads the state of a network's bridge and routes on this host. It needs no privileges.
@@ -54,6 +67,7 @@ pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result
     Ok(BridgeView {
         interface: site.interface(),
         is_range_reached: site.describe_route_to_range()?.is_some(),
+        uplink: site.uplink(),
     })
 }
 
@@ -179,6 +193,20 @@ impl<'a> HostNetwork<'a> {
             Some(link) if link.kind == "bridge" => Interface::OtherBridge,
             Some(_) => Interface::NotABridge,
         }
+    }
+
+    fn uplink(&self) -> Option<Uplink> {
+        let bridge = self.link_named(self.bridge).filter(|link| link.kind == "bridge")?;
+        if self.addresses.iter().any(|own| own.net.addr() == self.gateway) {
+            return Some(Uplink::Up);
+        }
+        let others = self.ports(bridge).filter(|port| !ports::is_server_port(port));
+        Some(
+            others
+                .map(|port| port.has_carrier)
+                .max()
+                .map_or(Uplink::NoPort, |has| if has { Uplink::Up } else { Uplink::Down }),
+        )
     }
 
     fn overlaps(&self, net: IpNet) -> bool {

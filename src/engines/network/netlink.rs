@@ -30,6 +30,7 @@ const NLM_F_REQUEST: u16 = 1;
 const NLM_F_DUMP_INTR: u16 = 0x10;
 pub(super) const NLM_F_DUMP: u16 = 0x300;
 const IFF_UP: u32 = 1;
+const IFF_LOWER_UP: u32 = 0x1_0000;
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_IFNAME: u16 = 3;
 const IFLA_MTU: u16 = 4;
@@ -74,6 +75,8 @@ pub(crate) struct Link {
     pub(super) mac: Option<Mac>,
     pub(super) mtu: u32,
     pub(crate) is_up: bool,
+    /// Whether its cable is in, or its other end is up.
+    pub(crate) has_carrier: bool,
     /// The interface index of the bridge that this interface is a port of.
     pub(super) master: Option<u32>,
     /// The STP forward delay in hundredths of a second, if the interface is a bridge.
@@ -107,6 +110,7 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
             mac: of_link(IFLA_ADDRESS).and_then(|bytes| bytes.try_into().ok()).map(Mac),
             mtu: read_u32(of_link(IFLA_MTU))?,
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
+            has_carrier: read_u32(body.get(8..))? & IFF_LOWER_UP != 0,
             master: read_u32(of_link(IFLA_MASTER)),
             forward_delay: read_u32(of_bridge(IFLA_BR_FORWARD_DELAY)),
             filters_vlans: matches!(of_bridge(IFLA_BR_VLAN_FILTERING), Some([1])),

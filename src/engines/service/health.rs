@@ -61,7 +61,7 @@ fn running_state_with_links(place: &InstanceDir, guest: &dyn Guest, links: Optio
     }
 }
 
-fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
+pub(super) fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
     match (recorded_bridges(place), guest.ports(links)) {
         (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
         (Some(bridges), Ok(found)) => {

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use engine_protocol::Fill;
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::VpsId;
 
@@ -80,7 +81,13 @@ impl Service {
             return Ok(false);
         }
         let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.vps) };
-        let changes = shares::changes(store.capacity()?, &Vec::from_iter(quotas.into_iter().map(claim)));
+        let claims = Vec::from_iter(quotas.into_iter().map(claim));
+        for Claim { quota, disk_bytes } in &claims {
+            let limit = disk_bytes.iter().chain(&quota.limit_bytes).min();
+            self.readings
+                .note_disk(quota.vps, limit.map(|limit| Fill { used: quota.used_bytes, limit: *limit }));
+        }
+        let changes = shares::changes(store.capacity()?, &claims);
         // One volume's failure must not leave the others without their quotas.
         let results: Vec<_> = changes.iter().map(|(vps, bytes)| store.set_quota(*vps, *bytes)).collect();
         results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())

@@ -38,7 +38,10 @@ struct PoolCheck {
 
 impl Service {
     pub(super) fn vitals(&self) -> Vitals {
-        let (servers, pools) = (self.runs.vitals(), self.pools.kinds());
+        let (mut servers, pools, runs) = (self.runs.vitals(), self.pools.kinds(), self.runs.live());
+        for own in &mut servers {
+            own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
+        }
         let checks = held(&self.pool_checks.0);
         let vitals = |(pool, _)| PoolVitals { fault: checks.get(&pool).and_then(|check| check.fault), pool };
         Vitals { servers, pools: pools.into_iter().map(vitals).collect() }

@@ -12,7 +12,7 @@ use api::ports::{
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use log_format::event::{Country, EnforcementMode};
+use log_format::event::Country;
 use log_format::ids::{CommandId, HostId, LogIndex};
 use log_format::time::Timestamp;
 use node::Input;
@@ -164,10 +164,7 @@ impl Reads for ApiBackend {
     }
 
     fn opened(&self) -> Option<PanicOpened> {
-        let picture = self.host.picture();
-        let picture = picture.as_ref()?;
-        let switch = picture.panic_open.as_ref().filter(|switch| switch.mode == EnforcementMode::Watch)?;
-        Some(PanicOpened { since: switch.open_since(), by: switch.by.clone(), note: switch.note.clone() })
+        self.host.opened()
     }
 
     fn named_by(&self, address: IpAddr) -> Vec<NamedBy> {

@@ -11,13 +11,13 @@ use api::ports::{Accepted, ClusterView, SubmitError, Tail};
 use consensus::rt::bulk::BulkClient;
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
-use log_format::event::LEVEL;
+use log_format::event::{EnforcementMode, LEVEL};
 use log_format::history::History;
 use log_format::ids::{CommandId, HostId, LogIndex, Term};
 use log_format::wal::{EntryKind, WalIdentity, WalReader};
 use node::{ClusterPicture, Input, Outcome};
 use projections::decide::{Caller, CommandBody, HostState, Refusal};
-use projections::read::ReadModels;
+use projections::read::{PanicOpened, ReadModels};
 
 use super::clocks::Clocks;
 use super::cluster_view::cluster_view;
@@ -45,6 +45,14 @@ pub(crate) struct HostHandle {
 }
 
 impl HostHandle {
+    /// The order at this host's own console to drop nothing.
+    pub(crate) fn opened(&self) -> Option<PanicOpened> {
+        let picture = self.picture();
+        let switch =
+            picture.as_ref()?.panic_open.as_ref().filter(|switch| switch.mode == EnforcementMode::Watch)?;
+        Some(PanicOpened { since: switch.open_since(), by: switch.by.clone(), note: switch.note.clone() })
+    }
+
     /// The read models, up to the last applied entry. They cannot change while this is held.
     pub(crate) fn views(&self) -> RwLockReadGuard<'_, ReadModels> {
         self.views.read().unwrap_or_else(PoisonError::into_inner)

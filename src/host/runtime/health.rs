@@ -2,8 +2,9 @@
 //! that it sees, its answers to other hosts, and the tasks that record alerts.
 
 pub(crate) mod alerts;
+mod handover;
 pub(crate) mod monitor;
 mod phones;
 pub(crate) mod reports;
-mod troubles;
+
 mod watch;

@@ -258,9 +258,9 @@ impl Startup<'_> {
         HostServices {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
-            geo,
             selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
-            health: Arc::new(HealthReports::new(host())),
+            health: Arc::new(HealthReports::new(host(), geo.clone())),
+            geo,
             figures: Arc::new(FigureReports::new(self.config, host())),
             post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),

@@ -12,7 +12,7 @@ use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
 use node::{ClusterPicture, Members, Node, Outcome, Trust};
 use projections::feeds::Named;
-use projections::host_status::Alert;
+use projections::host_status::Danger;
 use projections::projection::Progress;
 use tokio::sync::{oneshot, watch};
 
@@ -52,7 +52,9 @@ pub(crate) struct SharedState {
     /// How background tasks are doing, by name.
     pub(crate) tasks: Mutex<BTreeMap<&'static str, TaskView>>,
     /// Dangers that this host has noticed.
-    pub(crate) alerts: watch::Sender<Vec<Alert>>,
+    pub(crate) dangers: watch::Sender<Vec<Danger>>,
+    /// From when this host misses the renewals of its leases, by the boot clock.
+    pub(crate) misses_renewals_from: Mutex<Option<Duration>>,
     /// For each member, from where and when a copy of it was last refused.
     pub(crate) twins: Mutex<BTreeMap<HostId, (IpAddr, Duration)>>,
     pub(crate) replies: Expected<Outcome>,
@@ -80,7 +82,8 @@ impl SharedState {
             registered_from: watch::Sender::default(),
             frame: Mutex::default(),
             tasks: Mutex::default(),
-            alerts: watch::Sender::default(),
+            dangers: watch::Sender::default(),
+            misses_renewals_from: Mutex::default(),
             twins: Mutex::default(),
             replies: Mutex::default(),
             hashes: Mutex::default(),

@@ -6,8 +6,9 @@ use std::time::Duration;
 use log_format::event::{Country, FileDigest};
 use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
+use projections::alerts::AlertKind;
 use projections::host_status::{
-    Alert, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, ReportsStatus,
+    Danger, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, ReportsStatus,
     SensorStatus,
 };
 use protobuf::Message;
@@ -42,7 +43,9 @@ impl Ping {
             disk,
             authority,
             level,
-            alerts,
+            is_disk_filling,
+            misses_renewals,
+            dangers,
         } = status;
         let mut message = proto::HostStatus::new();
         message.set_applied(applied.get());
@@ -84,7 +87,9 @@ impl Ping {
         message.set_is_disk_low(disk == DiskState::Low);
         message.set_authority(authority.map(|authority| authority.to_vec()).unwrap_or_default());
         message.set_level(level.get());
-        message.set_alerts(alerts.into_iter().map(alert_message).collect());
+        message.set_is_disk_filling(is_disk_filling);
+        message.set_misses_renewals(misses_renewals);
+        message.set_alerts(dangers.into_iter().map(danger_message).collect());
         bytes_of(&message)
     }
 
@@ -119,22 +124,28 @@ impl Ping {
             disk: if message.get_is_disk_low() { DiskState::Low } else { DiskState::Ample },
             authority: message.get_authority().try_into().ok(),
             level: Level::new(message.get_level()),
-            alerts: message.take_alerts().into_iter().take(Alert::MOST).map(alert).collect(),
+            is_disk_filling: message.get_is_disk_filling(),
+            misses_renewals: message.get_misses_renewals(),
+            dangers: message.take_alerts().into_iter().take(Danger::MOST).filter_map(danger).collect(),
         };
         let (applied, commit) = (LogIndex::new(message.get_applied()), LogIndex::new(message.get_commit()));
         Some(Self { applied, commit, status })
     }
 }
 
-fn alert_message(Alert { host, kind, detail }: Alert) -> proto::Alert {
-    proto::Alert { host: host.get(), kind, detail, ..proto::Alert::new() }
+fn danger_message(danger: Danger) -> proto::Alert {
+    let (host, kind, detail) = (danger.host.get(), danger.kind.name().to_owned(), danger.detail());
+    proto::Alert { host, kind, detail, remedy: danger.remedy, ..proto::Alert::new() }
 }
 
 /// Another host's text reaches terminals and logs, so it is cut and has no control characters.
-fn alert(message: proto::Alert) -> Alert {
+/// `None`: this version does not know the kind.
+fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
-    Alert { host: HostId::new(message.host), kind: plain(&message.kind), detail: plain(&message.detail) }
+    let trouble = message.detail.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.detail);
+    let (host, kind) = (HostId::new(message.host), AlertKind::from_name(&message.kind)?);
+    Some(Danger { host, kind, trouble: plain(trouble), remedy: plain(&message.remedy) })
 }
 
 fn octets(address: IpAddr) -> Vec<u8> {
@@ -219,7 +230,14 @@ mod tests {
             disk: DiskState::Low,
             authority: Some([7; 32]),
             level: Level::new(1),
-            alerts: vec![Alert { host: HostId::new(2), kind: "clock".to_owned(), detail: "why".to_owned() }],
+            is_disk_filling: true,
+            misses_renewals: true,
+            dangers: vec![Danger {
+                host: HostId::new(2),
+                kind: AlertKind::Clock,
+                trouble: "why".to_owned(),
+                remedy: "Do".to_owned(),
+            }],
         };
         let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), status };
         assert_eq!(Ping::decode(&ping.clone().encode()), Some(ping));

@@ -4,6 +4,7 @@
 mod staging;
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use self::staging::Staging;
@@ -22,5 +23,17 @@ pub(crate) fn run(bytes: &[u8]) {
     }
     assert_eq!(fs::read_to_string(beside.join("file")).unwrap(), "untouched");
     assert!(fs::read_dir(&beside).unwrap().count() == 1 && fs::read_dir(&here).unwrap().count() <= 2);
-    fs::remove_dir_all(&here).unwrap();
+    remove(&here);
+}
+
+/// An archive may have brought folders that their owner may not enter.
+fn remove(folder: &Path) {
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).unwrap();
+    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        match entry.file_type().unwrap().is_dir() {
+            true => remove(&entry.path()),
+            false => fs::remove_file(entry.path()).unwrap(),
+        }
+    }
+    fs::remove_dir(folder).unwrap();
 }

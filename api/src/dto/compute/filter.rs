@@ -3,6 +3,7 @@
 use api_types::compute::FilteredPackets;
 use log_format::event::{AddressFilter, Filtered};
 use projections::decide;
+use projections::read::filtered_in_words;
 
 use super::ComputeView;
 
@@ -13,7 +14,7 @@ impl ComputeView<'_> {
             kind: packet.name().into(),
             value: packet.value(),
             dropped: drops || matches!(packet, Filtered::PeerPort(_)),
-            what: describe(packet),
+            what: filtered_in_words(packet),
             remedy: self.command_that_allows(vps, packet),
         };
         self.compute.filtered_packets(vps).map(shown).collect()
@@ -36,20 +37,5 @@ impl ComputeView<'_> {
             Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {partition}"),
             Filtered::PeerPort(_) => return None,
         })
-    }
-}
-
-fn describe(packet: Filtered) -> String {
-    match packet {
-        Filtered::Mac(mac) => format!("frames from the MAC address {mac}"),
-        Filtered::Address(address) => format!("packets from the address {address}"),
-        Filtered::DhcpAnswer => "answers of a DHCP server".to_owned(),
-        Filtered::RouterAdvertisement => "router advertisements".to_owned(),
-        Filtered::OtherProtocol => "frames with a VLAN tag or another protocol than IP".to_owned(),
-        Filtered::PeerPort(port) => format!("packets for the hosts' own port {port}"),
-        Filtered::ConsolePort(port) => format!("packets for the console at port {port}"),
-        Filtered::ClosedNetwork(address) => {
-            format!("packets for {address}, in a network that is closed to it")
-        }
     }
 }

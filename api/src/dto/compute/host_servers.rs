@@ -3,17 +3,12 @@
 
 use api_types::Time;
 use api_types::compute::{DrainedVps, HostLease, HostServers, LeaseState, MoveState};
-use log_format::event::{Absence, JobOutcome, Privilege};
+use log_format::event::{Absence, Privilege};
 use log_format::ids::HostId;
-use projections::decide::{DrainState, Job, Rights, Vps};
+use projections::decide::{DrainState, Rights, Vps};
 
-use super::task::{actor_name, is_overdue};
-use super::{ComputeView, escape_for_display};
-
-/// Whether this is a server's former host, to which a failback moves it.
-pub(crate) fn has_left(vps: &Vps, host: HostId) -> bool {
-    vps.place.host != host && vps.former_place.as_ref().is_some_and(|place| place.host == host)
-}
+use super::task::is_overdue;
+use super::{ComputeView, escape_for_display, has_left};
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
@@ -67,26 +62,6 @@ impl<'a> ComputeView<'a> {
             overdue: job.is_some_and(is_overdue),
             awaits_copy: self.compute.replicas(vps).map(|point| point.place.host == host).min() == Some(true),
             problem: self.drain_problem(host, state).as_deref().map(escape_for_display),
-        }
-    }
-
-    /// Why a server does not leave a drained host, or does not return to it.
-    pub(crate) fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
-        let ending = |job: Option<&Job>| match job.and_then(|job| job.end.as_ref()) {
-            Some((_, JobOutcome::Failed(problem))) => format!("its move failed: {}", problem.detail),
-            Some((_, JobOutcome::Cancelled(by))) => format!("its move was cancelled by {}", actor_name(by)),
-            Some((_, JobOutcome::Completed)) => "it was moved again afterwards".to_owned(),
-            None => "its move failed".to_owned(),
-        };
-        let name = self.host_name(host);
-        match state {
-            DrainState::NoRoom if self.compute.is_away(host) => Some(format!("host {name} does not answer")),
-            DrainState::NoRoom if self.compute.is_draining(host) => {
-                Some("no other host has the memory, the kind of pool and the networks for it".to_owned())
-            }
-            DrainState::NoRoom => Some(format!("host {name} has no room for it, or a host does not answer")),
-            DrainState::Failed(job) => Some(ending(job)),
-            DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
         }
     }
 }

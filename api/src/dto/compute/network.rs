@@ -36,6 +36,9 @@ impl ComputeView<'_> {
             let detail = format!("host {} {trouble}", self.host_name(host));
             Some(MissingBridge { host: self.host(host), detail })
         });
+        let fault = event::HostFault::Uplink(network.name.clone());
+        let cut_off =
+            hosts_for_servers(self.views).filter(|host| self.compute.fault_since(*host, &fault).is_some());
         let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
         let (services, policy) = (self.compute.services_of(network), self.compute.policy_of(network));
         let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
@@ -47,6 +50,7 @@ impl ComputeView<'_> {
             bridge: network.bridge.clone(),
             own: self.compute.is_own(network),
             bridge_missing: lacking.collect(),
+            without_uplink: cut_off.map(|host| self.host(host)).collect(),
             gateway: network.gateway.to_string(),
             decoys: network.has_decoys,
             dns: services.name_servers.iter().map(ToString::to_string).collect(),

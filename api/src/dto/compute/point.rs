@@ -3,11 +3,11 @@
 use api_types::compute::{CheckState, Point, PointCheck, VpsBackup, VpsExposure, VpsName};
 use log_format::event::{self, SnapshotPurpose};
 use log_format::ids::VpsId;
-use projections::decide::{CLOCK_TOLERANCE, ProtectionGap, Vps};
+use projections::decide::Vps;
 
-use super::{ComputeView, escape_for_display, vps_problem};
+use super::{ComputeView, vps_problem};
 
-impl<'a> ComputeView<'a> {
+impl ComputeView<'_> {
     /// The server of a point, or the first of its former selves. A cluster that has found backups in
     /// a repository does not know which server was restored from which, but a restore keeps the
     /// name, the customer and the MAC address.
@@ -26,14 +26,6 @@ impl<'a> ComputeView<'a> {
             .filter(is_same)
             .min_by_key(|other| other.taken_at)
             .map_or(point.vps, |first| first.vps)
-    }
-
-    /// A server's backups, the oldest first.
-    pub(crate) fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::Point> + use<'a> {
-        self.compute
-            .points_of(vps.id)
-            .iter()
-            .filter(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)))
     }
 
     pub(crate) fn point(self, point: &event::Point) -> Point {
@@ -67,11 +59,6 @@ impl<'a> ComputeView<'a> {
                 && matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
             unseen: self.compute.is_unseen(point),
         }
-    }
-
-    /// Whether a point's timestamp lies in the future, because a host's clock was ahead.
-    pub(super) fn is_in_the_future(self, point: &event::Point) -> bool {
-        CLOCK_TOLERANCE < point.taken_at.since(self.now)
     }
 
     /// The state of a point's last test boot; `None` if the point was never checked.
@@ -108,43 +95,5 @@ impl<'a> ComputeView<'a> {
     pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
         let gap = self.compute.protection_gap(vps)?;
         Some(VpsExposure { code: gap.name().into(), detail: self.gap_in_words(&gap) })
-    }
-
-    pub(crate) fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {
-        match *gap {
-            ProtectionGap::NoJob => {
-                "no job copies it any more; add it to one, or set --exclude-from-backup always".to_owned()
-            }
-            ProtectionGap::OnTarget(job) => {
-                format!(
-                    "it runs on the target of the job {job}, so it is not replicated; move it, or add a job to another host"
-                )
-            }
-            ProtectionGap::NoRecoveryPoint(job) => {
-                format!("it has no recovery point until the job {job} runs")
-            }
-            ProtectionGap::Outdated(job) => {
-                format!("its recovery points are from before it got other data, until the job {job} runs")
-            }
-            ProtectionGap::NoBackup(job) => format!("it has no backup until the job {job} runs"),
-            ProtectionGap::NoBridge(host, bridge) => {
-                format!(
-                    "host {} has its recovery points but not the bridge {bridge}, so it cannot take over",
-                    self.host_name(host)
-                )
-            }
-            ProtectionGap::CheckFailed(point, problem) => {
-                let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
-                    "backup"
-                } else {
-                    "recovery point"
-                };
-                format!(
-                    "its {what} {:.8} failed its check: {}",
-                    point.id.to_string(),
-                    escape_for_display(&problem.detail)
-                )
-            }
-        }
     }
 }

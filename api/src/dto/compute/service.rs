@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api_types::compute::ServerState;
-use projections::alerts::AlertKind;
+use projections::alerts::{AlertKind, OffNetwork, off_network};
 use projections::decide::{self, VpsState};
 
 use super::ComputeView;
@@ -16,12 +16,19 @@ impl<'a> ComputeView<'a> {
         report.servers.get(&vps.id.to_string())
     }
 
+    /// Why a server that runs on a host which answers is off the network.
+    pub(crate) fn off_network(self, vps: &decide::Vps) -> Option<OffNetwork> {
+        let seen = self.health_of(vps).filter(|seen| seen.log_since == vps.condition.1);
+        off_network(self.compute, vps, seen.and_then(|seen| seen.connection))
+    }
+
     /// The state of a server that did not serve, by the alerts that the log has of it.
     fn alerted_state(self, vps: &decide::Vps) -> Option<ServerState> {
         let mut open = self.views.mail.alerts.open().map(|open| &open.alert);
         open.find_map(|alert| match AlertKind::of(alert).filter(|_| alert.subject.id == vps.id.to_string()) {
             Some(AlertKind::ServerKeepsEnding) => Some(ServerState::KeepsEnding),
             Some(AlertKind::ServerPaused) => Some(ServerState::Paused),
+            Some(AlertKind::ServerOffNetwork) => Some(ServerState::OffNetwork),
             kind => (kind == Some(AlertKind::ServerSilent)).then_some(ServerState::NotAnswering),
         })
     }
@@ -59,6 +66,7 @@ impl<'a> ComputeView<'a> {
             (VpsState::Running | VpsState::Failed, Some(ServerCondition::Paused)) if is_current => {
                 ServerState::Paused
             }
+            (VpsState::Running, _) if self.off_network(vps).is_some() => ServerState::OffNetwork,
             (VpsState::Running, Some(ServerCondition::Silent)) if is_current => ServerState::NotAnswering,
             (VpsState::Running, Some(ServerCondition::Starting)) if is_current => ServerState::Starting,
             // The host has not yet looked at this run.

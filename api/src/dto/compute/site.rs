@@ -5,11 +5,11 @@ use api_types::compute::{
     self as dto, CheckState, PairingState, Site, SiteNetwork, SitePoint, SitePoints, SiteServer,
     TakeoverChange, VpsName,
 };
-use log_format::event::{self, Destination, SiteRole, SourceTerms};
+use log_format::event::{self, SiteRole, SourceTerms};
 use log_format::ids::VpsId;
-use projections::decide::{ScheduleState, SiteState, Vps};
+use projections::decide::{SiteState, Vps};
 
-use super::{ComputeView, escape_for_display, vps_problem};
+use super::{ComputeView, escape_for_display, site_of, vps_problem};
 use crate::ports::{PointAtSite, SiteInventory};
 
 /// Compares a server with its settings at the source; `None` if it has kept them all.
@@ -25,11 +25,6 @@ pub(crate) fn takeover_change(theirs: &event::VpsSpec, vps: &Vps) -> Option<Take
         vps: unchanged.vps.clone(),
     };
     (change != unchanged).then_some(change)
-}
-
-/// The site to which a job copies.
-pub(crate) const fn site_of(plan: &ScheduleState) -> Option<&String> {
-    if let Destination::Site(site, _) = &plan.schedule.destination { Some(site) } else { None }
 }
 
 impl<'a> ComputeView<'a> {
@@ -94,15 +89,6 @@ impl<'a> ComputeView<'a> {
             servers: newest().map(|point| self.server_of_source(point)).collect(),
             ..Site::default()
         }
-    }
-
-    /// The newest recovery point of each server of a source.
-    pub(crate) fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::Point>
-    where
-        'a: 'b,
-    {
-        let compute = self.compute;
-        compute.servers_of_source(source).filter_map(move |(id, _)| compute.points_from_site(id).next_back())
     }
 
     fn server_of_source(self, newest: &event::Point) -> SiteServer {

@@ -6,8 +6,9 @@ use api_types::compute::{
     VpsStop, VpsTask, VpsTaskStarted, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
-use log_format::event::{self, Actor, JobKind, JobOutcome, Limiter, Output, Rate, Step};
+use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, Rate, Step};
 use projections::decide::{Job, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
+use projections::read::actor_name;
 
 use super::vps::vps_stop;
 use super::{ComputeView, cause, escape_for_display, vps_problem};
@@ -192,11 +193,4 @@ fn uploaded_bytes(job: &Job) -> Option<u64> {
 
 fn stop_result(output: &Output) -> Option<VpsStop> {
     if let Output::Stopped(stop) = output { Some(vps_stop(*stop)) } else { None }
-}
-
-pub(super) fn actor_name(actor: &Actor) -> String {
-    match actor {
-        Actor::System => "system".to_owned(),
-        Actor::Administrator(name) => name.visible(),
-    }
 }

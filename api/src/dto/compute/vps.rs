@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use api_types::Time;
 use api_types::compute::{
-    Firmware, ServerState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic, VpsProcess, VpsRecovery, VpsStop,
-    VpsStorage, VpsWithUsage, WantedState,
+    Firmware, ServerState, Service, ServiceState, Vps, VpsAddress, VpsEndings, VpsLoad, VpsNic, VpsProcess,
+    VpsRecovery, VpsStop, VpsStorage, VpsWithUsage, WantedState,
 };
 use engine_protocol::Usage;
 use log_format::event::{self, Condition, VpsOption};
@@ -18,6 +18,7 @@ impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
         let seen = self.health_of(vps).filter(|_| vps.is_on);
+        let off_network = self.off_network(vps).filter(|_| state == ServerState::OffNetwork);
         let endings = seen.and_then(|seen| seen.endings.clone());
         let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
         let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
@@ -29,13 +30,14 @@ impl ComputeView<'_> {
             name: profile.name.clone(),
             partition: profile.partition.clone(),
             booted: state != ServerState::Unknown && self.compute.state_of(vps) == VpsState::Running,
+            service: self.service(vps, &state),
+            off_network: off_network.map(|cause| cause.name().into()),
             state,
             since: vps.condition.1.into(),
             wanted: if vps.is_on { WantedState::Running } else { WantedState::Stopped },
             settled: vps.is_reconciled,
             problem: failure.map(vps_problem),
 
-            service: seen.map(|seen| seen.service.clone()).unwrap_or_default(),
             check: VpsOption::check(options).cloned().unwrap_or_default().to_string(),
             restart_when_silent: VpsOption::restart_when_silent(options) == Some(&true),
             trunks: vps.profile.trunks().name().into(),
@@ -86,6 +88,16 @@ impl ComputeView<'_> {
         }
     }
 
+    /// A server that is off the network answers only its own host.
+    fn service(self, vps: &decide::Vps, state: &ServerState) -> Service {
+        let mut service =
+            self.health_of(vps).filter(|_| vps.is_on).map(|seen| seen.service.clone()).unwrap_or_default();
+        if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
+            (service.state, service.failing) = (ServiceState::Silent, Vec::new());
+        }
+        service
+    }
+
     fn nic(self, card: &event::Nic) -> VpsNic {
         let network = card.addresses.first().and_then(|own| self.compute.network(&own.network));
         let shown = |own: &event::NicAddress| VpsAddress {
@@ -130,12 +142,8 @@ impl ComputeView<'_> {
             copied_to: targets.into_iter().map(|host| self.host(host)).collect(),
             age_seconds: newest.map(|point| self.now.since(point.taken_at).as_secs()),
             goal_seconds: goal.map(|goal| goal.as_secs()),
-            late: newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal)),
+            late: self.has_late_recovery_point(vps),
         })
-    }
-
-    pub(crate) fn is_late(self, point: &event::Point, goal: Duration) -> bool {
-        goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
 
     pub(crate) fn vps_with_usage(self, vps: &decide::Vps, usage: Option<&Usage>) -> VpsWithUsage {

@@ -573,6 +573,11 @@ fn sequences() -> Vec<Event> {
         VolumeMeasured { subject: subject(), bytes: 1 << 30 }.into(),
         ServerRemembered { vps: VPS, profile: profile(BackupExclusion::Never) }.into(),
         BillingZoneSet { time_zone: "Europe/Berlin".to_owned() }.into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Stalled, seconds: Some(15) }.into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Uplink("lan".to_owned()), seconds: Some(0) }
+            .into(),
+        FaultObserved { host: HostId::new(2), fault: HostFault::Pool("default".to_owned()), seconds: None }
+            .into(),
     ];
     [&told[..], &others].concat()
 }

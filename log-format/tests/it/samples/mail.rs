@@ -125,6 +125,7 @@ fn alerts() -> Vec<(&'static str, Event)> {
         ("", AlertsEnded { alerts: alerts.iter().take(1).cloned().collect(), is_silenced: true }.into()),
         ("", AlertsRaised { alerts, is_silenced: false }.into()),
         ("", AlertSilenced { alert: text("0123456789"), kind: text("clock"), seconds: 7_200 }.into()),
+        ("", AlertDismissed { alert: text("0123456789"), kind: text("phones-gone") }.into()),
         ("-alerts", MessagesQueued { topics, to: Addressees::Webhook }.into()),
     ]
 }

@@ -10,9 +10,9 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
-    Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac, NetworkPolicy,
-    NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource, Schedule, Sealed,
-    Source, Step, StoreKind, VpsNetwork, VpsOption,
+    FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac,
+    NetworkPolicy, NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource,
+    Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -265,6 +265,8 @@ pub enum Report {
     Usage(UsageReport),
     /// The size of the volume of a server on the reporting host, as a quota counts it.
     VolumeSize(VpsId, u64),
+    /// A fault of a host has begun, or is over.
+    Fault(FaultObserved),
 }
 
 /// A command about virtual servers.

@@ -35,6 +35,7 @@ pub use customers::quotas::{amount_in_words, default_quota};
 pub(in crate::decide) use dispatch::decide;
 pub use failover::automatic::{FailoverHold, MAX_FAILOVERS_AN_HOUR};
 pub use failover::drain::DrainState;
+pub use failover::faults::Outage;
 pub use failover::removal::HostTies;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;

@@ -19,8 +19,9 @@ use std::time::Duration;
 use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, Condition, Dataset, Destination, FailoverPolicy, Feature, Filtered,
-    HostCapabilities, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point, Pool,
-    PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Point,
+    Pool, PoolRef, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork,
+    VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -240,6 +241,8 @@ pub struct Compute {
     pub(super) removed: BTreeSet<HostId>,
     /// The hosts that do not answer, each with the time at which it was last heard.
     pub(super) silent: BTreeMap<HostId, Timestamp>,
+    /// The faults of hosts, each with its beginning.
+    pub(super) faults: BTreeMap<HostId, BTreeMap<HostFault, Timestamp>>,
     /// The hosts that are emptied, or that get their servers back.
     pub(super) drains: BTreeMap<HostId, Drain>,
     pub(super) networks: BTreeMap<String, VpsNetwork>,

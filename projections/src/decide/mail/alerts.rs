@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{
-    Addressees, Alert, AlertSilenced, AlertsEnded, AlertsRaised, Event, MessagesQueued, SubjectKind, Topic,
+    Addressees, Alert, AlertDismissed, AlertSilenced, AlertsEnded, AlertsRaised, Event, MessagesQueued,
+    SubjectKind, Topic,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -23,6 +24,8 @@ pub const MAX_SILENCE_SECONDS: u32 = 30 * 86_400;
 /// about them is told. The end of an alert that was told is always told.
 pub const ALERT_MAILS_PER_CUSTOMER: usize = 8;
 const RATION_TIME: Duration = Duration::from_secs(3_600);
+/// How long a dismissal is remembered, so that the alert's host can forget the failure.
+const DISMISSAL_LASTS: Duration = Duration::from_secs(3_600);
 
 /// An alert that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +45,8 @@ pub struct Alerts {
     ended: VecDeque<(Alert, Timestamp)>,
     /// The end of each silence, by the alert's id. It also holds if the alert ends and comes back.
     silences: BTreeMap<String, Timestamp>,
+    /// When each alert was dismissed lately, by its id.
+    dismissals: BTreeMap<String, Timestamp>,
     /// When the last mails about each customer's servers were queued, the oldest first.
     told: BTreeMap<String, VecDeque<Timestamp>>,
 }
@@ -65,6 +70,16 @@ impl Alerts {
     /// Until when an alert is silenced; `None`: it is not.
     pub fn silenced_until(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
         self.silences.get(id).copied().filter(|until| now < *until)
+    }
+
+    /// Whether any dismissal is remembered.
+    pub fn has_dismissals(&self) -> bool {
+        !self.dismissals.is_empty()
+    }
+
+    /// When an alert was dismissed, if that was lately.
+    pub fn dismissed_at(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
+        self.dismissals.get(id).copied().filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
 
     /// Whether raising the alert with this id changes something: it is not open, or what kept its
@@ -114,6 +129,11 @@ impl Alerts {
         let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
         self.ended.extend(closed.map(|open| (open.alert, at)));
         self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
+    }
+
+    pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
+        self.dismissals.retain(|_, then| at.since(*then) < DISMISSAL_LASTS);
+        self.dismissals.insert(dismissed.alert.clone(), at);
     }
 
     pub(super) fn apply_silenced(&mut self, silenced: &AlertSilenced, at: Timestamp) {
@@ -173,6 +193,27 @@ pub(super) fn silence(
         return Err(Refused::Full("silenced alerts", MAX_OPEN_ALERTS));
     }
     Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
+}
+
+/// Ends an alert that rests on what a host remembers of traffic.
+pub(super) fn dismiss(
+    model: &Model,
+    host: HostId,
+    dismissed: AlertDismissed,
+    now: Timestamp,
+) -> Result<Vec<Event>, Refused> {
+    let open = model.mail.alerts.get(&dismissed.alert).map(|open| &open.alert);
+    let alert = open.ok_or_else(|| Refused::NotFound("open alert", dismissed.alert.clone()))?;
+    if AlertKind::of(alert).and_then(AlertKind::part).is_none() {
+        let detail = format!(
+            "an alert {} ends when its cause does; `palisade alerts silence {} --for 1d` stops its messages",
+            alert.kind, alert.id
+        );
+        return Err(Refused::Conflict("not_dismissible", detail));
+    }
+    let mut events = end(model, host, std::slice::from_ref(alert), now);
+    events.push(AlertDismissed { kind: alert.kind.clone(), ..dismissed }.into());
+    Ok(events)
 }
 
 /// A sensor-only host speaks only of itself and of the telephone systems that it watches.

@@ -79,6 +79,10 @@ pub(in crate::decide) fn decide(
             need_a_host()?;
             return Ok(alerts::end(model, command.origin.host, &ended.alerts, now.log));
         }
+        MailEvent::AlertDismissed(dismissed) => {
+            rights.need(Privilege::HostOperate)?;
+            return Ok(alerts::dismiss(model, command.origin.host, dismissed, now.log)?);
+        }
         MailEvent::AlertSilenced(silenced) => {
             rights.need(Privilege::HostOperate)?;
             alerts::silence(model, silenced, now.log)?

@@ -214,6 +214,7 @@ impl Mail {
             MailEvent::Retried(_) => self.outbox.retry(at),
             MailEvent::AlertsRaised(raised) => self.alerts.apply_raised(raised, at),
             MailEvent::AlertsEnded(ended) => self.alerts.apply_ended(ended, at),
+            MailEvent::AlertDismissed(dismissed) => self.alerts.apply_dismissed(dismissed, at),
             MailEvent::AlertSilenced(silenced) => self.alerts.apply_silenced(silenced, at),
         }
         let has_summaries = self.is_notifying() && self.notifications.daily_summary;

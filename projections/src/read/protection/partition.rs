@@ -1,11 +1,12 @@
 //! The protection as one partition sees it. Nothing here names or counts what happened at the
 //! systems of others.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, Country, Rule, Sanction, Scope};
+use log_format::event::{AddressList, Country, EnforcementMode, Rule, Sanction, Scope};
 use log_format::time::Timestamp;
 
 use super::denylist::{DenylistRow, Reason};
@@ -196,15 +197,33 @@ pub struct PartitionView<'a> {
     views: &'a ReadModels,
     partition: &'a str,
     lists: &'a PartitionLists,
-    systems: Systems,
+    /// To find them walks all systems, so that waits until they are needed.
+    systems: OnceCell<Systems>,
     now: Timestamp,
 }
 
 impl<'a> PartitionView<'a> {
-    /// Finds the partition's systems, which walks all of them.
+    /// The protection of this partition.
     pub fn new(views: &'a ReadModels, partition: &'a str, now: Timestamp) -> Self {
-        let systems = views.owners().systems(|owner| owner == partition);
-        Self { views, partition, lists: views.compute.lists_of(partition), systems, now }
+        Self { views, partition, lists: views.compute.lists_of(partition), systems: OnceCell::new(), now }
+    }
+
+    fn systems(&self) -> &Systems {
+        self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.partition))
+    }
+
+    /// Whether the answering host drops what a phone sends to the partition's systems. It is the
+    /// outcome of [`Self::ruling`] for the phone's own port, on a host that does not only watch.
+    pub fn drops(&self, phone: SocketAddr, here: &LocalFacts) -> bool {
+        let address = canonical(phone.ip());
+        let is_its =
+            |row: &DenylistRow<'_>| !matches!(row.scope, Scope::AddressPort(port) if port != phone.port());
+        let rows =
+            self.views.denylist.rows_of(address, self.now).filter(|row| is_its(row) && self.applies(row));
+        let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
+            || here.opened.is_some()
+            || here.exclusion.is_some();
+        !only_watches && self.outcome(address, &Vec::from_iter(rows), here).drops()
     }
 
     /// What applies to an address, with what only the answering host knows of it.
@@ -222,7 +241,8 @@ impl<'a> PartitionView<'a> {
     /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
     pub fn blocks(&self) -> Vec<PartitionBlock<'a>> {
         let (denylist, now) = (&self.views.denylist, self.now);
-        let pairs = self.views.standing.pairs(now).filter(|pair| self.systems.had(pair.system, pair.seen_at));
+        let pairs =
+            self.views.standing.pairs(now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
         let offices: BTreeSet<IpAddr> = pairs.map(|pair| pair.source).collect();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
         let mut seen = BTreeSet::new();
@@ -260,7 +280,7 @@ impl<'a> PartitionView<'a> {
 
     fn cause(&self, row: &DenylistRow<'_>) -> Cause {
         let Reason::Attack(attack) = row.reason else { return Cause::Provider };
-        match attack.victim.filter(|victim| self.systems.had(*victim, row.since)) {
+        match attack.victim.filter(|victim| self.systems().had(*victim, row.since)) {
             Some(victim) => Cause::Attack { rule: attack.rule, count: attack.count, victim },
             None => Cause::AttackElsewhere(attack.rule),
         }

@@ -60,6 +60,7 @@ fn reports() -> Vec<Report> {
             }],
         }),
         Report::VolumeSize(VPS, 1 << 30),
+        Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
     ]
 }
 

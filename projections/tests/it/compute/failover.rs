@@ -9,7 +9,7 @@ use super::*;
 
 impl Cluster {
     /// The host to which a server would fail over, or why it waits for a person.
-    fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
+    pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
         Some(self.state().failover_of(self.vps(name), self.world.now)?.map(|point| point.place.host))
     }
 

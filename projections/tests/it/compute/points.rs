@@ -15,7 +15,7 @@ impl Cluster {
     }
 
     /// Makes a backup while the server answers SIP or not, and checks it.
-    fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) {
+    pub(super) fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) {
         self.grant(ComputeCommand::Run("nightly".to_owned()));
         self.due();
         self.answer(Ok(Output::Tried(answers_sip)));

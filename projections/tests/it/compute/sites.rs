@@ -29,14 +29,14 @@ impl Cluster {
         cluster
     }
 
-    fn as_site(quota_bytes: Option<u64>) -> Self {
+    pub(super) fn as_site(quota_bytes: Option<u64>) -> Self {
         let mut cluster = Self::inviting(quota_bytes);
         cluster.learn(paired(7, 8)).unwrap();
         cluster
     }
 
     /// A cluster whose job `geo` has sent `pbx` to the site.
-    fn as_source() -> Self {
+    pub(super) fn as_source() -> Self {
         let mut cluster = Self::new();
         let pairing =
             Pairing { id: PAIRING, key: sealed(), pin: [8; 32], address: "192.0.2.7:7443".to_owned() };
@@ -50,7 +50,7 @@ impl Cluster {
     }
 
     /// The source's server is a twin of `pbx`, at 192.0.2.77 in the network `voice`.
-    fn copy_of_source(&self, point: u8) -> FoundCopy {
+    pub(super) fn copy_of_source(&self, point: u8) -> FoundCopy {
         let mut spec = self.vps("pbx").profile.clone();
         spec.nics[0].mac = mac(7);
         spec.nics[0].addresses =
@@ -58,7 +58,7 @@ impl Cluster {
         found(9, point, &spec)
     }
 
-    fn offer(&mut self, copy: &FoundCopy) -> Result<Vec<Event>, Rejection> {
+    pub(super) fn offer(&mut self, copy: &FoundCopy) -> Result<Vec<Event>, Rejection> {
         self.learn(RemoteReport::Offered {
             site: name(),
             copy: Box::new(copy.clone()),
@@ -97,7 +97,7 @@ impl Cluster {
         self.work_until(None);
     }
 
-    fn hear(&mut self, taken_over: &[VpsId]) -> Vec<Event> {
+    pub(super) fn hear(&mut self, taken_over: &[VpsId]) -> Vec<Event> {
         let told = self.state().returned_from("other");
         self.learn(RemoteReport::SiteAnswered { site: name(), told, taken_over: Ok(taken_over.to_vec()) })
             .unwrap()

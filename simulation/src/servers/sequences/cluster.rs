@@ -1,17 +1,19 @@
 //! One cluster over a plain log, which decides only while a majority of its hosts is connected.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use log_format::event::{Actor, Event, HostRemoved, LEVEL, LevelRaised, Text};
-use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
+use log_format::event::{Actor, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Text};
+use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
     RemoteReport, Report, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
+use projections::plan::stalls::{Progress, Stalls};
+use projections::read::ReadModels;
 
 use crate::host::address_of;
 use crate::prng::Prng;
@@ -35,6 +37,10 @@ pub(super) struct Machine {
     pub(super) power: Power,
     /// Whether it reaches only the phones.
     pub(super) is_cut: bool,
+    /// Whether the disk of its log hangs. It is then cut off, except that its pings arrive.
+    pub(super) is_hung: bool,
+    /// Its uplinks and pools that are broken.
+    pub(super) faults: BTreeSet<HostFault>,
     pub(super) booted_at: Duration,
     /// When its cable was last plugged in.
     pub(super) connected_since: Duration,
@@ -55,6 +61,7 @@ impl Machine {
 
 pub(super) struct Cluster {
     pub(super) model: Model,
+    pub(super) views: ReadModels,
     pub(super) site: Site,
     pub(super) machines: BTreeMap<HostId, Machine>,
     /// The events that the judge has yet to look at.
@@ -64,12 +71,14 @@ pub(super) struct Cluster {
     in_flight: Vec<(HostId, Request)>,
     /// What the leader has seen of the hosts, and since when it leads.
     leader: Option<(Lapses, Duration)>,
+    stalls: Stalls,
 }
 
 impl Cluster {
     pub(super) fn new(seed: u64, hosts: usize) -> Self {
         let mut cluster = Self {
             model: Model::default(),
+            views: ReadModels::default(),
             site: Site::new(Prng::new(seed), &[], None),
             machines: BTreeMap::new(),
             news: Vec::new(),
@@ -77,6 +86,7 @@ impl Cluster {
             prng: Prng::new(seed),
             in_flight: Vec::new(),
             leader: Some(Default::default()),
+            stalls: Stalls::default(),
         };
         (0..hosts).for_each(|_| cluster.join());
         cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
@@ -124,6 +134,8 @@ impl Cluster {
         let machine = Machine {
             power: Power::On,
             is_cut: false,
+            is_hung: false,
+            faults: BTreeSet::new(),
             booted_at: now,
             connected_since: now,
             is_confirmed: false,
@@ -157,7 +169,9 @@ impl Cluster {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
-        self.machines.entry(host).and_modify(|own| (own.is_cut, own.connected_since) = (is_cut, self.now));
+        self.machines
+            .entry(host)
+            .and_modify(|own| (own.is_cut, own.is_hung, own.connected_since) = (is_cut, false, self.now));
         self.count_votes();
     }
 
@@ -215,6 +229,7 @@ impl Cluster {
                 Request::End(_) => {}
             }
         }
+        self.report_faults();
         self.keep_house();
         let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
         for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On) {
@@ -225,14 +240,37 @@ impl Cluster {
         self.in_flight = self.site.work_for_a_step(&around);
     }
 
+    fn report_faults(&mut self) {
+        for host in Vec::from_iter(self.machines.keys().copied().filter(|host| self.follows(*host))) {
+            let Some(broken) = self.machines.get(&host).map(|own| &own.faults) else { continue };
+            let known = self
+                .state()
+                .faults_of(host)
+                .map(|(fault, _)| fault)
+                .filter(|fault| **fault != HostFault::Stalled);
+            let news = known
+                .chain(broken)
+                .filter_map(|fault| self.state().fault_news(host, fault.clone(), broken.contains(fault)));
+            for report in Vec::from_iter(news) {
+                drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report))));
+            }
+        }
+    }
+
     fn keep_house(&mut self) {
         let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
-        let mut marks = Vec::new();
+        let (mut marks, mut pings) = (Vec::new(), Vec::new());
         for (host, own) in &mut self.machines {
             if own.in_majority_since.is_some() {
-                own.heard_at = now;
                 own.old_state.take_if(|_| own.booted_at + CATCHING_UP <= now);
+            }
+            if own.in_majority_since.is_some() || (own.is_hung && own.power == Power::On) {
+                own.heard_at = now;
                 lapses.heard(*host, now);
+                pings.push((
+                    *host,
+                    Progress { applied: LogIndex::default(), is_behind: own.is_hung, misses_renewals: false },
+                ));
             }
             let (host, last_heard) = (*host, START.after(own.heard_at));
             marks.extend(match self.model.host_is_active(host) {
@@ -245,7 +283,10 @@ impl Cluster {
         }
         lapses.follow(self.model.compute(), now);
         let leader = Leader { host: HostId::new(0), since: *since, now, log_now: START.after(now) };
-        let due = lapses.due(self.model.compute(), leader);
+        self.stalls.follow(pings.into_iter(), now);
+        let due =
+            [lapses.due(self.model.compute(), leader), self.stalls.due(self.model.compute(), *since, now)]
+                .concat();
         let reports = due.into_iter().map(|report| CommandBody::compute(ComputeCommand::Report(report)));
         marks.into_iter().chain(reports).for_each(|body| self.lead(body));
         for _ in 0..MOST_DECISIONS {
@@ -303,6 +344,7 @@ impl Cluster {
         self.news.extend(events.iter().cloned());
         let envelope =
             command.envelope(events, self.model.next_accepted_at(self.clock()), &mut Salt::default);
+        self.views.evolve(self.model.applied().next(), &envelope);
         self.model.evolve(self.model.applied().next(), &envelope);
     }
 }

@@ -1,5 +1,6 @@
 //! The steps in which hosts fail, come back, are emptied, leave and join.
 
+use log_format::event::HostFault;
 use log_format::ids::HostId;
 use projections::decide::{CommandBody, ComputeCommand};
 
@@ -74,6 +75,34 @@ impl World {
         Some(())
     }
 
+    pub(super) fn hang_disk(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = self
+            .busy_host(choice)
+            .filter(|host| 1 < self.source.members().len() && self.source.follows(*host))?;
+        self.note_fault(&format!("the disk of h{host} hangs"));
+        self.source.set_cut(host, true);
+        self.source.machines.get_mut(&host)?.is_hung = true;
+        Some(())
+    }
+
+    /// Now and then the switch fails, and so the uplinks of all hosts.
+    pub(super) fn pull_uplink(&mut self, choice: &mut Choice) -> Option<()> {
+        let network = self.source.state().networks().next()?.name.clone();
+        let hosts = if choice.chance(200) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        for host in hosts {
+            self.note_fault(&format!("h{host} loses its uplink"));
+            self.source.machines.get_mut(&host)?.faults.insert(HostFault::Uplink(network.clone()));
+        }
+        Some(())
+    }
+
+    pub(super) fn break_pool(&mut self, choice: &mut Choice) -> Option<()> {
+        let place = choice.server(self, Side::Source, |vps| vps.is_on)?.place;
+        self.note_fault(&format!("the pool {} of h{} breaks", place.pool, place.host));
+        self.source.machines.get_mut(&place.host)?.faults.insert(HostFault::Pool(place.pool));
+        Some(())
+    }
+
     pub(super) fn cut_link(&mut self, _: &mut Choice) -> Option<()> {
         self.link.is_cut = !self.link.is_cut;
         self.note_fault(if self.link.is_cut {
@@ -119,6 +148,14 @@ impl World {
         self.set_power(Side::Site, SITE_HOST, Power::On);
         for host in Vec::from_iter(self.source.machines.keys().copied()) {
             self.set_cut(host, false);
+            if self
+                .source
+                .machines
+                .get_mut(&host)
+                .is_some_and(|own| !std::mem::take(&mut own.faults).is_empty())
+            {
+                self.note_fault(&format!("h{host} has its uplink and its pools again"));
+            }
             self.set_power(Side::Source, host, Power::On);
         }
         Some(())

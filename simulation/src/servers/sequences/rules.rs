@@ -1,6 +1,7 @@
-//! The judge's own model, and the checks of the first five rules.
+//! The judge's own model, and the checks of all rules but the sixth.
 
 mod ages;
+mod alerts;
 mod data;
 mod holders;
 mod power;
@@ -141,5 +142,6 @@ impl World {
         self.check_announcements();
         self.check_copies_of_new_volumes();
         self.check_power();
+        self.check_alerts();
     }
 }

@@ -32,6 +32,7 @@ kinds! {
     drain 3, undrain 2, remove_host 4, join 2, recover 1,
     take_over_all 4, take_over_one 2, fail_back 6, change_pairing 1,
     power_off 7, destroy 2, cut 3, cut_link 2, kill_process 1, bring_back 5, heal 6,
+    hang_disk 3, pull_uplink 3, break_pool 2,
     rescue 0,
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct Card {
     pub(crate) number: u8,
     bridge: String,
     pub(crate) vlan: Option<u16>,
-    pub(super) addresses: Vec<IpNet>,
+    pub(crate) addresses: Vec<IpNet>,
     /// The MAC address that the card was last given.
     pub(crate) mac: Mac,
     /// The MAC address in the server's definition, which the card gets when it is made again.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Ending, EndingCause, ServerVitals};
+use engine_protocol::{Ending, EndingCause, Gauges, ServerVitals};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -65,6 +65,7 @@ impl History {
             cause: past.cause,
         };
         (run_millis.is_some() || !self.endings.is_empty()).then(|| ServerVitals {
+            gauges: Gauges::default(),
             vps,
             run_millis,
             pause: None,

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engines::{Interface, inspect_bridge};
-use log_format::event::{BridgeState, VpsNetwork};
+use engines::{Interface, Uplink, inspect_bridge};
+use log_format::event::{BridgeState, HostFault, VpsNetwork};
 use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
@@ -33,9 +33,9 @@ impl BackgroundTask for BridgeTask {
 }
 
 impl EngineHost {
-    /// Checks this host's bridges, and reports those whose state the log does not have yet.
+    /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
-        let _guard = self.reporting_bridges.lock().await;
+        let mut had_uplink = self.reporting_bridges.lock().await;
         let networks: Vec<VpsNetwork> = self.host.views().compute.networks().cloned().collect();
         if networks.is_empty() || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
@@ -43,7 +43,8 @@ impl EngineHost {
         let looking = tokio::task::spawn_blocking(|| {
             networks.into_iter().map(with_bridge_state).collect::<Result<Vec<_>, _>>()
         });
-        let mut seen = looking.await.map_err(|error| error.to_string())??;
+        let found = looking.await.map_err(|error| error.to_string())??;
+        let mut seen = Vec::from_iter(found.iter().map(|(network, state, _)| (network.clone(), *state)));
         {
             let compute = &self.host.views().compute;
             seen.retain(|(network, state)| {
@@ -54,11 +55,29 @@ impl EngineHost {
         for some in seen.chunks(Compute::MAX_BRIDGES_REPORTED) {
             self.report(Report::Bridges(some.to_vec())).await?;
         }
+        had_uplink.retain(|name| found.iter().any(|(network, ..)| network.name == *name));
+        for (network, _, uplink) in found {
+            let is_lost = match uplink {
+                Some(Uplink::Up) => false,
+                Some(Uplink::Down) => true,
+                Some(Uplink::NoPort) if had_uplink.contains(&network.name) => true,
+                Some(Uplink::NoPort) | None => continue,
+            };
+            had_uplink.insert(network.name.clone());
+            let report = self.host.views().compute.fault_news(
+                self.local_host_id(),
+                HostFault::Uplink(network.name),
+                is_lost,
+            );
+            if let Some(report) = report {
+                self.report(report).await?;
+            }
+        }
         Ok(())
     }
 }
 
-fn with_bridge_state(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), String> {
+fn with_bridge_state(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState, Option<Uplink>), String> {
     let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {
@@ -68,5 +87,5 @@ fn with_bridge_state(network: VpsNetwork) -> Result<(VpsNetwork, BridgeState), S
         Interface::OtherBridge => BridgeState::Other,
         Interface::NotABridge => BridgeState::NotABridge,
     };
-    Ok((network, state))
+    Ok((network, state, view.uplink))
 }

@@ -1,7 +1,7 @@
 //! Access to this host's engine service (the root process that runs virtual servers) for background
 //! tasks, the API and other hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -78,7 +78,8 @@ pub(crate) struct EngineHost {
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
-    pub(super) reporting_bridges: tokio::sync::Mutex<()>,
+    /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
+    pub(super) reporting_bridges: tokio::sync::Mutex<BTreeSet<String>>,
     /// The reconciler, with its effects that have yet to be carried out.
     pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
     /// Changes whenever the reconciler has been told a result.

@@ -36,11 +36,13 @@ impl EngineHost {
         let lease_seconds = self.wanted_lease_seconds();
         // The state is read under the lock, so the reconciler never sees an older one than before.
         let (reconciler, effects) = &mut *lock(&self.reconciler);
-        call(
+        let result = call(
             reconciler,
             Situation { compute: &self.host.views().compute, lease_seconds, now: since_boot() },
             effects,
-        )
+        );
+        *lock(&self.host.state.misses_renewals_from) = reconciler.leases.misses_renewals_from();
+        result
     }
 
     /// The same for a result, which wakes the task and all that wait for the reconciler.

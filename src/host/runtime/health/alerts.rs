@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::alerts::{findings, is_orphan};
 use api::ports::RunsOn;
 use log_format::event::{AlertsEnded, AlertsRaised};
-use projections::alerts::{Changes, Tracker, fits_an_event};
+use projections::alerts::{Changes, Tracker, findings, fits_an_event, is_orphan};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;

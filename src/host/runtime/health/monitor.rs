@@ -2,33 +2,40 @@
 //! the servers whether they answer, and records what is wrong as alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::escape_for_display;
-use api::ports::{HostHealth, ServerCondition, ServerHealth};
+use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Ask, EndingCause, EngineRequest, EngineResponse, Question, Reply, ServerVitals, Vitals,
+    Ask, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals, Vitals,
 };
 use engines::Client;
 use futures_util::FutureExt;
-use log_format::event::{EngineKind, PoolRef, ServiceCheck, SubjectKind, VpsOption};
-use log_format::ids::VpsId;
+use futures_util::future::join_all;
+use log_format::event::{EngineKind, HostFault, ServiceCheck, SubjectKind, VpsOption};
+use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use node::Now;
-use projections::alerts::{About, Findings, Tracker};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report, Vps, VpsState};
+use projections::alerts::{
+    About, AlertKind, Findings, OwnFacts, ServerFacts, SystemFacts, Tracker, own_findings,
+};
+use projections::decide::{
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, Report, Vps, VpsState,
+};
 use projections::plan::servers::run_config;
+use projections::read::Hosting;
 use sensors::service::Summary;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::alerts::record;
+use super::handover::{Exported, Handover};
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
-use super::troubles::{self, Seen};
 use super::watch::Watch;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -42,8 +49,6 @@ const LOOK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a container, and a virtual machine, may take to its first answer.
 const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
-/// A named system is silent once its phones have had no answer for this long.
-const SYSTEM_SILENT_AFTER: Duration = Duration::from_secs(15);
 /// How long a named system counts as answering after it has served.
 const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
 
@@ -92,6 +97,7 @@ struct Sighting<'a> {
 #[derive(Default)]
 struct Look {
     health: HostHealth,
+    facts: OwnFacts,
     findings: Findings,
     questions: Vec<Question>,
     reports: Vec<Report>,
@@ -103,6 +109,8 @@ pub(crate) struct ServiceMonitor {
     engines: Client,
     servers: BTreeMap<VpsId, Watched>,
     asking: Option<JoinHandle<Vec<(VpsId, Reply)>>>,
+    handover: Handover,
+    fetching: Option<JoinHandle<Vec<Exported>>>,
     /// The commands of an earlier look that are on their way. Looks go on without a leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
@@ -126,6 +134,7 @@ impl BackgroundTask for ServiceMonitor {
         if revision == self.looked.0 && began < self.looked.1 {
             return TaskOutcome::ok(Next::OnLogOrAfter(self.looked.1 - began));
         }
+        self.follow_servers();
         let vitals = if has_engines { self.vitals().await } else { None };
         let look = self.look(vitals.as_ref(), &log_since);
         let is_starting =
@@ -147,6 +156,8 @@ impl ServiceMonitor {
             engines: Client::at(config.engines.clone()),
             servers: BTreeMap::new(),
             asking: None,
+            handover: Handover::default(),
+            fetching: None,
             recording: None,
             looked: (0, Duration::ZERO),
         }
@@ -158,14 +169,30 @@ impl ServiceMonitor {
         if let Ok(Ok(EngineResponse::Vitals(vitals))) = answer { Some(vitals) } else { None }
     }
 
+    /// Takes over what is known of servers that have come, and asks about those that could.
+    fn follow_servers(&mut self) {
+        let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
+        let (this, now) = (host.identity.host, host.clocks.now().monotonic);
+        let finished = self.fetching.take_if(|fetching| fetching.is_finished());
+        self.handover
+            .keep(finished.and_then(|fetching| fetching.now_or_never()?.ok()).unwrap_or_default(), now);
+        let arrived = self.handover.take_arrived(&host.views().compute, this);
+        self.sensors.import(&host, &arrived);
+        let due = self.handover.due(&host.views().compute, this, now);
+        if self.fetching.is_none() && !due.is_empty() {
+            self.fetching = Some(tokio::spawn(async move {
+                let questions = due.into_iter().map(|(host, servers)| shared.knowledge(host, servers));
+                join_all(questions).await.into_iter().flatten().flatten().collect()
+            }));
+        }
+    }
+
     fn look(&mut self, vitals: Option<&Vitals>, log_since: &BTreeMap<VpsId, Timestamp>) -> Look {
-        let host = Arc::clone(&self.shared.host);
-        let (this, now, mut look) = (host.identity.host, host.clocks.now(), Look::default());
-        look.findings.found = api::alerts::failing_tasks(
-            &host.cluster(),
-            &Vec::from_iter(lock(&host.state.tasks).values().cloned()),
-        );
-        let blocks = Blocks { host: &host, views: &host.views(), now: now.wall };
+        let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
+        let (cluster, now, mut look) = (host.cluster(), host.clocks.now(), Look::default());
+        look.facts.tasks = TaskView::failing(lock(&host.state.tasks).values());
+        look.facts.pools = vitals.map(|vitals| vitals.pools.clone());
+        let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
         let compute = &blocks.views.compute;
         self.take_replies(&mut look);
         self.servers.retain(|id, _| log_since.contains_key(id));
@@ -173,19 +200,24 @@ impl ServiceMonitor {
             let Some(vps) = compute.vps(*id) else { continue };
             self.look_at_server(blocks, Sighting { vps, log_since: *log_since, vitals, now }, &mut look);
         }
-        for pool in vitals.iter().flat_map(|vitals| &vitals.pools) {
-            let place = PoolRef { host: this, pool: pool.pool.clone() };
-            look.findings
-                .found
-                .extend(pool.fault.map(|fault| troubles::of_pool(blocks.views, &place, fault)));
-        }
-        if vitals.is_none() {
-            let open = blocks.views.mail.alerts.open().map(|open| &open.alert);
-            let pools = open.filter(|alert| alert.subject.kind == SubjectKind::Pool);
-            look.findings.undecided.extend(pools.map(|alert| alert.id.clone()));
-        }
         self.look_at_systems(blocks, &mut look);
+        look.reports
+            .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
+        look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
         look
+    }
+
+    /// What a telephone system serves, without the failures that a person has dismissed.
+    fn summary(&self, blocks: Blocks<'_>, about: &About, addresses: &[IpAddr]) -> Summary {
+        let log = &blocks.views.mail.alerts;
+        for kind in AlertKind::ALL.iter().filter(|_| log.has_dismissals()) {
+            if let Some(part) = kind.part()
+                && let Some(at) = log.dismissed_at(&about.id(*kind), blocks.now)
+            {
+                self.sensors.dismiss(addresses, part, at);
+            }
+        }
+        self.sensors.summary(addresses, blocks.now)
     }
 
     fn take_replies(&mut self, look: &mut Look) {
@@ -200,7 +232,8 @@ impl ServiceMonitor {
 
     fn look_at_server(&mut self, blocks: Blocks<'_>, sighting: Sighting<'_>, look: &mut Look) {
         let Sighting { vps, log_since, vitals, now } = sighting;
-        let (compute, addresses) = (&blocks.views.compute, addresses_of(vps));
+        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
+        let summary = self.summary(blocks, &about, &addresses);
         let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
         let watched = self.servers.entry(vps.id).or_default();
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
@@ -208,11 +241,9 @@ impl ServiceMonitor {
             self.sensors.system_restarted(&addresses, now.wall);
         }
         if !vps.is_on {
-            // A task may start it again, with the same troubles.
-            look.findings.undecided.extend(troubles::ids_during_task(blocks.views, vps));
             return;
         }
-        let (summary, check) = (self.sensors.summary(&addresses, now.wall), compute.required_check(vps));
+        let check = compute.required_check(vps);
         let is_in_service = vitals.is_some() && compute.state_of(vps) == VpsState::Running;
         if watched.check != check || !is_in_service {
             watched.watch.check_changed();
@@ -234,22 +265,22 @@ impl ServiceMonitor {
             }
             _ => ServiceState::Unknown,
         };
-        let (service, endings) =
-            (blocks.service(state, &summary), own.and_then(|own| endings(own, now.wall)));
-        let health = ServerHealth { log_since, condition, service, endings };
+        let (service, phones) = blocks.service((&about, &addresses), state, summary);
+        let (endings, gauges) =
+            (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(vps, now.wall);
         look.reports.extend(restarts.then_some(Report::Silent(vps.id, log_since)));
-        let mut pools = vitals.iter().flat_map(|vitals| &vitals.pools);
-        let seen = Seen {
-            vps,
-            health: &health,
-            check: check.as_ref(),
+        look.facts.servers.push(ServerFacts {
+            id: vps.id,
+            condition,
             pause: own.and_then(|own| own.pause),
+            last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
-            has_pool_fault: pools.any(|pool| pool.pool == vps.place.pool && pool.fault.is_some()),
-        };
-        troubles::of_server(&seen, &summary, &blocks.views.mail.alerts, &mut look.findings);
+            gauges,
+            phones,
+        });
+        let health = ServerHealth { log_since, condition, service, endings, connection: gauges.connection };
         look.health.servers.insert(vps.id.to_string(), health);
     }
 
@@ -258,25 +289,26 @@ impl ServiceMonitor {
         let servers = BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| address));
         for (network, endpoint) in views.endpoints.iter() {
             let addresses = addresses_in(network, &serving, &servers);
-            let summary = if addresses.is_empty() { continue } else { self.sensors.summary(&addresses, now) };
-            if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {
-                continue;
-            }
-            let state = match (summary.unanswered_since, summary.served) {
-                (Some(since), _) if SYSTEM_SILENT_AFTER <= now.since(since) => ServiceState::Silent,
-                (_, Some((at, _))) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
-                _ => ServiceState::Unknown,
-            };
-            let service = blocks.service(state, &summary);
             let id =
                 if addresses == [network.addr()] { network.addr().to_string() } else { network.to_string() };
             let about = About::named(SubjectKind::System, &id, &endpoint.name.visible());
-            troubles::of_system(&about, &service, &summary, &views.mail.alerts, &mut look.findings);
+            let summary =
+                if addresses.is_empty() { continue } else { self.summary(blocks, &about, &addresses) };
+            if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {
+                continue;
+            }
+            let state = match summary.served {
+                _ if summary.outcomes.responses.failure().is_some() => ServiceState::Silent,
+                Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
+                Some(_) | None => ServiceState::Unknown,
+            };
+            let (service, phones) = blocks.service((&about, &addresses), state, summary);
+            look.facts.systems.push(SystemFacts { about, phones });
             look.health.systems.insert(network, service);
         }
     }
 
-    fn act_on(&mut self, Look { health, findings, questions, reports }: Look) {
+    fn act_on(&mut self, Look { health, findings, questions, reports, .. }: Look) {
         let host = Arc::clone(&self.shared.host);
         self.shared.publish(health);
         if !questions.is_empty() {
@@ -295,6 +327,18 @@ impl ServiceMonitor {
             }));
         }
     }
+}
+
+/// The faults of pools that have begun, and those that are over or whose pool was removed.
+fn pool_news(compute: &Compute, this: HostId, pools: &[PoolVitals]) -> Vec<Report> {
+    let broken = pools.iter().filter(|pool| pool.fault.is_some());
+    let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
+    let known =
+        compute.faults_of(this).map(|(fault, _)| fault).filter(|fault| matches!(fault, HostFault::Pool(_)));
+    known
+        .chain(&broken)
+        .filter_map(|fault| compute.fault_news(this, fault.clone(), broken.contains(fault)))
+        .collect()
 }
 
 fn question(blocks: Blocks<'_>, vps: &Vps, check: ServiceCheck) -> Option<Question> {

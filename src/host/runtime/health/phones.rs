@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::PoisonError;
 
+use actuators::geo::Geo;
 use api::ports::PhoneQuery;
 use api_types::compute::{self as dto, Phone, PhoneList, Service, ServiceState, Trunk, VpsName};
 use ipnet::IpNet;
-use log_format::event::{EnforcementMode, RuleMode};
+use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
-use projections::decide::precedence::{Held, ruling};
+use projections::alerts::{About, AlertKind, PhoneFacts};
 use projections::decide::{SYSTEM, Vps};
-use projections::read::ReadModels;
+use projections::read::{LocalFacts, PartitionView, ReadModels};
+use projections::times::DAY;
 use sensors::service::{Summary, TrunkState};
 
 use crate::runtime::handle::HostHandle;
@@ -21,42 +23,61 @@ use crate::runtime::state::naming;
 /// The most phones in one answer, which must fit into a message between hosts.
 const MAX_PHONES_IN_AN_ANSWER: usize = 2_000;
 
-/// The cluster's blocks at one time, with the feeds that this host has read.
+/// The cluster's blocks at one time, with what only this host knows of addresses.
 #[derive(Clone, Copy)]
 pub(super) struct Blocks<'a> {
     pub(super) host: &'a HostHandle,
+    pub(super) geo: &'a Geo,
     pub(super) views: &'a ReadModels,
     pub(super) now: Timestamp,
 }
 
-impl Blocks<'_> {
-    /// Countries are left out, since an address from which phones work is exempt from them.
-    fn drops(self, source: SocketAddr) -> bool {
-        let settings = self.views.settings.current();
-        let mut listing =
-            naming(&self.host.state.feeds.read().unwrap_or_else(PoisonError::into_inner), source.ip());
-        listing.retain(|feed| feed.mode == RuleMode::Enforce);
-        let is_listed = usize::try_from(settings.feed_quorum).is_ok_and(|quorum| quorum <= listing.len());
-        let feeds = listing.first().filter(|_| is_listed).map(|feed| feed.network);
-        let held = Held { feeds, ..self.views.held(source.ip(), Some(source.port()), self.now) };
-        settings.mode != EnforcementMode::Watch && ruling(&held).verdict.drops()
+impl<'a> Blocks<'a> {
+    /// The protection of the partition that has the system with these addresses.
+    fn protection(self, system: &[IpAddr]) -> PartitionView<'a> {
+        let owner = system.first().and_then(|address| self.views.owners().of(*address));
+        PartitionView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
-    /// What a system serves, in the form of the API.
-    pub(super) fn service(self, state: ServiceState, summary: &Summary) -> Service {
-        let blocked = summary.sources.iter().filter(|source| self.drops(**source));
-        let blocked = BTreeSet::from_iter(blocked.map(SocketAddr::ip)).len();
-        let trunk = |trunk: &sensors::service::Trunk| {
-            let (state, status) = match trunk.state {
-                TrunkState::Registered => (dto::TrunkState::Registered, None),
-                TrunkState::Refused(status) => (dto::TrunkState::Refused, Some(status)),
-                TrunkState::Unanswered => (dto::TrunkState::Unanswered, None),
-            };
-            Trunk { registrar: trunk.registrar.visible(), state, status, since: trunk.since.into() }
+    fn drops(self, protection: &PartitionView<'_>, source: SocketAddr) -> bool {
+        let (state, address) = (&self.host.state, source.ip());
+        let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
+        let here = LocalFacts {
+            country: self.geo.country_of(address),
+            is_partner: state.registered.has(projections::canonical(address), self.now),
+            opened: self.host.opened(),
+            ..api::ports::local_facts(self.views, self.host.identity.host, &named)
         };
-        Service {
-            state,
+        protection.drops(source, &here)
+    }
+
+    /// The blocked addresses among those of a system's phones.
+    fn blocked(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
+        let protection = self.protection(system);
+        BTreeSet::from_iter(
+            sources.filter(|source| self.drops(&protection, *source)).map(|source| source.ip()),
+        )
+        .len()
+    }
+
+    /// What a system serves, in the form of the API and as facts for the alerts.
+    pub(super) fn service(
+        self,
+        (about, system): (&About, &[IpAddr]),
+        state: ServiceState,
+        summary: Summary,
+    ) -> (Service, PhoneFacts) {
+        let blocked = self.blocked(system, summary.sources.iter().copied());
+        let passage = self.passage((about, system), blocked, &summary);
+        let facts = PhoneFacts { outcomes: summary.outcomes, passage };
+        let sides = if state == ServiceState::Silent { Vec::new() } else { facts.sides() };
+        let service = Service {
+            state: if sides.is_empty() { state } else { ServiceState::Failing },
+            failing: sides.iter().map(|side| side.name().into()).collect(),
             phones: summary.phones,
+            at_least_phones: Some(summary.known_phones)
+                .filter(|known| 0 < *known && summary.phones.is_none()),
+            unreachable_phones: summary.unreachable,
             calls: summary.calls,
             addresses: summary.addresses,
             blocked_addresses: u32::try_from(blocked)
@@ -64,7 +85,45 @@ impl Blocks<'_> {
                 .filter(|count| 0 < *count || summary.phones.is_some()),
             failed_percent: summary.failed_percent,
             trunks: summary.trunks.iter().map(trunk).collect(),
+        };
+        (service, facts)
+    }
+
+    /// This host may have forgotten the office of an open alert, or never have known it. So the
+    /// addresses that had standing in the log at that time count too.
+    fn passage(self, (about, system): (&About, &[IpAddr]), blocked: usize, summary: &Summary) -> Outcome<()> {
+        let open = self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)).filter(|_| blocked == 0);
+        let pairs = open.into_iter().flat_map(|open| {
+            self.views.standing.pairs(self.now).filter(|pair| {
+                0 < pair.accounts
+                    && system.contains(&pair.system)
+                    && open.alert.since.since(pair.seen_at) < DAY
+            })
+        });
+        let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));
+        if 0 < blocked + self.blocked(system, offices.iter().copied()) {
+            Outcome::Fails(())
+        } else if summary.phones.is_some() || !summary.sources.is_empty() || !offices.is_empty() {
+            Outcome::Works
+        } else {
+            Outcome::Unknown
         }
+    }
+}
+
+fn trunk(trunk: &sensors::service::Trunk) -> Trunk {
+    let (state, status) = match trunk.state {
+        TrunkState::Registered => (dto::TrunkState::Registered, None),
+        TrunkState::Refused(status) => (dto::TrunkState::Refused, Some(status)),
+        TrunkState::Unanswered => (dto::TrunkState::Unanswered, None),
+        TrunkState::Expired => (dto::TrunkState::Expired, None),
+    };
+    Trunk {
+        registrar: trunk.registrar.visible(),
+        account: trunk.account.visible(),
+        state,
+        status,
+        since: trunk.since.into(),
     }
 }
 
@@ -89,7 +148,7 @@ pub(super) fn addresses_in(
 }
 
 /// The page of phones that a query asks for.
-pub(super) fn list(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
+pub(super) fn list((host, geo): (&HostHandle, &Geo), sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
     let (serving, now) = (sensors.systems(), host.clocks.now().wall);
     let (text, mut complete, mut items) = (query.text.to_lowercase(), true, Vec::new());
     let address = text.parse::<IpAddr>().ok();
@@ -109,7 +168,8 @@ pub(super) fn list(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery)
         phones.retain(|phone| {
             address == Some(phone.address.ip()) || phone.account.visible().to_lowercase().contains(&text)
         });
-        let blocks = Blocks { host, views: &host.views(), now };
+        let blocks = Blocks { host, geo, views: &host.views(), now };
+        let protection = blocks.protection(&addresses);
         items.extend(phones.into_iter().map(|phone| Phone {
             account: phone.account.visible(),
             address: phone.address.ip().to_string(),
@@ -117,7 +177,8 @@ pub(super) fn list(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery)
             user_agent: phone.user_agent.visible(),
             until: phone.until.into(),
             registered: now < phone.until,
-            blocked: blocks.drops(phone.address),
+            blocked: blocks.drops(&protection, phone.address),
+            unreachable: phone.is_unreachable,
             server: server.as_ref().map(|server| VpsName::new(server.id, &server.name)),
             system: system.to_string(),
             partition: server.as_ref().map_or(SYSTEM, |server| &server.partition).to_owned(),

@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use actuators::geo::Geo;
 use api::ports::{Health, HostHealth, PhoneQuery};
 use api_types::compute::PhoneList;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::HostRole;
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 use projections::decide::Rejection;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::handover::{self, Exported};
 use super::phones;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -37,18 +39,21 @@ const REPORT_LASTS: Duration = Duration::from_secs(15);
 enum PeerRequest {
     Report,
     Phones(PhoneQuery),
+    /// What is known of the phones and trunks of these servers.
+    Knowledge(Vec<VpsId>),
 }
 
 pub(crate) struct HealthReports {
     pub(super) host: Arc<HostHandle>,
+    pub(super) geo: Geo,
     sensors: OnceLock<Arc<SensorState>>,
     /// The last report of each member, this host too, with its time by the monotonic clock.
     reports: Mutex<BTreeMap<HostId, (Duration, Arc<HostHealth>)>>,
 }
 
 impl HealthReports {
-    pub(crate) fn new(host: Arc<HostHandle>) -> Self {
-        Self { host, sensors: OnceLock::new(), reports: Mutex::default() }
+    pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
+        Self { host, geo, sensors: OnceLock::new(), reports: Mutex::default() }
     }
 
     pub(super) fn use_sensors(&self, sensors: Arc<SensorState>) {
@@ -82,12 +87,20 @@ impl HealthReports {
             _ if only_senses => return Some(Err(Rejection::SensorOnly { host: from }.to_string())),
             (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
             (_, None) => return Some(Err("this host has just started".to_owned())),
+            (Ok(PeerRequest::Knowledge(servers)), Some(sensors)) => {
+                serde_json::to_vec(&handover::export(&self.host, sensors, &servers))
+            }
             (Ok(PeerRequest::Report), _) => serde_json::to_vec(&*self.own_report()),
             (Ok(PeerRequest::Phones(query)), Some(sensors)) => {
-                serde_json::to_vec(&phones::list(&self.host, sensors, &query))
+                serde_json::to_vec(&phones::list((&self.host, &self.geo), sensors, &query))
             }
         };
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
+    }
+
+    /// What another host knows of the first of these servers, as many as fit into an answer.
+    pub(super) async fn knowledge(&self, host: HostId, servers: Vec<VpsId>) -> Option<Vec<Exported>> {
+        self.ask(host, PeerRequest::Knowledge(servers), PHONES_TIMEOUT).await
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -128,8 +141,9 @@ impl Health for HealthReports {
             if host != self.host.identity.host {
                 return self.ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT).await;
             }
-            let (host, sensors) = (Arc::clone(&self.host), Arc::clone(self.sensors.get()?));
-            spawn_blocking(move || phones::list(&host, &sensors, &query)).await.ok()
+            let (host, geo, sensors) =
+                (Arc::clone(&self.host), self.geo.clone(), Arc::clone(self.sensors.get()?));
+            spawn_blocking(move || phones::list((&host, &geo), &sensors, &query)).await.ok()
         }
         .boxed()
     }

@@ -160,7 +160,15 @@ mod tests {
 
     fn vitals(run_seconds: u64) -> ServerVitals {
         let (endings, last_output, run_millis) = (Vec::new(), Vec::new(), Some(run_seconds * 1_000));
-        ServerVitals { vps: VpsId::default(), run_millis, pause: None, endings, ending_count: 0, last_output }
+        ServerVitals {
+            vps: VpsId::default(),
+            run_millis,
+            pause: None,
+            endings,
+            ending_count: 0,
+            last_output,
+            gauges: Default::default(),
+        }
     }
 
     /// The condition at each look, two seconds apart, of a server that answers at these times.

@@ -78,8 +78,8 @@ impl Clues {
         ReportsStatus { listen, received: self.reports, last_at: self.last_report, systems }
     }
 
-    /// The warning about TLS ports of systems that report to none of these hosts.
-    pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<String> {
+    /// The warning about TLS ports of systems that report to none of these hosts, and its remedy.
+    pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<(String, String)> {
         let patience = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
         let port =
             |(clue, held)| if let Coverage::Encrypted(port) = clue { Some((port, held)) } else { None };
@@ -102,8 +102,9 @@ impl Clues {
             None => "Set sensor.hep in palisade.toml, and let the system report there over HEP".to_owned(),
             Some(host) => format!("Let the system report over HEP to {} (sensor.hep)", host.listen),
         };
-        Some(format!(
-            "password guessing over TLS is not seen at {unseen}: no report about it comes. {advice}"
+        Some((
+            format!("password guessing over TLS is not seen at {unseen}: no report about it comes"),
+            advice,
         ))
     }
 
@@ -193,19 +194,19 @@ mod tests {
     fn tls_is_named_until_its_system_reports_or_its_sessions_end() {
         let mut clues = Clues::default();
         clues.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
-        let warning = clues.tls_warning(&[], at(0)).unwrap();
+        let warning = clues.tls_warning(&[], at(0)).unwrap().0;
         assert!(warning.contains("at 192.0.2.1:5061:") && warning.contains("Set sensor.hep"), "{warning}");
         assert_eq!(clues.tls_warning(&[], at(3_600)), None);
 
         let other = reports_about(&["192.0.2.2"]);
         assert_eq!(clues.tls_warning(&[&other], at(9)), None, "the report may be on its way");
-        assert!(clues.tls_warning(&[&other], at(10)).unwrap().contains("to 10.0.0.2:9060"));
+        assert!(clues.tls_warning(&[&other], at(10)).unwrap().1.contains("to 10.0.0.2:9060"));
         for address in ["192.0.2.1", "0.0.0.0", "172.17.0.2"] {
             assert_eq!(clues.tls_warning(&[&other, &reports_about(&[address])], at(10)), None, "{address}");
         }
         // This private address is a system of its own.
         clues.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
-        let warning = clues.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap();
+        let warning = clues.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap().0;
         assert!(warning.contains("at 192.0.2.1:5061:"), "{warning}");
     }
 
@@ -215,9 +216,9 @@ mod tests {
         let ports = ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
         clues.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
         clues.note(&ports, at(0));
-        assert!(clues.tls_warning(&[], at(0)).unwrap().contains("at 192.0.2.2:5061:"));
+        assert!(clues.tls_warning(&[], at(0)).unwrap().0.contains("at 192.0.2.2:5061:"));
         clues.note(&ports, at(7_200));
-        assert!(clues.tls_warning(&[], at(7_200)).unwrap().contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
+        assert!(clues.tls_warning(&[], at(7_200)).unwrap().0.contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
     }
 
     #[test]

@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use anyhow::bail;
 use config::{Config, SensorConfig};
+use log_format::ids::VpsId;
+use log_format::outcomes::Part;
 use log_format::time::Timestamp;
 use projections::host_status::SensorStatus;
 use sensors::service::{Phone, Summary};
@@ -129,6 +131,25 @@ impl SensorState {
     /// Its registered and lapsed phones.
     pub(crate) fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
         self.service.tracker().phones(addresses, now)
+    }
+
+    /// What is known of it, for the host that gets it next.
+    pub(crate) fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
+        self.service.tracker().export(addresses)
+    }
+
+    /// Takes over what the former hosts knew of servers that have come here.
+    pub(crate) fn import(&self, host: &HostHandle, servers: &[(VpsId, Vec<u8>)]) {
+        if !servers.is_empty() {
+            self.service.follow(host);
+        }
+        let now = host.clocks.now().wall;
+        servers.iter().for_each(|(id, bytes)| self.service.tracker().import(*id, bytes, now));
+    }
+
+    /// Forgets the failures that a person has dismissed at this time.
+    pub(crate) fn dismiss(&self, addresses: &[IpAddr], part: Part, at: Timestamp) {
+        self.service.tracker().dismiss(addresses, part, at);
     }
 
     /// It has stopped or begun a new run, so its calls are over.

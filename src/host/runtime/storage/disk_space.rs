@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use log_format::disk::{Disk, StdDisk};
+use log_format::disk::{Disk, Space as DiskSpace, StdDisk};
 use log_format::reserve::{Reserve, SpaceLimits, SpaceState};
 use projections::host_status::DiskState;
 
@@ -17,12 +17,20 @@ const LOOKS_BEFORE_KEEPING: u32 = 60;
 
 /// The last state of the disk.
 #[derive(Clone, Default)]
-pub(crate) struct Space(Arc<AtomicBool>);
+pub(crate) struct Space {
+    is_low: Arc<AtomicBool>,
+    is_filling: Arc<AtomicBool>,
+}
 
 impl Space {
     /// Whether the disk is nearly full.
     pub(crate) fn state(&self) -> DiskState {
-        if self.0.load(Ordering::Relaxed) { DiskState::Low } else { DiskState::Ample }
+        if self.is_low.load(Ordering::Relaxed) { DiskState::Low } else { DiskState::Ample }
+    }
+
+    /// Whether less than twice the room is left at which the disk is nearly full.
+    pub(crate) fn is_filling(&self) -> bool {
+        self.is_filling.load(Ordering::Relaxed)
     }
 }
 
@@ -37,7 +45,13 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
         let mut looks = 0;
         loop {
             match StdDisk.space(&data) {
-                Ok(found) => publish(&told, limits.are_crossed(found)),
+                Ok(found) => {
+                    told.is_filling.store(
+                        limits.are_crossed(DiskSpace { free: found.free / 2, ..found }),
+                        Ordering::Relaxed,
+                    );
+                    publish(&told, limits.are_crossed(found));
+                }
                 Err(error) => tracing::warn!(%error, "cannot read the free space of the disk"),
             }
             looks += 1;
@@ -53,7 +67,7 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
 }
 
 fn publish(told: &Space, is_low: bool) {
-    match (told.0.swap(is_low, Ordering::Relaxed), is_low) {
+    match (told.is_low.swap(is_low, Ordering::Relaxed), is_low) {
         (false, true) => tracing::error!(
             "the disk is nearly full: only unblocking, retention and membership are written until there is room"
         ),

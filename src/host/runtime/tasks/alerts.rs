@@ -12,8 +12,9 @@ use api::ports::ClusterView;
 use config::secret_files::SecretFiles;
 use log_format::event::{LEVEL, OLDEST_LEVEL, TOO_OLD};
 use log_format::ids::{HostId, Level};
+use projections::alerts::AlertKind;
 use projections::decide::Times;
-use projections::host_status::Alert;
+use projections::host_status::Danger;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -30,6 +31,9 @@ const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] = [
     "no copy of a server can be made beside its original, except with --with-trunks, and a failback goes only to a server's own host",
 ];
 
+/// A trouble and its remedy.
+type Words = (String, String);
+
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) secrets: SecretFiles,
@@ -38,7 +42,7 @@ pub(crate) struct AlertTask {
     pub(crate) sensors: Arc<SensorState>,
     pub(crate) fetcher: Fetcher,
     /// The current alerts that this host's log has already.
-    pub(crate) logged: BTreeSet<(HostId, String)>,
+    pub(crate) logged: BTreeSet<(HostId, &'static str)>,
 }
 
 impl BackgroundTask for AlertTask {
@@ -46,36 +50,35 @@ impl BackgroundTask for AlertTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let (this, cluster) = (self.host.identity.host, self.host.cluster());
-        let own = [("clock", self.clock()), ("secrets", self.secrets.exposed()), ("webhook", self.webhook())];
-        let own = own.into_iter().chain([("reports", self.reports())]).chain(self.coverage(&cluster));
-        let own = own.filter_map(|(kind, detail)| Some(alert(this, kind, detail?)));
+        let own = [
+            (AlertKind::Clock, self.clock()),
+            (AlertKind::Secrets, self.secrets.exposed().map(without_remedy)),
+            (AlertKind::Webhook, self.webhook().map(without_remedy)),
+            (AlertKind::Reports, self.reports().map(without_remedy)),
+        ];
+        let own = own.into_iter().chain(self.coverage(&cluster));
+        let own = own.filter_map(|(kind, words)| Some(danger(this, kind, words?)));
         let older = cluster.hosts.iter().filter_map(|host| {
-            Some(alert(
-                host.id,
-                "version",
-                host.status.as_ref().and_then(|status| held_up_by(status.level, &HELD_UP))?,
-            ))
+            Some(danger(host.id, AlertKind::Version, held_up_by(host.status.as_ref()?.level, &HELD_UP)?))
         });
-        let noticed: Vec<Alert> = own.chain(self.twins()).chain(older).take(Alert::MOST).collect();
-        let about_this = cluster.alerts().into_iter().filter(|alert| alert.host == this);
+        let noticed = Vec::from_iter(own.chain(self.twins()).chain(older).take(Danger::MOST));
+        let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
-        self.host.state.alerts.send_replace(noticed);
+        self.host.state.dangers.send_replace(noticed);
         TaskOutcome::ok(Next::After(LOOK_EVERY))
     }
 }
 
 impl AlertTask {
-    fn clock(&self) -> Option<String> {
+    fn clock(&self) -> Option<Words> {
         let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
         times.is_log_ahead().then(|| {
             let minutes = times.log.since(times.clock).as_secs() / 60;
-            format!(
-                "the log is {} h {} min ahead of the system's clock, and so are the times that it shows. Set the clocks of all \
-                 hosts, and restart a host that started with a wrong one; the log then runs at half speed until they agree",
-                minutes / 60,
-                minutes % 60
-            )
-        })
+            let (hours, minutes) = (minutes / 60, minutes % 60);
+let remedy = "Set the clocks of all hosts, and restart a host that started with a wrong one; the log then \
+                          runs at half speed until they agree";
+(format!("the log is {hours} h {minutes} min ahead of the system's clock, and so are the times that it shows"), remedy.to_owned())
+})
     }
 
     fn webhook(&self) -> Option<String> {
@@ -93,7 +96,7 @@ impl AlertTask {
     }
 
     /// Traffic that is not protected. A system may report to any host of the cluster.
-    fn coverage(&self, cluster: &ClusterView) -> [(&'static str, Option<String>); 3] {
+    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<Words>); 3] {
         let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
         let listen = self.reports.filter(|address| has_address(*address));
         let others =
@@ -103,46 +106,58 @@ impl AlertTask {
         let own = listen.map(|listen| clues.reports(listen, now.wall));
         let all: Vec<_> = own.iter().chain(others).collect();
         [
-            ("tls", clues.tls_warning(&all, now.wall)),
-            ("ports", clues.ports_warning(&policy, now.wall)),
-            ("no-reports", own.as_ref().and_then(|own| silence_warning(own, now.monotonic, now.wall))),
+            (AlertKind::Tls, clues.tls_warning(&all, now.wall)),
+            (AlertKind::Ports, clues.ports_warning(&policy, now.wall).map(without_remedy)),
+            (
+                AlertKind::NoReports,
+                own.as_ref()
+                    .and_then(|own| silence_warning(own, now.monotonic, now.wall))
+                    .map(without_remedy),
+            ),
         ]
     }
 
-    fn twins(&self) -> Vec<Alert> {
+    fn twins(&self) -> Vec<Danger> {
         let now = self.host.clocks.now().monotonic;
         let mut twins = self.host.state.twins.lock().unwrap_or_else(PoisonError::into_inner);
         twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
         let advice = "Empty the copy's folder and let it join as a new host";
         let detail = |source| {
-            format!("two machines have this host's identity; the copy at {source} was refused. {advice}")
+            (
+                format!("two machines have this host's identity; the copy at {source} was refused"),
+                advice.to_owned(),
+            )
         };
-        twins.iter().map(|(host, (source, _))| alert(*host, "twin", detail(source))).collect()
+        twins.iter().map(|(host, (source, _))| danger(*host, AlertKind::Twin, detail(source))).collect()
     }
 
-    fn log_new(&mut self, alerts: impl Iterator<Item = Alert>) {
+    fn log_new(&mut self, dangers: impl Iterator<Item = Danger>) {
         let before = std::mem::take(&mut self.logged);
-        for Alert { host, kind, detail } in alerts {
-            let key = (host, kind);
+        for danger in dangers {
+            let key = (danger.host, danger.kind.name());
             let is_new = !before.contains(&key);
             if self.logged.insert(key) && is_new {
-                tracing::warn!("host {host}: {detail}");
+                tracing::warn!("host {}: {}", danger.host, danger.detail());
             }
         }
     }
 }
 
 /// What the cluster cannot do because a host has this level.
-fn held_up_by(level: Level, sentences: &[&str]) -> Option<String> {
+fn held_up_by(level: Level, sentences: &[&str]) -> Option<Words> {
     let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
-        return Some(format!("its version is too old, so newer hosts refuse it. {TOO_OLD}"));
+        return Some(("its version is too old, so newer hosts refuse it".to_owned(), TOO_OLD.to_owned()));
     };
     let held_up = sentences.get(row as usize)?;
-    Some(format!("it runs an older version. Until it is upgraded, {held_up}"))
+    Some(("it runs an older version".to_owned(), format!("Until it is upgraded, {held_up}")))
 }
 
-fn alert(host: HostId, kind: &str, detail: String) -> Alert {
-    Alert { host, kind: kind.to_owned(), detail }
+fn without_remedy(trouble: String) -> Words {
+    (trouble, String::new())
+}
+
+fn danger(host: HostId, kind: AlertKind, (trouble, remedy): Words) -> Danger {
+    Danger { host, kind, trouble, remedy }
 }
 
 #[cfg(test)]
@@ -153,8 +168,8 @@ mod tests {
     fn an_older_host_is_named_with_what_waits_for_it_or_with_the_way_to_upgrade_it() {
         let said = |level| held_up_by(Level::new(level), &["there are no sites"]);
         let oldest = OLDEST_LEVEL.get();
-        assert!(said(oldest - 1).unwrap().ends_with(TOO_OLD));
-        assert!(said(oldest).unwrap().ends_with("Until it is upgraded, there are no sites"));
+        assert!(said(oldest - 1).unwrap().1.ends_with(TOO_OLD));
+        assert!(said(oldest).unwrap().1.ends_with("Until it is upgraded, there are no sites"));
         assert_eq!([said(oldest + 1), held_up_by(LEVEL, &HELD_UP)], [None, None]);
     }
 }

@@ -19,6 +19,7 @@ use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::firewall::exemptions::Exemptions;
 use crate::runtime::firewall::status::{FirewallStatus, Report};
 use crate::runtime::handle::HostHandle;
+use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::sensor;
 use crate::runtime::storage::disk_space::Space;
@@ -75,7 +76,10 @@ impl StatusReporter {
             disk: self.space.state(),
             authority: shared.certificates.borrow().own,
             level: log_format::event::LEVEL,
-            alerts: shared.alerts.borrow().clone(),
+            is_disk_filling: self.space.is_filling(),
+            misses_renewals: lock(&shared.misses_renewals_from)
+                .is_some_and(|from| from <= engines::since_boot()),
+            dangers: shared.dangers.borrow().clone(),
         };
         Input::Status { status: status.into(), panic_open: switch }
     }

@@ -100,8 +100,9 @@ test('a takeover of the host is offered only where it brings a server back', () 
     alert('host-stalled', 'host', '1', { affected: [affected('a', 'needs_person')] }),
     alert('host-inactive', 'host', '1', { affected: [affected('a', 'moved'), affected('b', 'no_point')] }),
     alert('pool-gone', 'pool', 'fast', { host, affected: [affected('a', 'needs_person')] }),
+    alert('uplink-down', 'host', '1', { affected: [affected('a', 'needs_person')] }),
   ];
-  expect(alerts.map(isMendedByTakeover)).toEqual([true, false, false]);
+  expect(alerts.map(isMendedByTakeover)).toEqual([true, false, false, false]);
 });
 
 test('alerts of servers get a table once the row cannot name them all', () => {

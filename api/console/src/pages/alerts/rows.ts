@@ -140,6 +140,8 @@ const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>):
 
 /** Whether a takeover of the alert's host would bring a server back. */
 export function isMendedByTakeover(alert: Alert): boolean {
+  // A host without an uplink can still move its servers, which loses no write.
+  if (alert.kind === 'uplink-down') return false;
   if (!hasFates(alert)) return isAboutLostServers(alert);
   return (
     alert.subject.type === 'host' &&

@@ -126,7 +126,14 @@
             {say.holds[vps.failover.reason]}
           </p>{/if}
         {#snippet actions()}
-          {#if isOfHost && vps.recovery?.host && mayAct('vps.takeover')}<Act
+          {#if vps.off_network === 'uplink_down' && mayAct('vps.takeover')}<Act
+              kind="main"
+              {refused}
+              onclick={() => (forms.open = { form: 'move', vps })}
+            >
+              {words.vps.move}
+            </Act>
+          {:else if isOfHost && vps.recovery?.host && mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'takeover', servers: [vps] })}

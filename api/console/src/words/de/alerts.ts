@@ -35,7 +35,7 @@ export const alerts: Words['alerts'] = {
     ],
     'uplink-down': [
       (hosts) => `Ein Uplink von ${hosts} ist ausgefallen.`,
-      'Telefone erreichen seine Server in diesem Netz nicht. Prüfen Sie das Kabel und den Port am Switch.',
+      'Telefone erreichen seine Server in diesem Netz nicht. Prüfen Sie das Kabel und den Port am Switch, oder verschieben Sie die Server.',
     ],
     'host-disk-nearly-full': [
       (hosts) => `Die Platte von ${hosts} ist fast voll.`,

@@ -26,7 +26,7 @@ const kinds = {
   ],
   'uplink-down': [
     (hosts) => `An uplink of ${hosts} is down.`,
-    'Phones cannot reach its servers on that network. Check the cable and the switch port.',
+    'Phones cannot reach its servers on that network. Check the cable and the switch port, or move them.',
   ],
   'host-disk-nearly-full': [
     (hosts) => `The disk of ${hosts} is nearly full.`,

@@ -10,6 +10,7 @@ use log_format::event::{
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
+use super::faults::Outage;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Needs;
@@ -76,6 +77,12 @@ impl ScheduleState {
     }
 }
 
+impl Vps {
+    fn has_failed_over_to(&self, host: HostId, since: Timestamp) -> bool {
+        self.failovers.iter().any(|(at, tried)| *tried == host && since <= *at)
+    }
+}
+
 impl Job {
     /// Whether the job is a takeover that the cluster has started by itself.
     pub fn is_failover(&self) -> bool {
@@ -85,27 +92,24 @@ impl Job {
 }
 
 impl Compute {
-    /// Since when a host's servers get no leases: the host is silent, or its engine service is, so
-    /// that its kernel unplugs them.
-    pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
-        let failed =
-            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).terms.unplugs);
-        self.silent.get(&host).copied().or(failed.map(|known| known.failed_at))
-    }
-
     /// The recovery point from which a server fails over once its lease has ended, or why it waits
     /// for a person. `None`: it is switched off, its host is well, its failover is not automatic,
-    /// or a takeover is at work.
+    /// a takeover is at work, or no other host reaches its network either.
     pub fn failover_of<'a>(
         &'a self,
         vps: &'a Vps,
         now: Timestamp,
     ) -> Option<Result<&'a Point, FailoverHold>> {
-        let since = self.down_since(vps.place.host).filter(|_| vps.is_on)?;
+        let (outage, since) = self.outage_of(vps).filter(|_| vps.is_on)?;
+        if outage == Outage::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
+            return None;
+        }
         let is_automatic = |plan: &ScheduleState| plan.failover.mode == FailoverMode::Automatic;
         let is_busy = |job: &Job| {
             job.vps() == Some(vps.id)
-                && (job.creates_server() || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
+                && (job.creates_server()
+                    || (outage == Outage::Uplink && job.changes_host())
+                    || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
         };
         let points = self.replicas(vps).filter_map(|point| {
             let SnapshotPurpose::Replica(job) = &point.keeper else { return None };
@@ -115,15 +119,20 @@ impl Compute {
         let is_chosen =
             !points.is_empty() || self.plans().any(|plan| is_automatic(plan) && self.copies(plan, vps));
         (is_chosen && !self.open_jobs().any(is_busy)).then(|| {
-            self.reason_to_hold(vps, now).map_or_else(|| self.failover_point(vps, points, since), Err)
+            match (self.reason_to_hold(vps, outage, now), outage) {
+                (Some(hold), _) => Err(hold),
+                (None, Outage::Uplink) => self.point_at_host_for_move(vps, points, since),
+                (None, Outage::Host | Outage::Pool) => self.failover_point(vps, points, since),
+            }
         })
     }
 
-    fn reason_to_hold(&self, vps: &Vps, now: Timestamp) -> Option<FailoverHold> {
+    fn reason_to_hold(&self, vps: &Vps, outage: Outage, now: Timestamp) -> Option<FailoverHold> {
         let recent = vps.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
-        if !self.has_lease(vps) {
+        // In the other outages its host stops the server itself.
+        if outage == Outage::Host && !self.has_lease(vps) {
             Some(FailoverHold::NoLease)
         } else if self.is_one_of_many_silent(vps.place.host) {
             Some(FailoverHold::ManyHosts)
@@ -172,11 +181,27 @@ impl Compute {
         if points.is_empty() {
             return Err(FailoverHold::TooOld { age: end.since(newest.taken_at), limit });
         }
-        let has_failed = |host| vps.failovers.iter().any(|(at, tried)| *tried == host && since <= *at);
+        let has_failed = |host| vps.has_failed_over_to(host, since);
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
             .filter(|point| self.has_room(&point.place, &vps.profile))
             .min_by_key(|point| (has_failed(point.place.host), self.is_draining(point.place.host)))
+            .ok_or(FailoverHold::NoRoom)
+    }
+
+    /// A server whose host and pool work is moved, so the age of its recovery points does not matter.
+    fn point_at_host_for_move<'a>(
+        &self,
+        vps: &Vps,
+        mut points: Vec<(&'a Point, Duration)>,
+        since: Timestamp,
+    ) -> Result<&'a Point, FailoverHold> {
+        points.retain(|(point, _)| self.could_take_over(vps, point) && !self.is_draining(point.place.host));
+        points.last().ok_or(FailoverHold::NoTarget)?;
+        let with_room = points.into_iter().rev().map(|(point, _)| point);
+        with_room
+            .filter(|point| self.has_room(&point.place, &vps.profile))
+            .min_by_key(|point| vps.has_failed_over_to(point.place.host, since))
             .ok_or(FailoverHold::NoRoom)
     }
 
@@ -203,10 +228,18 @@ impl Compute {
         own
     }
 
+    /// Whether the cluster has started this task since a server's host does not serve it.
+    pub fn is_failover(&self, job: &Job) -> bool {
+        let has_no_uplink = |vps: &Vps| self.lost_uplink(job.at.host, &vps.profile.nics).is_some();
+        let is_own_move = job.by == Actor::System && matches!(job.work, JobKind::Move { .. });
+        job.is_failover() || (is_own_move && job.vps().and_then(|id| self.vps(id)).is_some_and(has_no_uplink))
+    }
+
     pub(in crate::decide::compute) fn count_failover(&mut self, job: &Job) {
         let target = job.work.target().filter(|_| job.changes_host());
+        let is_failover = self.is_failover(job);
         let Some((to, vps)) = target.zip(job.vps().and_then(|id| self.servers.get_mut(&id))) else { return };
-        if job.is_failover() {
+        if is_failover {
             vps.failovers.push((job.started_at, to.host));
             vps.failovers.drain(..vps.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
         } else {
@@ -234,7 +267,11 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn fail_over(&self, id: VpsId) -> Option<Vec<Event>> {
-        let point = self.compute.failover_of(self.compute.vps(id)?, self.now.log)?.ok()?;
+        let vps = self.compute.vps(id)?;
+        let point = self.compute.failover_of(vps, self.now.log)?.ok()?;
+        if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) {
+            return self.move_vps(id, Some(point.place.host)).ok();
+        }
         self.take_over(id, (point.place.host, Some(point.id)), false, FAILOVER_REASON.to_owned()).ok()
     }
 }

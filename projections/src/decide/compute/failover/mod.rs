@@ -2,6 +2,7 @@
 
 pub(super) mod automatic;
 pub(super) mod drain;
+pub(super) mod faults;
 mod leases;
 pub(super) mod removal;
 mod switch;

@@ -70,6 +70,7 @@ impl Compute {
         self.leases.remove(&host);
         self.silent.remove(&host);
         self.drains.remove(&host);
+        self.faults.remove(&host);
         self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
         for leftover in Vec::from_iter(self.leftovers.keys().filter(|own| own.place.host == host).cloned()) {

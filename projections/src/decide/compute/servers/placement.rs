@@ -121,7 +121,8 @@ impl Compute {
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
         let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
         let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
-        (can_run && has_bridges && fits && !self.is_away(host)).then_some(place)
+        let serves = !self.is_away(host) && self.hindrance(&place, needs.nics).is_none();
+        (can_run && has_bridges && fits && serves).then_some(place)
     }
 
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
@@ -156,7 +157,9 @@ impl Compute {
         let place = |pool: &Pool| PoolRef { host, pool: pool.name.clone() };
         let mut pools = Vec::from_iter(survey.pools.iter().filter(suits));
         pools.retain(|pool| !self.is_being_removed(&place(pool)));
-        pools.sort_by_key(|pool| self.is_nearly_full(&place(pool)));
+        pools.sort_by_key(|pool| {
+            (self.pool_broken_since(&place(pool)).is_some(), self.is_nearly_full(&place(pool)))
+        });
         first_usable_pool(pools.into_iter(), none)
     }
 }
@@ -230,6 +233,12 @@ impl Rules<'_> {
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.need_bridge(network, host))?;
         let place = PoolRef { host, pool: pool.name.clone() };
+        if let Some(hindrance) = self.compute.hindrance(&place, needs.nics) {
+            return Err(Refused::Conflict(
+                "host_not_ready",
+                format!("host {} {hindrance}", self.host_name(host)),
+            ));
+        }
         needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)
     }
 

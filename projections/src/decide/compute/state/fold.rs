@@ -79,6 +79,7 @@ impl Compute {
             ComputeEvent::ServerRemembered(known) => {
                 self.terms.remembered.insert(known.vps, known.profile.clone());
             }
+            ComputeEvent::FaultObserved(observed) => self.apply_fault(observed, at),
             ComputeEvent::LeaseTermsSet(set) => self.apply_lease_terms(set, at),
             ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
             ComputeEvent::FailoverSet(set) => {
@@ -118,6 +119,7 @@ impl Compute {
                 self.services.remove(&removed.name.to_ascii_lowercase());
                 self.policies.remove(&removed.name.to_ascii_lowercase());
                 self.offers.remove(&removed.name.to_ascii_lowercase());
+                self.forget_uplinks(&removed.name);
             }
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkPolicySet(set) => {

@@ -350,7 +350,7 @@ impl World {
         }
     }
 
-    fn is_busy(&self, (side, id): Server) -> bool {
+    pub(super) fn is_busy(&self, (side, id): Server) -> bool {
         let is_returning = side == Side::Site
             && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
         is_returning || self.state(side).open_jobs().any(|job| job.vps() == Some(id))

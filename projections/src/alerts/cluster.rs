@@ -1,12 +1,12 @@
 //! The troubles of the whole cluster: its leader, settings, feeds, outbox and licence.
 
+use super::{About, AlertKind};
+use crate::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
+use crate::read::ReadModels;
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind};
-use projections::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
-use projections::read::ReadModels;
 
-use crate::ports::ClusterView;
+use crate::cluster_view::ClusterView;
 
 /// Without a leader nothing can be recorded, so each host finds this alert by itself.
 pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {

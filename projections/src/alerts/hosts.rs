@@ -1,35 +1,34 @@
 //! The troubles of hosts: those that do not answer, and what the others report of themselves.
 
+use super::{About, AlertKind, Findings, with_servers};
+use crate::decide::{HostState, Vps};
+use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
+use crate::read::moment;
+use crate::times::DAY;
 use log_format::event::{Absence, Alert, EnforcementMode, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, Findings, with_servers};
-use projections::decide::{HostState, Vps};
-use projections::host_status::{FirewallMode, GeoStatus, HostStatus};
-use projections::read::moment;
-use projections::times::DAY;
 
 use super::failover::with_fates;
-use crate::dto::compute::ComputeView;
-use crate::ports::{ClusterView, HostView};
+use crate::cluster_view::{ClusterView, HostView};
+use crate::read::Hosting;
 
 /// Hosts test themselves once a day.
 const TEST_IS_OLD_DAYS: u32 = 2;
 /// Publishers build a new country database each month.
 const COUNTRIES_ARE_OLD_DAYS: u32 = 60;
 
-pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut Findings) {
-    let noticed = cluster.alerts();
+pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
+    let noticed = cluster.dangers();
     for host in &cluster.hosts {
         let about = About::host(host.id, &host.name);
         if let Some(HostState::Inactive { last_heard }) = shown.views.hosts.get(host.id).map(|row| row.state)
         {
             findings.found.push(down(shown, host, last_heard));
         }
-        findings.found.extend(noticed.iter().filter(|alert| alert.host == host.id).map(|alert| {
-            let (trouble, remedy) =
-                alert.detail.split_once(". ").unwrap_or((&alert.detail, "see `palisade doctor`"));
-            about.alert_of_word(&alert.kind, &format!("{}: {trouble}", host.name), remedy)
+        findings.found.extend(noticed.iter().filter(|danger| danger.host == host.id).map(|danger| {
+            let remedy = if danger.remedy.is_empty() { "see `palisade doctor`" } else { &danger.remedy };
+            about.alert(danger.kind, &format!("{}: {}", host.name, danger.trouble), remedy)
         }));
         let Some(status) = host.status.as_ref().filter(|_| host.unknown_since.is_none()) else {
             findings.undecided.extend(own_alerts(shown, host.id));
@@ -42,23 +41,26 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
             [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
         findings.found.extend(troubles.into_iter().flatten().chain(tests(&about, host, shown.now)));
         findings.found.extend(engines(shown, &about, host.id));
+        disk(&about, status, findings);
     }
 }
 
 /// The hosts that this one does not hear, although the log may not say so yet.
-pub(super) fn unheard<'a>(shown: ComputeView<'a>, cluster: &'a ClusterView) -> impl Iterator<Item = Alert> {
+pub(super) fn unheard<'a>(shown: Hosting<'a>, cluster: &'a ClusterView) -> impl Iterator<Item = Alert> {
     cluster.hosts.iter().filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
 }
 
 /// The ids of the open alerts about a host, which cannot be judged while it is not heard.
-fn own_alerts(shown: ComputeView<'_>, host: HostId) -> impl Iterator<Item = String> {
+fn own_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
     let alerts = shown.views.mail.alerts.open().map(|open| &open.alert);
     let own = alerts.filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
-    let is_in_log = |kind| matches!(kind, Some(AlertKind::HostInactive | AlertKind::FailoverHeld));
+    let is_in_log = |kind| {
+        matches!(kind, Some(AlertKind::HostInactive | AlertKind::FailoverHeld | AlertKind::HostStalled))
+    };
     own.filter(move |alert| !is_in_log(AlertKind::of(alert))).map(|alert| alert.id.clone())
 }
 
-fn down(shown: ComputeView<'_>, host: &HostView, since: Timestamp) -> Alert {
+fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     let (name, long_lease) = (&host.name, shown.long_lease_until(host.id));
     let alert = |text: &str, remedy: &str| Alert {
         since,
@@ -100,7 +102,7 @@ fn runs_on_until(end: Timestamp) -> String {
     )
 }
 
-fn engines(shown: ComputeView<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
     let is_unplugged = |vps: &Vps| {
         vps.place.host == host && vps.is_on && shown.compute.is_leased(vps) && shown.compute.has_lease(vps)
@@ -117,6 +119,19 @@ fn engines(shown: ComputeView<'_>, about: &About, host: HostId) -> Option<Alert>
         with_fates(shown, alert(&text), host, since)
     };
     Some(alert).filter(|alert| !alert.servers.is_empty())
+}
+
+fn disk(about: &About, status: &HostStatus, findings: &mut Findings) {
+    let (name, remedy) =
+        (about.name(), "make room on the disk of its data directory, or shorten the log's retention");
+    if status.disk == DiskState::Low {
+        let text = format!("the disk of {name} is full; while it leads, the cluster refuses most changes");
+        findings.found.push(about.alert(AlertKind::HostDiskFull, &text, remedy));
+        findings.undecided.insert(about.id(AlertKind::HostDiskNearlyFull));
+    } else if status.is_disk_filling {
+        let text = format!("the disk of {name} is nearly full");
+        findings.found.push(about.alert(AlertKind::HostDiskNearlyFull, &text, remedy));
+    }
 }
 
 fn firewall(about: &About, status: &HostStatus) -> Option<Alert> {

@@ -2,24 +2,28 @@
 
 use std::time::Duration;
 
+use super::tracker::AT_LIMIT_PERCENT;
+use super::{About, AlertKind, Findings, with_error, with_servers};
+use crate::decide::{RepositoryState, SiteState, Vps};
+use engine_protocol::Fill;
 use log_format::event::{Alert, SubjectKind};
-use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{RepositoryState, SiteState, Vps};
+use log_format::time::seconds_in_words;
 
 use super::is_working;
-use crate::dto::compute::{ComputeView, seconds_in_words};
+use crate::read::Hosting;
 
 /// The longest cycle of a job twice, and two hours for the copy itself.
 const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
 /// How long a backup of the cluster's state may be due. It waits for the tasks of its dataset.
 const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 
-pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for state in shown.compute.sites() {
         let name = &state.site.name;
         let about = About::named(SubjectKind::Cluster, &format!("site/{name}"), name);
         findings.found.extend(unreachable(state, &about));
         findings.found.extend(took_over(shown, name, &about));
+        quota(shown, state, &about, findings);
         if let Some((alert, terms)) = late_source(shown, state, &about).zip(state.site.terms()) {
             findings.add(alert, !is_working(shown, terms.host));
         }
@@ -31,7 +35,7 @@ pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
     }
 }
 
-fn failing(shown: ComputeView<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
+fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
     let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
     if let Some(problem) = &state.problem {
         let text = format!("dataset {name}: its repository cannot be tidied");
@@ -45,6 +49,25 @@ fn failing(shown: ComputeView<'_>, name: &str, state: &RepositoryState) -> Optio
     is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
+fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Findings) {
+    let name = &state.site.name;
+    let Some(limit) = state.site.terms().and_then(|terms| terms.quota_bytes) else { return };
+    let fill = Fill { used: shown.compute.bytes_of_source(name), limit };
+    let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
+    let alert = |kind| {
+        let how = if kind == kinds.1 { "its quota, so its copies are refused" } else { "most of its quota" };
+        let remedy =
+            format!("raise it with `palisade site set {name} --quota SIZE`, or keep fewer recovery points");
+        about.alert(kind, &format!("the source {name} has used up {how}"), &remedy)
+    };
+    findings.add_limit(
+        &shown.views.mail.alerts,
+        (fill, fill.reaches(AT_LIMIT_PERCENT)),
+        alert(kinds.0),
+        alert(kinds.1),
+    );
+}
+
 fn unreachable(state: &SiteState, about: &About) -> Option<Alert> {
     let (since, problem) = state.problem.as_ref()?;
     let text = format!("the site {} does not answer", state.site.name);
@@ -52,7 +75,7 @@ fn unreachable(state: &SiteState, about: &About) -> Option<Alert> {
     Some(Alert { since: *since, ..with_error(alert, &problem.detail) })
 }
 
-fn took_over(shown: ComputeView<'_>, site: &str, about: &About) -> Option<Alert> {
+fn took_over(shown: Hosting<'_>, site: &str, about: &About) -> Option<Alert> {
     let away = |vps: &Vps| shown.compute.taken_over_by(vps.id).filter(|away| away.site == site);
     let since = shown.compute.servers().filter_map(away).map(|away| away.since).min()?;
     let text = format!("the site {site} runs servers of this cluster");
@@ -62,7 +85,7 @@ fn took_over(shown: ComputeView<'_>, site: &str, about: &About) -> Option<Alert>
 }
 
 /// A source whose servers run here has nothing to send.
-fn late_source(shown: ComputeView<'_>, state: &SiteState, about: &About) -> Option<Alert> {
+fn late_source(shown: Hosting<'_>, state: &SiteState, about: &About) -> Option<Alert> {
     let name = &state.site.name;
     let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
     let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();

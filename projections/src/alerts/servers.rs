@@ -1,15 +1,15 @@
 //! The troubles of virtual servers and pools that the log shows.
 
-use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
-use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{Vps, VpsState};
+use super::{About, AlertKind, Findings, with_error, with_servers};
+use crate::decide::{Vps, VpsState};
+use log_format::event::{AddressFilter, Alert, Condition, Filtered, PoolRef, StoreKind, Trunks};
 
 use super::{is_open, is_working};
-use crate::dto::compute::{ComputeView, hosts_for_servers};
+use crate::read::{Hosting, filtered_in_words, hosts_for_servers};
 
 const POOL_FAULTS: [AlertKind; 2] = [AlertKind::PoolGone, AlertKind::PoolReadOnly];
 
-pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for vps in shown.compute.servers() {
         let about = About::server(vps);
         failure(shown, vps, &about, findings);
@@ -36,11 +36,11 @@ pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
 }
 
 /// Whether a pool's host has recorded that it is gone or read-only.
-pub(super) fn has_pool_fault(shown: ComputeView<'_>, place: &PoolRef) -> bool {
+pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
     is_open(shown.views, &About::pool(place.host, &place.pool), &POOL_FAULTS)
 }
 
-fn failure(shown: ComputeView<'_>, vps: &Vps, about: &About, findings: &mut Findings) {
+fn failure(shown: Hosting<'_>, vps: &Vps, about: &About, findings: &mut Findings) {
     let state = shown.compute.state_of(vps);
     let (Condition::Failed(problem), VpsState::Failed) = (&vps.condition.0, state) else {
         // A new attempt to start it is not yet a success.
@@ -60,7 +60,7 @@ fn failure(shown: ComputeView<'_>, vps: &Vps, about: &About, findings: &mut Find
 }
 
 /// A forced new cluster removes hosts that still have servers.
-fn stranded(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+fn stranded(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
     (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
         let (name, host) = (about.name(), shown.host_name(vps.place.host));
         let remedy = match shown.compute.takeover_point(vps) {
@@ -83,12 +83,14 @@ fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
     })
 }
 
-fn filtered_packets(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<Alert> {
-    let packets = shown.filtered_packets(vps);
-    let (first, more) = packets.split_first()?;
-    let (name, verb) = (about.name(), if first.dropped { "drops" } else { "would drop" });
-    let more = if more.is_empty() { "" } else { ", and others" };
-    let text = format!("{name}: its filter {verb} {}{more}", first.what);
+fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+    let mut packets = shown.compute.filtered_packets(vps);
+    let first = packets.next()?;
+    let drops =
+        vps.profile.address_filter() != AddressFilter::Observe || matches!(first, Filtered::PeerPort(_));
+    let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
+    let more = packets.next().map_or("", |_| ", and others");
+    let text = format!("{name}: its filter {verb} {}{more}", filtered_in_words(first));
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,
@@ -96,7 +98,7 @@ fn filtered_packets(shown: ComputeView<'_>, vps: &Vps, about: &About) -> Option<
     ))
 }
 
-fn full_pool(shown: ComputeView<'_>, place: &PoolRef) -> Alert {
+fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
     let (host, pool) = (shown.host_name(place.host), &place.pool);
     let text = format!("{host}: the pool {pool} is nearly full");
     let remedy = if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {

@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::{About, AlertKind, Findings, with_error, with_servers};
+use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
+use crate::times::DAY;
 use log_format::event::{
     Alert, BackupExclusion, Destination, JobOutcome, Point, SnapshotPurpose, SubjectKind,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
-use projections::times::DAY;
 
 use super::is_working;
 use super::servers::has_pool_fault;
-use crate::dto::compute::{ComputeView, site_of};
-use crate::ports::ClusterView;
+use crate::cluster_view::ClusterView;
+use crate::read::{Hosting, site_of};
 
 /// How long a new server may be without any copy, so that there is time to set a job up.
 const TIME_FOR_A_FIRST_COPY: Duration = DAY;
 /// How long after the return of a host a copy may still fail because that host was away.
 const AFTERMATH: Duration = Duration::from_secs(60);
 
-pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut Findings) {
+pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
         let (name, kind) =
             (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
@@ -64,7 +64,7 @@ pub(super) fn find(shown: ComputeView<'_>, cluster: &ClusterView, findings: &mut
 }
 
 /// The alert about the newest data that a server, which may be deleted, has left behind.
-fn left_behind(shown: ComputeView<'_>, point: &Point) -> Alert {
+fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
     let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
     let text = format!("{name} has left data behind on {host}, which may hold its last writes there");
@@ -83,24 +83,24 @@ fn left_behind(shown: ComputeView<'_>, point: &Point) -> Alert {
     Alert { host: Some(point.place.host), servers: vec![subject], ..alert }
 }
 
-fn is_at_site(shown: ComputeView<'_>, vps: &Vps) -> bool {
+fn is_at_site(shown: Hosting<'_>, vps: &Vps) -> bool {
     shown.compute.taken_over_by(vps.id).is_some()
 }
 
 /// Whether a job copies to a site that does not answer. The alert about that site stands for it.
-fn has_silent_site(shown: ComputeView<'_>, plan: &ScheduleState) -> bool {
+fn has_silent_site(shown: Hosting<'_>, plan: &ScheduleState) -> bool {
     site_of(plan).and_then(|site| shown.compute.site(site)).is_some_and(|state| state.problem.is_some())
 }
 
 /// Whether a server's former host is down, and no other host has got a recovery point since. The
 /// alert about that host stands for it.
-fn awaits_copy_after_takeover(shown: ComputeView<'_>, vps: &Vps) -> bool {
+fn awaits_copy_after_takeover(shown: Hosting<'_>, vps: &Vps) -> bool {
     vps.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
         && !shown.compute.replicas(vps).any(|point| is_working(shown, point.place.host))
 }
 
 /// The host that gets a job's copies of a server.
-fn target_of(shown: ComputeView<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
+fn target_of(shown: Hosting<'_>, plan: &ScheduleState, vps: &Vps) -> Option<HostId> {
     match &plan.schedule.destination {
         Destination::Host(..) => shown.compute.copy_host(plan, vps),
         Destination::Site(..) => None,
@@ -112,7 +112,7 @@ fn target_of(shown: ComputeView<'_>, plan: &ScheduleState, vps: &Vps) -> Option<
 
 /// Adds one alert for all servers of a job whose last copy has failed.
 fn failed_run(
-    shown: ComputeView<'_>,
+    shown: Hosting<'_>,
     cluster: &ClusterView,
     plan: &ScheduleState,
     alert: Alert,
@@ -164,16 +164,18 @@ fn failed_run(
 }
 
 /// Whether an alert that has ended says that a host or its engine service was down at this time.
-fn was_away(shown: ComputeView<'_>, host: HostId, at: Timestamp) -> bool {
+fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     let mut ended = shown.views.mail.alerts.ended().rev().take_while(|(_, end)| at <= end.after(AFTERMATH));
     ended.any(|(alert, _)| {
-        matches!(AlertKind::of(alert), Some(AlertKind::HostInactive | AlertKind::EnginesDown))
-            && alert.host == Some(host)
+        matches!(
+            AlertKind::of(alert),
+            Some(AlertKind::HostInactive | AlertKind::EnginesDown | AlertKind::HostStalled)
+        ) && alert.host == Some(host)
             && alert.since <= at
     })
 }
 
-fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
+fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
     let (about, name) = (About::server(vps), &vps.profile.name);
     let remedy = format!("`palisade vps show {name}` names its jobs and copies");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
@@ -198,7 +200,7 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
         }
         None => {}
     }
-    if shown.recovery_status(vps).is_some_and(|recovery| recovery.late) {
+    if shown.has_late_recovery_point(vps) {
         findings.add(alert(AlertKind::LateCopy, "its newest recovery point is too old"), is_explained);
     } else if let Some(site) = site_with_late_copy(shown, vps) {
         let trouble = format!("its newest recovery point at the site {site} is too old");
@@ -208,7 +210,7 @@ fn of_server(shown: ComputeView<'_>, vps: &Vps, findings: &mut Findings) {
     }
 }
 
-fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
+fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
     let is_copy = |point: &Point| {
         matches!(
             point.keeper,
@@ -220,14 +222,14 @@ fn has_never_been_copied(shown: ComputeView<'_>, vps: &Vps) -> bool {
         && !shown.compute.points_of(vps.id).iter().any(is_copy)
 }
 
-fn site_with_late_copy<'a>(shown: ComputeView<'a>, vps: &Vps) -> Option<&'a String> {
+fn site_with_late_copy<'a>(shown: Hosting<'a>, vps: &Vps) -> Option<&'a String> {
     shown.compute.plans().filter(|plan| shown.compute.copies(plan, vps)).find_map(|plan| {
         let site = site_of(plan)?;
         shown.is_late(shown.compute.last_sent_to(site, vps.id)?, plan.goal(shown.now)).then_some(site)
     })
 }
 
-fn has_late_backup(shown: ComputeView<'_>, vps: &Vps) -> bool {
+fn has_late_backup(shown: Hosting<'_>, vps: &Vps) -> bool {
     let plans =
         shown.compute.plans().filter(|plan| !plan.is_replication() && shown.compute.copies(plan, vps));
     let (goal, newest) = (plans.map(|plan| plan.goal(shown.now)).min(), shown.backups(vps).next_back());

@@ -5,13 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{Alert, JobKind, JobOutcome, Point};
+use super::affected::{Fate, fate_of};
+use super::{About, AlertKind, Findings, with_error, with_servers};
+use crate::decide::{FailoverHold, Job, Vps};
+use crate::plan::lapses::FAULT_SETTLES;
+use log_format::event::{Alert, JobKind, JobOutcome};
 use log_format::ids::HostId;
-use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, Findings, with_error, with_servers};
-use projections::decide::{FailoverHold, Job, Vps};
+use log_format::time::{Timestamp, seconds_in_words};
 
-use crate::dto::compute::{ComputeView, has_left, seconds_in_words};
+use crate::read::{Hosting, has_left};
 
 /// The most servers that are named with the same fate.
 const MAX_NAMED: usize = 8;
@@ -20,21 +22,9 @@ const MAX_CHARACTERS: usize = 600;
 /// The most characters of one reason, so that a long error leaves room for other servers.
 const MAX_REASON_CHARACTERS: usize = 250;
 
-/// What becomes of a server. The order is that of the sentence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
-    FailsOver(HostId),
-    TakenOver(HostId),
-    HasLeft(HostId),
-    NeedsPerson,
-    NoPoint,
-    /// It has no lease, and only its host's engine service is down.
-    StaysPluggedIn,
-}
-
 /// Adds to the alert about a host that is down what becomes of each of its servers, and the
 /// commands that a person needs. The servers have been off the network since `since`.
-pub(super) fn with_fates(shown: ComputeView<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
+pub(super) fn with_fates(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|vps| vps.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
     let mut fates: BTreeMap<Fate, Vec<String>> = BTreeMap::new();
@@ -71,8 +61,8 @@ pub(super) fn with_fates(shown: ComputeView<'_>, mut alert: Alert, host: HostId,
 
 /// The servers that have been taken over since a host went down. The recorded alert remembers them
 /// for longer than the state keeps their tasks.
-fn taken_over<'a>(
-    shown: ComputeView<'a>,
+pub(super) fn taken_over<'a>(
+    shown: Hosting<'a>,
     alert: &Alert,
     host: HostId,
 ) -> impl Iterator<Item = &'a Vps> + use<'a> {
@@ -86,28 +76,7 @@ fn taken_over<'a>(
         .filter(move |vps| has_left(vps, host))
 }
 
-fn fate_of<'a>(shown: ComputeView<'a>, vps: &'a Vps, host: HostId) -> (Fate, Option<&'a Point>) {
-    let compute = shown.compute;
-    if vps.place.host != host {
-        return (Fate::HasLeft(vps.place.host), None);
-    }
-    if let Some(job) = compute.takeover_of(vps)
-        && let JobKind::Takeover { to, point, .. } = &job.work
-    {
-        let fate = if job.is_failover() { Fate::FailsOver(to.host) } else { Fate::TakenOver(to.host) };
-        return (fate, compute.point(vps.id, *point, to));
-    }
-    match (compute.failover_of(vps, shown.now), compute.takeover_point(vps)) {
-        (Some(Ok(point)), _) => (Fate::FailsOver(point.place.host), Some(point)),
-        _ if shown.is_active(host) && !(compute.is_leased(vps) && compute.has_lease(vps)) => {
-            (Fate::StaysPluggedIn, None)
-        }
-        (_, Some(point)) => (Fate::NeedsPerson, Some(point)),
-        (_, None) => (Fate::NoPoint, None),
-    }
-}
-
-fn fate_in_words(shown: ComputeView<'_>, fate: Fate, servers: usize) -> String {
+fn fate_in_words(shown: Hosting<'_>, fate: Fate, servers: usize) -> String {
     let verb = |one, many| if servers == 1 { one } else { many };
     let name = |host| shown.host_name(host);
     match fate {
@@ -155,22 +124,29 @@ fn with_reasons(alert: Alert, servers: &[(&Vps, String)]) -> Alert {
     with_servers(with_error(alert, &groups_in_words(&groups)), servers.iter().map(|(vps, _)| *vps))
 }
 
-pub(super) fn find(shown: ComputeView<'_>, findings: &mut Findings) {
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for host in shown.compute.engine_hosts() {
         findings.found.extend(held(shown, host).into_iter().chain(stuck_drain(shown, host)));
     }
 }
 
 /// It is found when the alert about the host itself is due, so that both share a mail.
-fn held(shown: ComputeView<'_>, host: HostId) -> Option<Alert> {
-    let since = shown.compute.down_since(host)?;
-    let patience = AlertKind::EnginesDown.patience().filter(|_| shown.is_active(host)).unwrap_or_default();
-    if shown.now.since(since) < patience
-        || shown.long_lease_until(host).is_some_and(|until| shown.now < until)
+fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
+    let is_down = shown.compute.down_since(host).is_some();
+    let patience = match shown.is_active(host) {
+        true if shown.compute.survey_of(host).is_err() => AlertKind::EnginesDown.patience(),
+        true if !is_down => Some(FAULT_SETTLES),
+        true | false => None,
+    };
+    if shown.long_lease_until(host).is_some_and(|until| shown.now < until)
+        || !(is_down || shown.compute.faults_of(host).next().is_some())
     {
         return None;
     }
-    let servers = shown.compute.servers_by_priority(host).into_iter();
+    let has_lasted = |vps: &&Vps| {
+        shown.compute.outage_of(vps).is_some_and(|(_, since)| patience <= Some(shown.now.since(since)))
+    };
+    let servers = shown.compute.servers_by_priority(host).into_iter().filter(has_lasted);
     let holds = servers.filter_map(|vps| Some((vps, shown.compute.failover_of(vps, shown.now)?.err()?)));
     // A server without a lease runs on if only Palisade or its engine service has stopped.
     let has_stopped = shown.long_lease_until(host).is_some() || shown.is_active(host);
@@ -186,7 +162,7 @@ fn held(shown: ComputeView<'_>, host: HostId) -> Option<Alert> {
 }
 
 /// A drained host that is away has an alert of its own, and none of its servers can move.
-fn stuck_drain(shown: ComputeView<'_>, host: HostId) -> Option<Alert> {
+fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     shown.compute.drain_of(host).filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
     let progress = shown.compute.drain_progress(host).into_iter();
     let stuck =

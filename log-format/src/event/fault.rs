@@ -1,0 +1,42 @@
+//! Faults of a host that answers, and still cannot serve its virtual servers.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fields;
+use crate::ids::HostId;
+
+/// What keeps a host that answers from serving virtual servers.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HostFault {
+    /// It does not apply the log, or renews no leases, as when its disk hangs.
+    Stalled,
+    /// Its bridge of the network with this name leads nowhere.
+    Uplink(String),
+    /// Its pool with this name is gone, or takes no writes.
+    Pool(String),
+}
+
+/// A host's fault has begun, or is over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultObserved {
+    /// The host.
+    pub host: HostId,
+    /// The fault.
+    pub fault: HostFault,
+    /// For how many seconds it has lasted already; `None`: it is over.
+    pub seconds: Option<u32>,
+}
+
+impl FaultObserved {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        let (fault, name) = match &self.fault {
+            HostFault::Stalled => ("stalled", ""),
+            HostFault::Uplink(network) => ("uplink", network.as_str()),
+            HostFault::Pool(pool) => ("pool", pool.as_str()),
+        };
+        out.word("host", self.host);
+        out.word("fault", fault);
+        out.string("name", name);
+        out.word("over", self.seconds.is_none());
+    }
+}

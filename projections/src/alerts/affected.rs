@@ -1,0 +1,151 @@
+//! An alert as data for people: a short headline, and what becomes of each server that it affects.
+
+use std::time::Duration;
+
+use log_format::event::{Alert, JobKind, Point, Subject};
+use log_format::ids::HostId;
+
+use super::AlertKind;
+use crate::decide::{FailoverHold, Job, Outage, Vps};
+use crate::read::Hosting;
+
+/// A longer text gives way to the title of its kind.
+const MAX_HEADLINE_WORDS: usize = 16;
+/// The alerts about a host that servers may leave.
+const OUTAGES: [AlertKind; 7] = [
+    AlertKind::HostInactive,
+    AlertKind::EnginesDown,
+    AlertKind::HostStalled,
+    AlertKind::UplinkDown,
+    AlertKind::FailoverHeld,
+    AlertKind::PoolGone,
+    AlertKind::PoolReadOnly,
+];
+
+/// What becomes of a server whose host does not serve it. The order is that of a sentence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fate {
+    /// The cluster brings it to this host.
+    FailsOver(HostId),
+    /// A person has this host take it over.
+    TakenOver(HostId),
+    /// It is on this host now.
+    HasLeft(HostId),
+    /// It waits for a person.
+    NeedsPerson,
+    /// No other host could start it.
+    NoPoint,
+    /// It has no lease, and its host only renews none.
+    StaysPluggedIn,
+}
+
+impl Fate {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::FailsOver(_) => "failing_over",
+            Self::TakenOver(_) => "being_taken_over",
+            Self::HasLeft(_) => "moved",
+            Self::NeedsPerson => "needs_person",
+            Self::NoPoint => "no_point",
+            Self::StaysPluggedIn => "stays_plugged_in",
+        }
+    }
+
+    /// The host to which the server goes.
+    pub const fn target(self) -> Option<HostId> {
+        match self {
+            Self::FailsOver(to) | Self::TakenOver(to) | Self::HasLeft(to) => Some(to),
+            Self::NeedsPerson | Self::NoPoint | Self::StaysPluggedIn => None,
+        }
+    }
+
+    /// What is said of so many servers with this fate.
+    pub const fn in_words(self, servers: usize) -> &'static str {
+        let (one, many) = match self {
+            Self::FailsOver(_) => ("fails over", "fail over"),
+            Self::TakenOver(_) => ("is being taken over", "are being taken over"),
+            Self::HasLeft(_) => ("has moved", "have moved"),
+            Self::NeedsPerson => ("waits for you", "wait for you"),
+            Self::NoPoint => ("has no copy", "have no copy"),
+            Self::StaysPluggedIn => ("runs on", "run on"),
+        };
+        if servers == 1 { one } else { many }
+    }
+}
+
+/// A row of an alert's table.
+#[derive(Debug, Clone, Copy)]
+pub struct Affected<'a> {
+    /// The server.
+    pub server: &'a Subject,
+    /// What becomes of it, in an open alert about its host or its pool.
+    pub fate: Option<Fate>,
+    /// How old the recovery point for its takeover was when the trouble began.
+    pub point_age: Option<Duration>,
+    /// Why it does not fail over by itself, although its job says so.
+    pub hold: Option<FailoverHold>,
+}
+
+/// The servers that an alert affects, in the order of their fates.
+pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
+    let host =
+        alert.host.filter(|_| is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)));
+    let row = |server: &'a Subject| {
+        let vps = host.and(shown.compute.vps(server.id));
+        let (fate, point) = vps.zip(host).map(|(vps, host)| fate_of(shown, vps, host)).unzip();
+        let since = vps.and_then(|vps| shown.compute.outage_of(vps)).map_or(alert.since, |(_, since)| since);
+        let hold = vps.and_then(|vps| shown.compute.failover_of(vps, shown.now)?.err());
+        Affected { server, fate, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
+    };
+    let mut rows = Vec::from_iter(alert.servers.iter().map(row));
+    rows.sort_by_key(|row| (row.fate, &row.server.name));
+    rows
+}
+
+/// What is wrong in about a dozen words, with the fates of these servers.
+pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
+    let trouble = alert.text.split("; ").next().unwrap_or_default();
+    let trouble = match AlertKind::of(alert).filter(|_| MAX_HEADLINE_WORDS < trouble.split(' ').count()) {
+        Some(kind) => format!("{}: {}", alert.subject.name, kind.title()),
+        None => trouble.to_owned(),
+    };
+    let fates = Vec::from_iter(rows.iter().filter_map(|row| row.fate));
+    let groups =
+        fates.chunk_by(|one, other| one.name() == other.name()).enumerate().filter_map(|(place, group)| {
+            let noun = match (place, group.len()) {
+                (0, 1) => " server",
+                (0, _) => " servers",
+                _ => "",
+            };
+            Some(format!("{}{noun} {}", group.len(), group.first()?.in_words(group.len())))
+        });
+    let groups = Vec::from_iter(groups).join(", ");
+    if groups.is_empty() { trouble } else { format!("{trouble}. {groups}") }
+}
+
+/// The fate of a server of this host, with the recovery point from which it would start.
+pub(super) fn fate_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (Fate, Option<&'a Point>) {
+    let compute = shown.compute;
+    if vps.place.host != host {
+        return (Fate::HasLeft(vps.place.host), None);
+    }
+    let is_leaving = |job: &&Job| job.vps() == Some(vps.id) && compute.is_failover(job);
+    if let Some(job) = compute.takeover_of(vps).or_else(|| compute.open_jobs().find(is_leaving))
+        && let Some(to) = job.work.target()
+    {
+        let fate = if compute.is_failover(job) { Fate::FailsOver(to.host) } else { Fate::TakenOver(to.host) };
+        let point = if let JobKind::Takeover { point, .. } = job.work { Some(point) } else { None };
+        return (fate, point.and_then(|point| compute.point(vps.id, point, to)));
+    }
+    let (outage, is_leased) =
+        (compute.outage_of(vps).map(|(outage, _)| outage), compute.is_leased(vps) && compute.has_lease(vps));
+    match (compute.failover_of(vps, shown.now), outage, compute.takeover_point(vps)) {
+        (Some(Ok(point)), Some(Outage::Uplink), _) => (Fate::FailsOver(point.place.host), None),
+        (Some(Ok(point)), ..) => (Fate::FailsOver(point.place.host), Some(point)),
+        (_, Some(Outage::Uplink), _) => (Fate::NeedsPerson, None),
+        (_, Some(Outage::Host), _) if shown.is_active(host) && !is_leased => (Fate::StaysPluggedIn, None),
+        (.., Some(point)) => (Fate::NeedsPerson, Some(point)),
+        (.., None) => (Fate::NoPoint, None),
+    }
+}

@@ -1,0 +1,61 @@
+//! The one list of alerts, which `status`, the dashboard, the metrics, mail and the webhook show.
+//!
+//! Every host can see most troubles, in the log and in the hosts' pings. Those are listed as soon
+//! as they are found, and the leader records them once they have lasted. Troubles that only one
+//! host can see, such as a silent server, are listed once that host has recorded them.
+
+use std::collections::BTreeSet;
+
+use log_format::event::Alert;
+use log_format::time::Timestamp;
+
+use super::own::{FailingTask, failing_tasks};
+use super::{AlertKind, Findings, cluster, copies, failover, faults, hosts, keeper, remotes, servers};
+use crate::cluster_view::ClusterView;
+use crate::decide::HostState;
+use crate::read::{Hosting, ReadModels};
+
+/// The troubles that every host can see. The leader turns them into alerts.
+pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
+    let (shown, mut findings) = (Hosting::new(views, now), Findings::default());
+    findings.found.extend(cluster::troubles(views, now));
+    hosts::find(shown, cluster, &mut findings);
+    failover::find(shown, &mut findings);
+    servers::find(shown, &mut findings);
+    remotes::find(shown, &mut findings);
+    copies::find(shown, cluster, &mut findings);
+    faults::find(shown, &mut findings);
+    findings
+}
+
+/// Whether no host can end an alert: its server is deleted, or its reporter was removed.
+pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
+    let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
+    alert.reporter.is_some() && !keeper(views, alert).is_some_and(is_member)
+}
+
+/// The open alerts, the gravest first. One whose beginning is not known has the time zero.
+pub fn open(views: &ReadModels, cluster: &ClusterView, tasks: &[FailingTask], now: Timestamp) -> Vec<Alert> {
+    let (shown, log) = (Hosting::new(views, now), &views.mail.alerts);
+    let mut alerts = findings(views, cluster, now).found;
+    alerts.extend(cluster::no_leader(cluster));
+    alerts.extend(hosts::unheard(shown, cluster));
+    alerts.extend(failing_tasks(cluster, tasks));
+    for alert in &mut alerts {
+        alert.since = log.get(&alert.id).map_or(alert.since, |open| open.alert.since);
+    }
+    // What a dead host has reported may be over; the alert about that host stands for it.
+    let is_current = |alert: &&Alert| keeper(views, alert).is_some_and(|host| shown.is_active(host));
+    alerts.extend(log.open().map(|open| &open.alert).filter(is_current).cloned());
+    let mut ids = BTreeSet::new();
+    alerts.retain(|alert| ids.insert(alert.id.clone()));
+    alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));
+    alerts
+}
+
+/// The open alerts that the log has, the gravest first. The past has no others.
+pub fn recorded(views: &ReadModels) -> Vec<Alert> {
+    let mut alerts = Vec::from_iter(views.mail.alerts.open().map(|open| open.alert.clone()));
+    alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));
+    alerts
+}

@@ -1,0 +1,317 @@
+//! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
+
+use engine_protocol::{Connection, Fill, Gauges, Pause, PoolFault, PoolVitals};
+use log_format::event::{Alert, PoolRef, ServiceCheck, SubjectKind, VpsOption};
+use log_format::ids::{HostId, VpsId};
+use serde::{Deserialize, Serialize};
+
+use super::phones::{self, PhoneFacts, System};
+use super::tracker::AT_LIMIT_PERCENT;
+use super::{About, AlertKind, Findings, keeper, with_servers};
+use crate::cluster_view::ClusterView;
+use crate::decide::{Compute, Vps, VpsState};
+use crate::read::Hosting;
+
+/// A disk with less room takes no voicemail. The file system needs some of that for itself.
+const MIN_ROOM_BYTES: u64 = 4 << 20;
+/// The kinds that stand for a server that does not serve.
+const OUTAGES: [AlertKind; 3] =
+    [AlertKind::ServerSilent, AlertKind::ServerPaused, AlertKind::ServerKeepsEnding];
+
+/// What a host has seen at one look.
+#[derive(Debug, Clone, Default)]
+pub struct OwnFacts {
+    /// Its background tasks that fail.
+    pub tasks: Vec<FailingTask>,
+    /// Its pools; `None` if the engine service does not tell.
+    pub pools: Option<Vec<PoolVitals>>,
+    /// Its servers that are to run.
+    pub servers: Vec<ServerFacts>,
+    /// The named telephone systems whose traffic it sees.
+    pub systems: Vec<SystemFacts>,
+}
+
+/// A background task that fails.
+#[derive(Debug, Clone)]
+pub struct FailingTask {
+    /// Its name.
+    pub name: &'static str,
+    /// Its last error.
+    pub problem: String,
+}
+
+/// What a host has seen of a server that is to run.
+#[derive(Debug, Clone, Default)]
+pub struct ServerFacts {
+    /// The server.
+    pub id: VpsId,
+    /// Whether it serves; `None` if the engine service does not tell.
+    pub condition: Option<ServerCondition>,
+    /// Why it is paused.
+    pub pause: Option<Pause>,
+    /// What has last ended it.
+    pub last_ending: String,
+    /// Whether it has passed its check since it last missed one.
+    pub is_proven: bool,
+    /// Its port and its limits.
+    pub gauges: Gauges,
+    /// Its phones and carriers.
+    pub phones: PhoneFacts,
+}
+
+/// What a host has seen of a named telephone system.
+#[derive(Debug, Clone)]
+pub struct SystemFacts {
+    /// The system.
+    pub about: About,
+    /// Its phones and carriers.
+    pub phones: PhoneFacts,
+}
+
+/// Whether a server that is to run serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ServerCondition {
+    /// It has no process, or has not answered yet in this run.
+    Starting,
+    /// It answers, or is not expected to.
+    Running,
+    /// It runs, and does not answer.
+    Silent,
+    /// It is paused or frozen.
+    Paused,
+    /// It ends soon after each start.
+    KeepsEnding,
+}
+
+/// Why a server that runs is off the network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OffNetwork {
+    /// Its lease has ended.
+    LeaseEnded,
+    /// A port is out of its bridge, or its card is down.
+    PortUnplugged,
+    /// Its card lacks its address.
+    AddressMissing,
+    /// Its host does not reach its network.
+    UplinkDown,
+}
+
+impl OffNetwork {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::LeaseEnded => "lease_ended",
+            Self::PortUnplugged => "port_unplugged",
+            Self::AddressMissing => "address_missing",
+            Self::UplinkDown => "uplink_down",
+        }
+    }
+}
+
+/// Why a server is off the network, by the log and by what its host has seen of its port.
+pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Option<OffNetwork> {
+    let has_no_lease =
+        compute.down_since(vps.place.host).is_some() && compute.is_leased(vps) && compute.has_lease(vps);
+    let cause = match seen {
+        Some(Connection::LeaseEnded) => OffNetwork::LeaseEnded,
+        None if has_no_lease => OffNetwork::LeaseEnded,
+        Some(Connection::PortUnplugged) => OffNetwork::PortUnplugged,
+        Some(Connection::AddressMissing) => OffNetwork::AddressMissing,
+        Some(Connection::Connected) | None => {
+            compute.lost_uplink(vps.place.host, &vps.profile.nics).map(|_| OffNetwork::UplinkDown)?
+        }
+    };
+    (compute.state_of(vps) == VpsState::Running).then_some(cause)
+}
+
+/// The troubles that only this host can see. An open alert that it cannot judge now stays open.
+pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
+    let (this, mut findings) = (cluster.this, Findings::default());
+    findings.found.extend(failing_tasks(cluster, &facts.tasks));
+    for PoolVitals { pool, fault } in facts.pools.iter().flatten() {
+        findings
+            .found
+            .extend(fault.map(|fault| of_pool(shown, &PoolRef { host: this, pool: pool.clone() }, fault)));
+    }
+    for server in &facts.servers {
+        let Some(vps) = shown.compute.vps(server.id) else { continue };
+        let is_broken = |pool: &PoolVitals| pool.pool == vps.place.pool && pool.fault.is_some();
+        of_server(shown, (vps, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
+    }
+    for SystemFacts { about, phones } in &facts.systems {
+        let (listing, advice) =
+            ("the page Telephone systems lists the phones", "look at that system's machine");
+        phones::find(System { about, listing, advice, is_out: false }, phones, &mut findings);
+    }
+    for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
+        if keeper(shown.views, alert) == Some(this) {
+            findings.adopted.insert(alert.id.clone());
+        }
+        if is_out_of_sight(shown, this, facts, alert) {
+            findings.undecided.insert(alert.id.clone());
+        }
+    }
+    findings
+}
+
+/// Whether this host has no facts about an alert's subject, although that may still be in trouble.
+fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &Alert) -> bool {
+    match alert.subject.kind {
+        SubjectKind::Pool => facts.pools.is_none(),
+        SubjectKind::Server => {
+            alert.servers.first().and_then(|own| shown.compute.vps(own.id)).is_some_and(|vps| {
+                // A task may start it again, with the same troubles.
+                let may_run = vps.is_on || shown.compute.open_jobs().any(|job| job.vps() == Some(vps.id));
+                vps.place.host != this || (may_run && facts.servers.iter().all(|own| own.id != vps.id))
+            })
+        }
+        SubjectKind::System => {
+            let is_its = |id: String| id == alert.subject.id;
+            let is_named = shown
+                .views
+                .endpoints
+                .iter()
+                .any(|(network, _)| is_its(network.to_string()) || is_its(network.addr().to_string()));
+            is_named && facts.systems.iter().all(|system| system.about.subject.id != alert.subject.id)
+        }
+        SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Job | SubjectKind::Feed => false,
+    }
+}
+
+/// The troubles of the background tasks of the host that runs them.
+pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec<Alert> {
+    let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
+    // Feeds and countries have alerts of their own, and a single host has none that could test it.
+    let is_told =
+        |task| matches!(task, "geoip" | "feed_downloads") || (task == "selftest" && cluster.hosts.len() == 1);
+    let failing = tasks.iter().filter(|task| !is_told(task.name));
+    let failing = failing.map(|task| format!("task {}: {}", task.name, task.problem));
+    let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
+    let remedy = "the page Health shows the host's tasks";
+    let alert = |text| {
+        About::host(cluster.this, name).alert(AlertKind::TaskFailing, &format!("{name}: {text}"), remedy)
+    };
+    Vec::from_iter(text.map(alert))
+}
+
+fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
+    let (kind, trouble, remedy) = match fault {
+        PoolFault::Gone => (AlertKind::PoolGone, "is gone", "mount its disk, or import its zpool"),
+        PoolFault::ReadOnly => (
+            AlertKind::PoolReadOnly,
+            "is read-only",
+            "`dmesg` there says why; make room on its disk or replace it, and reboot the host",
+        ),
+    };
+    let text = format!("{}: the pool {} {trouble}", shown.host_name(place.host), place.pool);
+    let servers = shown.compute.servers().filter(|vps| vps.is_on && vps.place == *place);
+    with_servers(About::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
+}
+
+fn of_server(
+    shown: Hosting<'_>,
+    (vps, facts): (&Vps, &ServerFacts),
+    has_pool_fault: bool,
+    findings: &mut Findings,
+) {
+    let (about, name, check) = (About::server(vps), &vps.profile.name, shown.compute.required_check(vps));
+    let off = off_network(shown.compute, vps, facts.gauges.connection);
+    if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
+        // An outage is over once the server serves, not when it merely starts again or fails in
+        // another way.
+        findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
+    }
+    let outage = outage(&about, (vps, facts), check.as_ref());
+    let is_out = outage.is_some()
+        || off.is_some()
+        || facts.condition != Some(ServerCondition::Running)
+        || shown.compute.state_of(vps) != VpsState::Running;
+    outage.into_iter().for_each(|alert| findings.add(alert, has_pool_fault || off.is_some()));
+    // Alerts about its host or the cluster stand for an ended lease and a lost uplink.
+    let trouble = match off {
+        Some(OffNetwork::PortUnplugged) => Some("its port is unplugged, or its card is down"),
+        Some(OffNetwork::AddressMissing) => Some("its card has lost its address"),
+        Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown) | None => None,
+    };
+    let remedy = format!(
+        "`palisade vps restart {name}` mends that; look for a DHCP client or a network manager inside"
+    );
+    let alert = |trouble| {
+        about.alert(AlertKind::ServerOffNetwork, &format!("{name} is off the network: {trouble}"), &remedy)
+    };
+    findings.found.extend(trouble.map(alert));
+    if facts.gauges.connection != Some(Connection::Connected) {
+        findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
+    }
+    of_limits(shown, (vps, &about), facts.gauges, findings);
+    let (listing, advice) = (
+        &format!("`palisade vps phones {name}` lists the phones"),
+        &format!("`palisade vps logs {name}` shows its output"),
+    );
+    phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
+}
+
+fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&ServiceCheck>) -> Option<Alert> {
+    let name = about.name();
+    let (output, restart) = (
+        format!("`palisade vps logs {name}` shows its output"),
+        format!("`palisade vps restart {name}` restarts it"),
+    );
+    Some(match facts.condition? {
+        ServerCondition::Starting | ServerCondition::Running => return None,
+        ServerCondition::Silent => {
+            let text = match check {
+                Some(ServiceCheck::Sip(port)) => format!("{name} does not answer SIP on port {port}"),
+                Some(_) | None => format!("{name} fails the command of its check"),
+            };
+            about.alert(AlertKind::ServerSilent, &text, &format!("{output}, and {restart}"))
+        }
+        ServerCondition::Paused if facts.pause == Some(Pause::PoolFull) => {
+            let text = format!("{name} is paused, since its pool {} is full", vps.place.pool);
+            let remedy = "it goes on once the pool has room: delete snapshots, or move another machine";
+            about.alert(AlertKind::ServerPaused, &text, remedy)
+        }
+        ServerCondition::Paused => {
+            about.alert(AlertKind::ServerPaused, &format!("{name} is paused"), &restart)
+        }
+        ServerCondition::KeepsEnding => about.alert(
+            AlertKind::ServerKeepsEnding,
+            &format!("{name} keeps ending: {}", facts.last_ending),
+            &output,
+        ),
+    })
+}
+
+fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, findings: &mut Findings) {
+    let (name, log) = (about.name(), &shown.views.mail.alerts);
+    let mut judge = |fill: Option<(Fill, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
+        let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
+        match fill {
+            Some(fill) => findings.add_limit(log, fill, near, at),
+            None => findings.undecided.extend([near.id, at.id]),
+        }
+    };
+    // Without a size of its own, a disk has a share of its pool, and the pool has the warning.
+    let size = VpsOption::disk_bytes(&vps.profile.options).copied();
+    let disk = gauges.disk.map(|fill| {
+        let is_full = fill.limit.saturating_sub(fill.used) < MIN_ROOM_BYTES;
+        (Fill { limit: size.unwrap_or(u64::MAX), ..fill }, is_full)
+    });
+    let texts = [
+        (AlertKind::ServerDiskNearlyFull, "its disk is nearly full"),
+        (AlertKind::ServerDiskFull, "its disk is full, so it can store no voicemail"),
+    ];
+    let remedy = match size {
+        Some(_) => format!("delete files in it, or run `palisade vps set {name} --disk SIZE`"),
+        None => format!("delete files in it, or make room in its pool {}", vps.place.pool),
+    };
+    judge(disk, texts, &remedy);
+    let texts = [
+        (AlertKind::ProcessesNearLimit, "it is near its limit of processes"),
+        (AlertKind::ProcessesAtLimit, "it can start no further process or thread"),
+    ];
+    let remedy = format!(
+        "`palisade vps show {name}` has its busiest processes, and `palisade vps set {name} --processes COUNT` raises the limit"
+    );
+    judge(gauges.processes.map(|fill| (fill, fill.reaches(AT_LIMIT_PERCENT))), texts, &remedy);
+}

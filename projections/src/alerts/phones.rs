@@ -1,0 +1,163 @@
+//! The troubles of a telephone system's phones, calls and trunks, each with the side at fault.
+
+use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Outcomes};
+
+use super::{About, AlertKind, Findings};
+
+/// The most carriers that a sentence names.
+const MAX_NAMED_CARRIERS: usize = 3;
+
+/// Who keeps phones from working.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    /// The telephone system.
+    System,
+    /// One of its carriers.
+    Carrier,
+    /// An office with its phones.
+    Office,
+    /// A block or a list of Palisade.
+    Block,
+}
+
+impl Side {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::System => "system",
+            Self::Carrier => "carrier",
+            Self::Office => "office",
+            Self::Block => "block",
+        }
+    }
+}
+
+/// What a host has seen of a telephone system's phones and carriers.
+#[derive(Debug, Clone, Default)]
+pub struct PhoneFacts {
+    /// What becomes of its registrations and calls.
+    pub outcomes: Outcomes,
+    /// Whether the kernel passes the packets of its phones.
+    pub passage: Outcome<()>,
+}
+
+impl PhoneFacts {
+    /// The sides at fault, without those whose trouble follows from another's.
+    pub fn sides(&self) -> Vec<Side> {
+        let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
+        let is_blocked = self.passage.failure().is_some();
+        // A blocked phone gets no response either, and a system passes its carrier's refusals on.
+        let is_deaf = responses.failure().is_some() && !is_blocked;
+        let refuses_phones = is_deaf || registrations.failure().is_some();
+        let fails_calls = calls.failure().is_some()
+            && carriers.failure().or(trunks.failure()).is_none()
+            && offices.failure().is_none();
+        let sides = [
+            (Side::System, refuses_phones || fails_calls),
+            (Side::Carrier, carriers.failure().or(trunks.failure()).is_some() && !is_deaf),
+            (Side::Office, offices.failure().is_some() && !refuses_phones && !is_blocked),
+            (Side::Block, is_blocked),
+        ];
+        sides.into_iter().filter_map(|(side, is_at_fault)| is_at_fault.then_some(side)).collect()
+    }
+}
+
+/// A server or a named system.
+#[derive(Clone, Copy)]
+pub(super) struct System<'a> {
+    pub(super) about: &'a About,
+    /// Says where its phones are listed.
+    pub(super) listing: &'a str,
+    /// Says where to look for its own faults.
+    pub(super) advice: &'a str,
+    /// Whether it does not serve at all, which explains every other trouble.
+    pub(super) is_out: bool,
+}
+
+pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findings) {
+    let System { about, listing, advice, is_out } = system;
+    let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &facts.outcomes;
+    let (name, sides) = (about.name(), facts.sides());
+    let mut judge = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
+        Outcome::Works => {}
+        Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {
+            findings.found.push(about.alert(kind, &text, remedy));
+        }
+        // What follows from another trouble proves nothing, however long it lasts.
+        Outcome::Fails(_) | Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
+    };
+    let text =
+        worded(&facts.passage, |()| format!("{name}: an address from which its phones work is blocked"));
+    let remedy = format!(
+        "{listing}, `palisade explain ADDRESS` says why, and `palisade unblock ADDRESS` lets them back in"
+    );
+    judge(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
+    let text = worded(responses, |()| format!("{name} does not answer its phones"));
+    let text = if sides.contains(&Side::Block) { Outcome::Unknown } else { text };
+    judge(
+        AlertKind::SystemSilent,
+        Side::System,
+        text,
+        &format!("check its own firewall, fail2ban and routes; {advice}"),
+    );
+    let text = worded(registrations, |status| {
+        format!("{name} refuses the registrations of its phones with {status}")
+    });
+    judge(
+        AlertKind::RegistrationsFailing,
+        Side::System,
+        text,
+        &format!("check its database and its accounts; {advice}"),
+    );
+    let text = worded(calls, |status| format!("{name} fails its calls with {status}"));
+    judge(
+        AlertKind::CallsFailing,
+        Side::System,
+        text,
+        &format!("check its dial plan, its database and its disk; {advice}"),
+    );
+    let text = worded(trunks, |all| format!("{name}: a trunk does not register: {}", in_words(all, "it")));
+    judge(
+        AlertKind::TrunkUnregistered,
+        Side::Carrier,
+        text,
+        "check the trunk's account and password, or ask the carrier",
+    );
+    let text = worded(carriers, |all| format!("{name}: a carrier fails: {}", in_words(all, "its calls")));
+    judge(
+        AlertKind::CarrierFailing,
+        Side::Carrier,
+        text,
+        "check the credit and the account at the carrier, or ask there",
+    );
+    let text = worded(offices, |gone| match gone.offices {
+        1 => format!("{name}: all {} phones of an office are gone", gone.phones),
+        offices => format!("{name}: all {} phones of {offices} offices are gone", gone.phones),
+    });
+    judge(
+        AlertKind::PhonesGone,
+        Side::Office,
+        text,
+        &format!("{listing}; ask whether their office has power and internet"),
+    );
+}
+
+fn worded<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> String) -> Outcome<String> {
+    match outcome {
+        Outcome::Unknown => Outcome::Unknown,
+        Outcome::Works => Outcome::Works,
+        Outcome::Fails(failure) => Outcome::Fails(words(failure)),
+    }
+}
+
+fn in_words(failures: &[CarrierFailure], refused: &str) -> String {
+    let words = |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
+        (carrier, CarrierFault::Refuses(status)) => format!("{carrier} refuses {refused} with {status}"),
+        (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),
+        (carrier, CarrierFault::Expired) => format!("its registration at {carrier} has run out"),
+    };
+    let mut all = Vec::from_iter(failures.iter().map(words));
+    all.dedup();
+    all.truncate(MAX_NAMED_CARRIERS);
+    all.join(", ")
+}

@@ -1,0 +1,161 @@
+//! The hosts as one of them knows them from their pings. None of it is in the log.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use log_format::ids::{ClusterId, HostId, LogIndex, Term};
+use log_format::time::Timestamp;
+
+use crate::decide::{Exclusion, HostState};
+use crate::host_status::{Danger, FirewallMode, HostStatus, Presence};
+use crate::read::{HostRow, ReadModels, SystemTest};
+
+/// The cluster as one host sees it. Soft state: none of it is in the log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterView {
+    /// Whether this is made of the log alone, which does not say what hosts did at a moment.
+    pub is_from_log: bool,
+    /// Which cluster.
+    pub cluster: ClusterId,
+    /// The host that answers.
+    pub this: HostId,
+    /// The leader, if one is known.
+    pub leader: Option<HostId>,
+    /// The current term.
+    pub term: Term,
+    /// What the cluster has committed, as far as this host knows.
+    pub commit: LogIndex,
+    /// What this host has applied.
+    pub applied: LogIndex,
+    /// How old what this host shows may be: the time since a leader last spoke to it; zero for the
+    /// leader itself.
+    pub staleness: Duration,
+    /// Whether the host that answers was removed from the cluster: then it knows no leader, and
+    /// never will.
+    pub is_removed: bool,
+    /// Hashes of the keys of the authorities that this host trusts, the oldest first; empty before
+    /// it has looked.
+    pub authorities: Vec<[u8; 32]>,
+    /// Provisional blocks in force on this host alone: its sensor acted, the cluster has not
+    /// decided yet.
+    pub provisional_blocks: u32,
+    /// Every enrolled host, in order of its id.
+    pub hosts: Vec<HostView>,
+}
+
+impl ClusterView {
+    /// The hosts as the log has them, with removed ones and without the state that hosts report.
+    pub fn from_log(views: &ReadModels) -> Self {
+        let host = |row: &HostRow| HostView {
+            id: row.host,
+            name: row.name.visible(),
+            address: row.peer,
+            role: Role::Unknown,
+            presence: match row.state {
+                HostState::Active => Presence::Active,
+                HostState::Inactive { .. } => Presence::Inactive,
+                HostState::Removed => Presence::Unknown,
+            },
+            last_heard: None,
+            unknown_since: None,
+            applied: None,
+            commit: None,
+            status: None,
+            clock_offset_ms: None,
+            tests: row.tests.clone(),
+            exclusion: row.exclusion.clone(),
+        };
+        Self {
+            is_from_log: true,
+            cluster: ClusterId::new([0; 16]),
+            this: HostId::new(0),
+            leader: None,
+            is_removed: false,
+            term: Term::new(0),
+            commit: LogIndex::default(),
+            applied: views.applied(),
+            staleness: Duration::ZERO,
+            authorities: Vec::new(),
+            provisional_blocks: 0,
+            hosts: views.hosts.rows().map(host).collect(),
+        }
+    }
+
+    /// The dangers that the hosts which answer have noticed, one for each host and kind.
+    pub fn dangers(&self) -> Vec<Danger> {
+        let heard = self.hosts.iter().filter(|host| host.unknown_since.is_none());
+        let mut dangers =
+            Vec::from_iter(heard.flat_map(|host| &host.status).flat_map(|status| status.dangers.clone()));
+        dangers.sort_by_cached_key(|danger| (danger.host, danger.kind.name(), danger.detail()));
+        dangers.dedup_by_key(|danger| (danger.host, danger.kind));
+        dangers
+    }
+}
+
+/// One host's soft state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostView {
+    /// The host.
+    pub id: HostId,
+    /// The name that people see.
+    pub name: String,
+    /// Where its peers reach it.
+    pub address: Option<SocketAddr>,
+    /// Its part in consensus.
+    pub role: Role,
+    /// Whether it answers.
+    pub presence: Presence,
+    /// How long ago it was last heard, by this host's monotonic clock; `None`: never since this
+    /// host's start.
+    pub last_heard: Option<Duration>,
+    /// Since when the host that answers does not know what this one does: when it was last heard,
+    /// or the start of the host that answers. `None`: it is heard, and what follows is true now.
+    pub unknown_since: Option<Timestamp>,
+    /// What it has applied.
+    pub applied: Option<LogIndex>,
+    /// What it knows to be committed.
+    pub commit: Option<LogIndex>,
+    /// What it reports about itself; `None`: it has not reported yet.
+    pub status: Option<HostStatus>,
+    /// Its wall clock minus this host's, in milliseconds.
+    pub clock_offset_ms: Option<i64>,
+    /// The telephone systems that it protects, as tests found.
+    pub tests: BTreeMap<SocketAddr, SystemTest>,
+    /// The order that excludes it from protection.
+    pub exclusion: Option<Exclusion>,
+}
+
+impl HostView {
+    /// What its firewall does, once it has reported.
+    pub fn firewall(&self) -> Option<FirewallMode> {
+        self.status.as_ref().map(|status| status.firewall.mode)
+    }
+}
+
+/// A host's part in consensus.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the terms are Raft's own")]
+pub enum Role {
+    Leader,
+    Follower,
+    Candidate,
+    PreCandidate,
+    Learner,
+    /// It has not told.
+    Unknown,
+}
+
+impl Role {
+    /// The name in API, console and command line.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Follower => "follower",
+            Self::Candidate => "candidate",
+            Self::PreCandidate => "pre-candidate",
+            Self::Learner => "learner",
+            Self::Unknown => "unknown",
+        }
+    }
+}

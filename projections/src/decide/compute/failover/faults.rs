@@ -1,0 +1,132 @@
+//! The faults of hosts that answer, and which servers they keep from serving.
+
+use std::time::Duration;
+
+use log_format::event::{Event, FaultObserved, Feature, HostFault, Nic, PoolRef};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+use crate::decide::compute::command::Report;
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::{Compute, Vps};
+
+/// Why a server cannot serve on its host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outage {
+    /// Its host renews no leases.
+    Host,
+    /// Its pool is gone, or takes no writes.
+    Pool,
+    /// Its host does not reach one of its networks.
+    Uplink,
+}
+
+impl Compute {
+    /// Whether the log's level lets hosts report faults.
+    pub fn records_faults(&self) -> bool {
+        self.has(Feature::HostFaults)
+    }
+
+    /// The faults of a host, each with its beginning.
+    pub fn faults_of(&self, host: HostId) -> impl Iterator<Item = (&HostFault, Timestamp)> {
+        self.faults.get(&host).into_iter().flatten().map(|(fault, since)| (fault, *since))
+    }
+
+    /// Since when a host has a fault.
+    pub fn fault_since(&self, host: HostId, fault: &HostFault) -> Option<Timestamp> {
+        self.faults.get(&host)?.get(fault).copied()
+    }
+
+    /// The report of a host that has a fault or not, unless the log knows that.
+    pub fn fault_news(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
+        let is_news = self.records_faults() && self.fault_since(host, &fault).is_some() != is_there;
+        is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
+    }
+
+    /// Since when a pool is gone, or takes no writes.
+    pub fn pool_broken_since(&self, place: &PoolRef) -> Option<Timestamp> {
+        let is_own = |fault: &HostFault| matches!(fault, HostFault::Pool(pool) if *pool == place.pool);
+        self.faults_of(place.host).find_map(|(fault, since)| is_own(fault).then_some(since))
+    }
+
+    /// A network of these cards that a host does not reach, and since when.
+    pub fn lost_uplink(&self, host: HostId, cards: &[Nic]) -> Option<(&str, Timestamp)> {
+        self.faults_of(host).find_map(|(fault, since)| {
+            let HostFault::Uplink(network) = fault else { return None };
+            let mut addresses = cards.iter().flat_map(|card| &card.addresses);
+            addresses
+                .any(|own| own.network.eq_ignore_ascii_case(network))
+                .then_some((network.as_str(), since))
+        })
+    }
+
+    /// Whether a host that could run servers reaches the networks of these cards. If none does, the
+    /// fault is not that of a host.
+    pub(in crate::decide::compute) fn has_uplink_anywhere(&self, cards: &[Nic]) -> bool {
+        self.engine_hosts().any(|host| {
+            self.survey_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, cards).is_none()
+        })
+    }
+
+    /// Why a server in this pool and with these cards would not serve. The text continues a
+    /// sentence that begins with the host's name.
+    pub(in crate::decide::compute) fn hindrance(&self, place: &PoolRef, cards: &[Nic]) -> Option<String> {
+        if self.fault_since(place.host, &HostFault::Stalled).is_some() {
+            return Some("has stalled; look at the disk of its data directory".to_owned());
+        }
+        if self.pool_broken_since(place).is_some() {
+            return Some(format!("cannot write to its pool {}; see `palisade alerts`", place.pool));
+        }
+        let (network, _) = self.lost_uplink(place.host, cards).filter(|_| self.has_uplink_anywhere(cards))?;
+        Some(format!("does not reach the network {network}; check the cable of its bridge"))
+    }
+
+    /// Since when a host's servers get no leases: the host is silent or has stalled, or its engine
+    /// service is silent, so that its kernel unplugs them.
+    pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
+        let failed =
+            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).terms.unplugs);
+        let stalled = || self.fault_since(host, &HostFault::Stalled).filter(|_| self.has_leases(host));
+        self.silent.get(&host).copied().or(failed.map(|known| known.failed_at)).or_else(stalled)
+    }
+
+    /// The gravest reason for which a server cannot serve on its host, and since when.
+    pub fn outage_of(&self, vps: &Vps) -> Option<(Outage, Timestamp)> {
+        let host = vps.place.host;
+        (self.down_since(host).map(|since| (Outage::Host, since)))
+            .or_else(|| Some((Outage::Pool, self.pool_broken_since(&vps.place)?)))
+            .or_else(|| Some((Outage::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
+    }
+
+    pub(in crate::decide::compute) fn apply_fault(&mut self, observed: &FaultObserved, at: Timestamp) {
+        let faults = self.faults.entry(observed.host).or_default();
+        match observed.seconds.map(|seconds| at.before(Duration::from_secs(seconds.into()))) {
+            Some(since) => faults.insert(observed.fault.clone(), since),
+            None => faults.remove(&observed.fault),
+        };
+    }
+
+    pub(in crate::decide::compute) fn forget_uplinks(&mut self, network: &str) {
+        let is_its =
+            |fault: &HostFault| matches!(fault, HostFault::Uplink(own) if own.eq_ignore_ascii_case(network));
+        self.faults.values_mut().for_each(|faults| faults.retain(|fault, _| !is_its(fault)));
+    }
+}
+
+impl Rules<'_> {
+    /// A host reports its own uplinks and pools. One that has stalled cannot, so the leader does.
+    pub(in crate::decide::compute) fn record_fault(&self, observed: FaultObserved) -> Option<Vec<Event>> {
+        let (host, compute) = (observed.host, self.compute);
+        let exists = match &observed.fault {
+            HostFault::Stalled => compute.host(host).is_some() && !compute.is_removed(host),
+            _ if host != self.command.origin.host => return None,
+            HostFault::Uplink(name) => compute.network(name).is_some_and(|network| network.name == *name),
+            HostFault::Pool(pool) => compute.pool(&PoolRef { host, pool: pool.clone() }).is_some(),
+        };
+        let is_news = match compute.fault_since(host, &observed.fault) {
+            Some(_) => observed.seconds.is_none(),
+            None => observed.seconds.is_some() && exists && compute.records_faults(),
+        };
+        is_news.then(|| vec![observed.into()])
+    }
+}

@@ -1,0 +1,91 @@
+//! How the leader knows that a host has stalled: it answers, and does not apply the log or renews
+//! no leases.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{FaultObserved, HostFault};
+use log_format::ids::{HostId, LogIndex};
+
+use super::leases::MISSED_AFTER;
+use crate::decide::{Compute, Report};
+
+/// A host has stalled after this time, which is that of the usual lease.
+const STALLED_AFTER: Duration = Duration::from_secs(15);
+/// A host that is behind keeps up if it has applied something within this time.
+const KEEPS_UP_WITHIN: Duration = Duration::from_secs(2);
+
+/// What a host's last ping says of its progress.
+#[derive(Debug, Clone, Copy)]
+pub struct Progress {
+    /// What it has applied.
+    pub applied: LogIndex,
+    /// Whether the cluster has committed more.
+    pub is_behind: bool,
+    /// Whether it has needed a renewal of its leases for some seconds.
+    pub misses_renewals: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Seen {
+    applied: LogIndex,
+    /// Since when it is behind at this index.
+    stuck_since: Option<Duration>,
+    /// Whether that index was seen to rise.
+    has_risen: bool,
+    missing_since: Option<Duration>,
+}
+
+impl Seen {
+    fn stalled_for(&self, now: Duration) -> Duration {
+        let missing = self.missing_since.map(|since| now.saturating_sub(since) + MISSED_AFTER);
+        self.stuck_since.map(|since| now.saturating_sub(since)).max(missing).unwrap_or_default()
+    }
+
+    fn works(&self, now: Duration) -> bool {
+        self.missing_since.is_none()
+            && self.stuck_since.is_none_or(|since| self.has_risen && now < since + KEEPS_UP_WITHIN)
+    }
+}
+
+/// The progress of the hosts that are heard. The durations are times of the monotonic clock.
+#[derive(Debug, Clone, Default)]
+pub struct Stalls(BTreeMap<HostId, Seen>);
+
+impl Stalls {
+    /// Takes the progress of all hosts that are heard now. A silence begins the count again, since
+    /// a host that returns needs a moment to renew its leases.
+    pub fn follow(&mut self, heard: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
+        let seen = |(host, Progress { applied, is_behind, misses_renewals })| {
+            let before = self.0.get(&host);
+            let same = before.filter(|before| before.applied == applied);
+            let seen = Seen {
+                applied,
+                stuck_since: is_behind.then(|| same.and_then(|same| same.stuck_since).unwrap_or(now)),
+                has_risen: same.map_or(before.is_some(), |same| same.has_risen),
+                missing_since: misses_renewals
+                    .then(|| before.and_then(|before| before.missing_since).unwrap_or(now)),
+            };
+            (host, seen)
+        };
+        self.0 = heard.map(seen).collect();
+    }
+
+    /// The stalls that have begun or ended. Nothing counts from before the leader's election, since
+    /// no host could renew a lease without a leader.
+    pub fn due(&self, compute: &Compute, elected_at: Duration, now: Duration) -> Vec<Report> {
+        let report = |(host, seen): (&HostId, &Seen)| {
+            let lasted = seen.stalled_for(now).min(now.saturating_sub(elected_at));
+            let is_expected = compute.survey_of(*host).is_ok() && !compute.is_away(*host);
+            #[cfg(bug = "stall_untold")]
+            let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
+            let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
+                Some(_) => seen.works(now).then_some(None)?,
+                None if STALLED_AFTER <= lasted && is_expected => u32::try_from(lasted.as_secs()).ok(),
+                None => return None,
+            };
+            Some(Report::Fault(FaultObserved { host: *host, fault: HostFault::Stalled, seconds }))
+        };
+        self.0.iter().filter(|_| compute.records_faults()).filter_map(report).collect()
+    }
+}

@@ -1,0 +1,108 @@
+//! The virtual servers at one time, as both the API and the alerts need them.
+
+mod words;
+
+use std::time::Duration;
+
+use log_format::event::{self, Absence, Destination, HostRole, SnapshotPurpose};
+use log_format::ids::HostId;
+use log_format::time::Timestamp;
+
+pub use self::words::{actor_name, escape_for_display, filtered_in_words};
+use super::ReadModels;
+use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Vps};
+
+/// The read models at one time.
+#[derive(Debug, Clone, Copy)]
+pub struct Hosting<'a> {
+    /// All read models.
+    pub views: &'a ReadModels,
+    /// Their state of the virtual servers.
+    pub compute: &'a Compute,
+    /// The time.
+    pub now: Timestamp,
+}
+
+impl<'a> Hosting<'a> {
+    /// These read models at this time.
+    pub const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
+        Self { views, compute: &views.compute, now }
+    }
+
+    /// A host's name; empty if the log does not know it.
+    pub fn host_name(self, host: HostId) -> String {
+        self.views.hosts.get(host).map(|row| row.name.visible()).unwrap_or_default()
+    }
+
+    /// Whether the log has a host as one that answers.
+    pub fn is_active(self, host: HostId) -> bool {
+        self.views.hosts.get(host).is_some_and(|row| row.state == HostState::Active)
+    }
+
+    /// When the long lease ends that a host took when Palisade stopped there in order.
+    pub fn long_lease_until(self, host: HostId) -> Option<Timestamp> {
+        let leases = self.compute.leases_of(host);
+        matches!(leases.terms.absence, Some(Absence::Stopped(1..)))
+            .then(|| leases.since.after(leases.long_lease()))
+    }
+
+    /// A server's backups, the oldest first.
+    pub fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::Point> + use<'a> {
+        self.compute
+            .points_of(vps.id)
+            .iter()
+            .filter(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)))
+    }
+
+    /// Whether a point's timestamp lies in the future, because a host's clock was ahead.
+    pub fn is_in_the_future(self, point: &event::Point) -> bool {
+        CLOCK_TOLERANCE < point.taken_at.since(self.now)
+    }
+
+    /// Whether a point is older than this, or of an unknown age.
+    pub fn is_late(self, point: &event::Point, goal: Duration) -> bool {
+        goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
+    }
+
+    /// The newest recovery point of each server of a source.
+    pub fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::Point>
+    where
+        'a: 'b,
+    {
+        let compute = self.compute;
+        compute.servers_of_source(source).filter_map(move |(id, _)| compute.points_from_site(id).next_back())
+    }
+
+    /// Whether a server's newest recovery point in the cluster is older than its jobs allow. Without
+    /// one, and without a job that would make one, its newest point at a site counts.
+    pub fn has_late_recovery_point(self, vps: &Vps) -> bool {
+        let plans = |is_to_site: bool| {
+            let own =
+                self.compute.plans().filter(|plan| plan.is_replication() && self.compute.copies(plan, vps));
+            own.filter(move |plan| site_of(plan).is_some() == is_to_site)
+        };
+        let replica = self.compute.replicas(vps).next_back();
+        let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
+        let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, vps.id));
+        let newest = replica.or(sent.filter(|_| is_only_at_sites).max_by_key(|point| point.taken_at));
+        let goal = plans(is_only_at_sites).map(|plan| plan.goal(self.now)).min();
+        newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal))
+    }
+}
+
+/// The hosts that may run virtual servers: all except removed and sensor-only ones.
+pub fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
+    let rows =
+        views.hosts.rows().filter(|row| row.state != HostState::Removed && row.role != HostRole::SensorOnly);
+    rows.map(|row| row.host)
+}
+
+/// The site to which a job copies.
+pub const fn site_of(plan: &ScheduleState) -> Option<&String> {
+    if let Destination::Site(site, _) = &plan.schedule.destination { Some(site) } else { None }
+}
+
+/// Whether this is a server's former host, to which a failback moves it.
+pub fn has_left(vps: &Vps, host: HostId) -> bool {
+    vps.place.host != host && vps.former_place.as_ref().is_some_and(|place| place.host == host)
+}

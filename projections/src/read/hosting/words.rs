@@ -1,0 +1,139 @@
+//! Why a server does not fail over, leave a drained host or have a copy, in words.
+
+use std::time::Duration;
+
+use log_format::event::{Actor, Filtered, JobOutcome, Problem, SnapshotPurpose, Text};
+use log_format::ids::HostId;
+use log_format::time::seconds_in_words;
+
+use super::Hosting;
+use crate::decide::{DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Vps};
+
+impl<'a> Hosting<'a> {
+    /// Why a server does not fail over by itself.
+    pub fn hold_in_words(self, vps: &Vps, hold: FailoverHold) -> String {
+        let words = |time: Duration| seconds_in_words(time.as_secs());
+        let reason = match hold {
+            FailoverHold::NoLease => "it has no lease, so it may still be on the network".to_owned(),
+            FailoverHold::ManyHosts => {
+                "several hosts fell silent at once, so the fault may be in the network".to_owned()
+            }
+            FailoverHold::Repeated => {
+                format!("it has had {MAX_FAILOVERS_AN_HOUR} failovers within an hour")
+            }
+            FailoverHold::NoTarget => "no host that could run it has a recovery point".to_owned(),
+            FailoverHold::TooOld { age, limit } => format!(
+                "its recovery point was {} old when its host failed, and its job allows {}",
+                words(age),
+                words(limit)
+            ),
+            FailoverHold::Outdated => {
+                "its recovery points are from before it got other data, as by a rollback".to_owned()
+            }
+            FailoverHold::NoRoom => "no host with its recovery point has enough memory and room".to_owned(),
+        };
+        match self.failed_failover(vps) {
+            Some(problem) => format!("{reason}; the last failover failed: {}", problem.detail),
+            None => reason,
+        }
+    }
+
+    /// The problem of a server's newest failed failover since its host went down.
+    fn failed_failover(self, vps: &Vps) -> Option<&'a Problem> {
+        let (_, since) = self.compute.outage_of(vps)?;
+        let is_own = |job: &&Job| {
+            job.vps() == Some(vps.id) && self.compute.is_failover(job) && since <= job.started_at
+        };
+        self.compute.jobs().filter(is_own).find_map(|job| {
+            if let Some((_, JobOutcome::Failed(problem))) = &job.end { Some(problem) } else { None }
+        })
+    }
+
+    /// What a server's protection lacks.
+    pub fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {
+        match *gap {
+            ProtectionGap::NoJob => {
+                "no job copies it any more; add it to one, or set --exclude-from-backup always".to_owned()
+            }
+            ProtectionGap::OnTarget(job) => {
+                format!(
+                    "it runs on the target of the job {job}, so it is not replicated; move it, or add a job to another host"
+                )
+            }
+            ProtectionGap::NoRecoveryPoint(job) => {
+                format!("it has no recovery point until the job {job} runs")
+            }
+            ProtectionGap::Outdated(job) => {
+                format!("its recovery points are from before it got other data, until the job {job} runs")
+            }
+            ProtectionGap::NoBackup(job) => format!("it has no backup until the job {job} runs"),
+            ProtectionGap::NoBridge(host, bridge) => {
+                format!(
+                    "host {} has its recovery points but not the bridge {bridge}, so it cannot take over",
+                    self.host_name(host)
+                )
+            }
+            ProtectionGap::CheckFailed(point, problem) => {
+                let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+                    "backup"
+                } else {
+                    "recovery point"
+                };
+                format!(
+                    "its {what} {:.8} failed its check: {}",
+                    point.id.to_string(),
+                    escape_for_display(&problem.detail)
+                )
+            }
+        }
+    }
+
+    /// Why a server does not leave a drained host, or does not return to it.
+    pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
+        let ending = |job: Option<&Job>| match job.and_then(|job| job.end.as_ref()) {
+            Some((_, JobOutcome::Failed(problem))) => format!("its move failed: {}", problem.detail),
+            Some((_, JobOutcome::Cancelled(by))) => format!("its move was cancelled by {}", actor_name(by)),
+            Some((_, JobOutcome::Completed)) => "it was moved again afterwards".to_owned(),
+            None => "its move failed".to_owned(),
+        };
+        let name = self.host_name(host);
+        match state {
+            DrainState::NoRoom if self.compute.is_away(host) => Some(format!("host {name} does not answer")),
+            DrainState::NoRoom if self.compute.is_draining(host) => {
+                Some("no other host has the memory, the kind of pool and the networks for it".to_owned())
+            }
+            DrainState::NoRoom => Some(format!("host {name} has no room for it, or a host does not answer")),
+            DrainState::Failed(job) => Some(ending(job)),
+            DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
+        }
+    }
+}
+
+/// Makes untrusted text from another host or a virtual server safe to display.
+pub fn escape_for_display(text: &str) -> String {
+    text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
+}
+
+/// The name of a user, or `system`.
+pub fn actor_name(actor: &Actor) -> String {
+    match actor {
+        Actor::System => "system".to_owned(),
+        Actor::Administrator(name) => name.visible(),
+    }
+}
+
+/// The packets that a filter has met.
+pub fn filtered_in_words(packet: Filtered) -> String {
+    match packet {
+        Filtered::Mac(mac) => format!("frames from the MAC address {mac}"),
+        Filtered::Address(address) => format!("packets from the address {address}"),
+        Filtered::DhcpAnswer => "answers of a DHCP server".to_owned(),
+        Filtered::RouterAdvertisement => "router advertisements".to_owned(),
+        Filtered::OtherProtocol => "frames with a VLAN tag or another protocol than IP".to_owned(),
+        Filtered::PeerPort(port) => format!("packets for the hosts' own port {port}"),
+        Filtered::ConsolePort(port) => format!("packets for the console at port {port}"),
+        Filtered::ClosedNetwork(address) => {
+            format!("packets for {address}, in a network that is closed to it")
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Every kind of alert begins with its cause and ends with its cure, in simulated time.
+
+mod hosts;
+mod own;
+mod rules;
+mod scene;
+mod servers;
+mod settings;
+
+use projections::alerts::{AlertKind, affected, headline};
+
+use self::scene::{SET_UP_PATIENCE, Scene};
+use super::*;
+
+/// A kind, its cause, and its cure.
+type Row = (AlertKind, fn(&mut Scene), fn(&mut Scene));
+
+fn rows() -> impl Iterator<Item = Row> {
+    [hosts::ROWS, own::ROWS, servers::ROWS, settings::ROWS].into_iter().flatten().copied()
+}
+
+fn play((kind, cause, cure): Row) {
+    let mut scene = Scene::new();
+    cause(&mut scene);
+    let alert = if kind == AlertKind::NoLeader {
+        scene.settle();
+        assert_eq!(scene.recorded(kind), None, "only a leader could record it");
+        scene.listed(kind).expect("it is not listed")
+    } else {
+        await_record(&mut scene, kind)
+    };
+    assert_eq!(scene.listed(kind).map(|listed| listed.id), Some(alert.id.clone()));
+
+    let (trouble, servers) = (headline(&alert, &[]), affected(scene.shown(), &alert, true));
+    assert!((1..=16).contains(&trouble.split_whitespace().count()), "{trouble}");
+    assert!(headline(&alert, &servers).starts_with(&trouble));
+    assert_ne!(alert.remedy, "");
+
+    scene.look_after(1);
+    assert!(scene.listed(kind).is_some(), "it has ended without its cure");
+    cure(&mut scene);
+    scene.look();
+    assert_eq!((scene.recorded(kind), scene.listed(kind)), (None, None), "it outlasts its cure");
+    let has_ended = scene.cluster.world.views.mail.alerts.ended().any(|(ended, _)| ended.id == alert.id);
+    assert_eq!(has_ended, kind != AlertKind::NoLeader);
+}
+
+/// Checks that the log gets an alert when its patience is over, and no second sooner.
+fn await_record(scene: &mut Scene, kind: AlertKind) -> Alert {
+    scene.look();
+    if let Some(seconds) = kind.patience().unwrap_or(SET_UP_PATIENCE).as_secs().checked_sub(1) {
+        scene.look_after(seconds);
+        assert_eq!(scene.recorded(kind), None, "it is recorded too soon");
+        scene.look_after(1);
+    }
+    scene.recorded(kind).expect("it is not recorded")
+}
+
+#[test]
+fn every_kind_has_a_row() {
+    let missing = AlertKind::ALL.iter().filter(|kind| rows().all(|row| row.0 != **kind));
+    assert_eq!(Vec::from_iter(missing.map(|kind| kind.name())), [""; 0]);
+}
+
+#[test]
+fn every_kind_is_raised_by_its_cause_and_ended_by_its_cure() {
+    let failed = rows().filter(|row| std::panic::catch_unwind(|| play(*row)).is_err());
+    assert_eq!(Vec::from_iter(failed.map(|(kind, ..)| kind.name())), [""; 0], "see their panics above");
+}

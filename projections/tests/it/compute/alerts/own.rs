@@ -1,0 +1,78 @@
+//! The rows about what only one host can see: its pools, its tasks, its servers and their phones.
+
+use engine_protocol::{Connection, PoolFault};
+use log_format::outcomes::{CarrierFailure, CarrierFault, OfficesGone, Outcome};
+use projections::alerts::{FailingTask, ServerCondition};
+
+use super::scene::{filled, serving};
+use super::*;
+
+pub(super) const ROWS: &[Row] = &[
+    (AlertKind::PoolGone, |scene| see_pool(scene, Some(PoolFault::Gone)), |scene| see_pool(scene, None)),
+    (
+        AlertKind::PoolReadOnly,
+        |scene| see_pool(scene, Some(PoolFault::ReadOnly)),
+        |scene| see_pool(scene, None),
+    ),
+    (
+        AlertKind::TaskFailing,
+        |scene| scene.facts.tasks.push(FailingTask { name: "chapters", problem: "no room".to_owned() }),
+        |scene| scene.facts.tasks.clear(),
+    ),
+    (AlertKind::ServerSilent, |scene| scene.server().condition = Some(ServerCondition::Silent), serve),
+    (AlertKind::ServerPaused, |scene| scene.server().condition = Some(ServerCondition::Paused), serve),
+    (AlertKind::ServerKeepsEnding, keep_ending, serve),
+    (
+        AlertKind::ServerOffNetwork,
+        |scene| scene.server().gauges.connection = Some(Connection::PortUnplugged),
+        serve,
+    ),
+    (AlertKind::ServerDiskFull, |scene| scene.server().gauges.disk = filled(100), serve),
+    (AlertKind::ServerDiskNearlyFull, nearly_fill_a_sized_disk, serve),
+    (AlertKind::ProcessesAtLimit, |scene| scene.server().gauges.processes = filled(98), serve),
+    (AlertKind::ProcessesNearLimit, |scene| scene.server().gauges.processes = filled(90), serve),
+    (AlertKind::SystemSilent, |scene| scene.outcomes().responses = Outcome::Fails(()), serve),
+    (AlertKind::RegistrationsFailing, |scene| scene.outcomes().registrations = Outcome::Fails(403), serve),
+    (AlertKind::CallsFailing, |scene| scene.outcomes().calls = Outcome::Fails(503), serve),
+    (AlertKind::CarrierFailing, |scene| scene.outcomes().carriers = refusal(), serve),
+    (AlertKind::TrunkUnregistered, |scene| scene.outcomes().trunks = refusal(), serve),
+    (AlertKind::PhonesGone, |scene| scene.outcomes().offices = OFFICE_GONE, serve),
+    (AlertKind::PhonesBlocked, |scene| scene.server().phones.passage = Outcome::Fails(()), serve),
+    (AlertKind::AlertsRationed, use_up_a_ration, |scene| scene.cluster.world.pass(3_600)),
+];
+
+const OFFICE_GONE: Outcome<OfficesGone> = Outcome::Fails(OfficesGone { offices: 1, phones: 12 });
+
+pub(super) fn refusal() -> Outcome<Vec<CarrierFailure>> {
+    let carrier = Text::new(b"sip.example.net");
+    Outcome::Fails(vec![CarrierFailure { carrier, how: CarrierFault::Refuses(403) }])
+}
+
+fn serve(scene: &mut Scene) {
+    *scene.server() = serving(scene.server().id);
+}
+
+fn see_pool(scene: &mut Scene, fault: Option<PoolFault>) {
+    scene.facts.pools.as_mut().unwrap()[0].fault = fault;
+}
+
+fn keep_ending(scene: &mut Scene) {
+    scene.server().condition = Some(ServerCondition::KeepsEnding);
+    scene.server().last_ending = "exit code 1".to_owned();
+}
+
+fn nearly_fill_a_sized_disk(scene: &mut Scene) {
+    scene.cluster.grant(set_option(scene.cluster.pbx, VpsOption::Disk(1 << 30)));
+    scene.server().gauges.disk = filled(90);
+}
+
+/// A customer's server falls silent again and again. Each beginning and each end is a mail.
+fn use_up_a_ration(scene: &mut Scene) {
+    scene.cluster.add_partition("acme");
+    *scene.server() = serving(scene.cluster.create(NewVps { host: Some(ONE), ..new_in("acme", "a") }));
+    let conditions = [ServerCondition::Silent, ServerCondition::Running].into_iter().cycle();
+    for condition in conditions.take(ALERT_MAILS_PER_CUSTOMER) {
+        scene.server().condition = Some(condition);
+        scene.look_after(1);
+    }
+}

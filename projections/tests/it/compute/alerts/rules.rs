@@ -1,0 +1,155 @@
+//! What ends an alert and what does not, whom it blames, and what it says of servers.
+
+use projections::alerts::{Affected, Fate, PhoneFacts, ServerCondition, ServerFacts, Side};
+
+use super::own::refusal;
+use super::scene::{filled, serving};
+use super::*;
+
+fn dismiss(scene: &mut Scene, kind: AlertKind) -> Result<Vec<Event>, Rejection> {
+    let alert = scene.recorded(kind).unwrap().id;
+    scene.cluster.world.submit(CommandBody::mail(AlertDismissed { alert, kind: String::new() }))
+}
+
+#[test]
+fn an_unknown_outcome_ends_no_alert() {
+    let of_phones = |(kind, ..): &Row| kind.part().is_some() || *kind == AlertKind::PhonesBlocked;
+    for (kind, cause, _) in rows().filter(of_phones) {
+        let mut scene = Scene::new();
+        cause(&mut scene);
+        scene.settle();
+        scene.server().phones = PhoneFacts::default();
+        scene.settle();
+        assert!(scene.recorded(kind).is_some(), "{kind:?}");
+    }
+}
+
+#[test]
+fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() {
+    let mut scene = Scene::new();
+    let pbx = scene.cluster.pbx;
+    scene.server().condition = Some(ServerCondition::Silent);
+    scene.look();
+    let alert = scene.recorded(AlertKind::ServerSilent).unwrap();
+    scene.cluster.complete(ComputeCommand::Move(pbx, Some(TWO)));
+    let after_seeing = |scene: &mut Scene, facts: Option<ServerFacts>| {
+        scene.facts.servers = Vec::from_iter(facts);
+        scene.settle();
+        scene.recorded(AlertKind::ServerSilent)
+    };
+    for facts in [None, Some(serving(pbx))] {
+        assert_eq!(after_seeing(&mut scene, facts).as_ref(), Some(&alert), "the old host has ended it");
+    }
+
+    scene.turn_to(TWO);
+    let starting = ServerFacts { condition: Some(ServerCondition::Starting), ..serving(pbx) };
+    for facts in [None, Some(starting), Some(ServerFacts { is_proven: false, ..serving(pbx) })] {
+        assert_eq!(after_seeing(&mut scene, facts.clone()).as_ref(), Some(&alert), "{facts:?}");
+    }
+    assert_eq!(after_seeing(&mut scene, Some(serving(pbx))), None);
+}
+
+#[test]
+fn a_person_dismisses_a_remembered_failure_and_no_dead_host() {
+    let mut scene = Scene::new();
+    scene.outcomes().trunks = refusal();
+    scene.cluster.lose(THREE);
+    scene.settle();
+    let id = scene.recorded(AlertKind::TrunkUnregistered).unwrap().id;
+    dismiss(&mut scene, AlertKind::TrunkUnregistered).unwrap();
+    assert_eq!(scene.recorded(AlertKind::TrunkUnregistered), None);
+    let world = &scene.cluster.world;
+    assert!(world.views.mail.alerts.dismissed_at(&id, world.now).is_some(), "its host has to forget it");
+
+    assert_eq!(dismiss(&mut scene, AlertKind::HostInactive).unwrap_err().code(), "not_dismissible");
+    assert!(scene.recorded(AlertKind::HostInactive).is_some());
+}
+
+#[test]
+fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
+    use AlertKind::{
+        CallsFailing, CarrierFailing, PhonesBlocked, PhonesGone, RegistrationsFailing, SystemSilent,
+        TrunkUnregistered,
+    };
+    let cases: [([AlertKind; 2], &[Side], &[AlertKind]); 9] = [
+        ([SystemSilent, PhonesBlocked], &[Side::Block], &[PhonesBlocked]),
+        ([PhonesGone, PhonesBlocked], &[Side::Block], &[PhonesBlocked]),
+        ([CallsFailing, CarrierFailing], &[Side::Carrier], &[CarrierFailing]),
+        ([CallsFailing, TrunkUnregistered], &[Side::Carrier], &[TrunkUnregistered]),
+        ([CallsFailing, PhonesGone], &[Side::Office], &[PhonesGone]),
+        ([SystemSilent, TrunkUnregistered], &[Side::System], &[SystemSilent]),
+        ([RegistrationsFailing, PhonesGone], &[Side::System], &[RegistrationsFailing]),
+        ([CarrierFailing, PhonesGone], &[Side::Carrier, Side::Office], &[CarrierFailing, PhonesGone]),
+        (
+            [RegistrationsFailing, CarrierFailing],
+            &[Side::System, Side::Carrier],
+            &[RegistrationsFailing, CarrierFailing],
+        ),
+    ];
+    for (troubles, sides, alerts) in cases {
+        let mut scene = Scene::new();
+        rows().filter(|(kind, ..)| troubles.contains(kind)).for_each(|(_, cause, _)| cause(&mut scene));
+        assert_eq!(scene.server().phones.sides(), sides, "{troubles:?}");
+        scene.settle();
+        let raised = troubles.into_iter().filter(|kind| scene.recorded(*kind).is_some());
+        assert_eq!(Vec::from_iter(raised), alerts, "{troubles:?}");
+    }
+}
+
+#[test]
+fn the_headline_of_a_dead_host_counts_the_fates_of_its_servers() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    let manual = cluster.create(NewVps { host: Some(ONE), ..new("manual") });
+    let only = |vps| Schedule { selection: Selection::Listed(vec![vps]), ..geo(2) };
+    cluster.grant(ComputeCommand::change_schedule(only(cluster.pbx)));
+    let by_hand = Schedule { name: "by-hand".to_owned(), ..only(manual) };
+    cluster.grant(replication(by_hand, true, FailoverMode::Manual, None));
+    cluster.run("by-hand");
+    let mut scene = Scene::of(cluster);
+    scene.cluster.create(NewVps { host: Some(ONE), ..new("bare") });
+    scene.cluster.lose(ONE);
+    scene.look();
+
+    let alert = scene.recorded(AlertKind::HostInactive).unwrap();
+    let servers = affected(scene.shown(), &alert, true);
+    // Entries of one moment are nanoseconds apart, so ages are rounded.
+    let seconds = |row: &Affected<'_>| row.point_age.map(|age| age.as_secs_f64().round());
+    let fates = servers.iter().map(|row| (row.server.name.as_str(), row.fate.unwrap(), seconds(row)));
+    let age = Some(SET_UP_PATIENCE.as_secs_f64());
+    assert_eq!(
+        Vec::from_iter(fates),
+        [
+            ("pbx", Fate::FailsOver(TWO), age),
+            ("manual", Fate::NeedsPerson, age),
+            ("bare", Fate::NoPoint, None)
+        ]
+    );
+    assert_eq!(
+        headline(&alert, &servers),
+        "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no copy"
+    );
+    assert_eq!(headline(&alert, &affected(scene.shown(), &alert, false)), "host1 does not answer");
+
+    scene.cluster.fail_over();
+    let servers = affected(scene.shown(), &alert, true);
+    assert_eq!(servers[0].fate, Some(Fate::HasLeft(TWO)));
+}
+
+#[test]
+fn the_warning_of_a_limit_begins_at_90_percent_and_ends_below_85() {
+    let mut scene = Scene::new();
+    for (percent, expected) in [
+        (89, [false, false]),
+        (90, [true, false]),
+        (85, [true, false]),
+        (98, [true, true]),
+        (97, [true, false]),
+        (84, [false, false]),
+        (89, [false, false]),
+    ] {
+        scene.server().gauges.processes = filled(percent);
+        scene.settle();
+        let kinds = [AlertKind::ProcessesNearLimit, AlertKind::ProcessesAtLimit];
+        assert_eq!(kinds.map(|kind| scene.recorded(kind).is_some()), expected, "{percent}");
+    }
+}

@@ -1,0 +1,155 @@
+//! A cluster with the facts that its hosts report, and the looks that make alerts of them.
+
+use std::time::Duration;
+
+use engine_protocol::{Connection, Fill, Gauges, PoolVitals};
+use log_format::outcomes::{Outcome, Outcomes};
+use projections::alerts::{
+    Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open, own_findings,
+    recorded,
+};
+use projections::cluster_view::ClusterView;
+use projections::host_status::{FirewallMode, HostStatus};
+use projections::read::Hosting;
+
+use super::*;
+
+pub(super) const SET_UP_PATIENCE: Duration = Duration::from_secs(60);
+
+pub(super) struct Scene {
+    pub(super) cluster: Cluster,
+    pub(super) view: ClusterView,
+    /// What the host that looks has seen. That is the first one, unless a test changes it.
+    pub(super) facts: OwnFacts,
+    leaders: Tracker,
+    own: Tracker,
+}
+
+impl Scene {
+    pub(super) fn new() -> Self {
+        Self::of(Cluster::new())
+    }
+
+    /// Healthy hosts, on the first of which `pbx` serves. Checks that no alert is open.
+    #[track_caller]
+    pub(super) fn of(mut cluster: Cluster) -> Self {
+        cluster.observe("pbx", Condition::Running(Some(cluster.nic("pbx").mac)));
+        cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+        let mut view = ClusterView::from_log(&cluster.world.views);
+        (view.is_from_log, view.this, view.leader) = (false, ONE, Some(ONE));
+        for host in &mut view.hosts {
+            (host.status, host.unknown_since) = (Some(healthy(cluster.world.now)), None);
+        }
+        let pools = Some(vec![PoolVitals { pool: "main".to_owned(), fault: None }]);
+        let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
+        let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
+        let mut scene = Self { cluster, view, facts, leaders, own };
+        scene.settle();
+        assert_eq!((recorded(&scene.cluster.world.views), scene.list()), (vec![], vec![]));
+        scene
+    }
+
+    /// From now on another host looks, and it has seen nothing yet.
+    pub(super) fn turn_to(&mut self, host: HostId) {
+        self.view.this = host;
+        (self.facts, self.own) = (OwnFacts::default(), Tracker::new(Some(host), SET_UP_PATIENCE));
+    }
+
+    pub(super) fn shown(&self) -> Hosting<'_> {
+        Hosting::new(&self.cluster.world.views, self.cluster.world.now)
+    }
+
+    /// What the second host says in its pings.
+    pub(super) fn status(&mut self) -> &mut HostStatus {
+        self.view.hosts[1].status.as_mut().unwrap()
+    }
+
+    /// What the host that looks has seen of its server.
+    pub(super) fn server(&mut self) -> &mut ServerFacts {
+        &mut self.facts.servers[0]
+    }
+
+    pub(super) fn outcomes(&mut self) -> &mut Outcomes {
+        &mut self.server().phones.outcomes
+    }
+
+    /// The leader, if there is one, and the host that looks record what they find.
+    pub(super) fn look(&mut self) {
+        let Some(leader) = self.view.leader else { return };
+        let (views, now) = (&self.cluster.world.views, self.cluster.world.now);
+        let (common, own) =
+            (findings(views, &self.view, now), own_findings(self.shown(), &self.view, &self.facts));
+        let changes = [
+            (leader, self.leaders.changes(&common, &views.mail.alerts, now)),
+            (self.view.this, self.own.changes(&own, &views.mail.alerts, now)),
+        ];
+        for (host, Changes { raised, ended }) in changes {
+            self.submit(host, AlertsRaised { alerts: raised, is_silenced: false });
+            self.submit(host, AlertsEnded { alerts: ended, is_silenced: false });
+        }
+    }
+
+    pub(super) fn look_after(&mut self, seconds: u64) {
+        self.cluster.world.pass(seconds);
+        self.look();
+    }
+
+    /// Looks now, and again when the longest patience is over.
+    pub(super) fn settle(&mut self) {
+        self.look();
+        self.look_after(SET_UP_PATIENCE.as_secs());
+    }
+
+    /// Submits what a host reports about alerts or messages.
+    pub(super) fn submit(&mut self, host: HostId, event: impl Into<MailEvent>) {
+        let command = self.cluster.world.command(host.get(), 0, CommandBody::mail(event));
+        self.cluster.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap();
+    }
+
+    /// The alert of a kind that is open in the log.
+    pub(super) fn recorded(&self, kind: AlertKind) -> Option<Alert> {
+        recorded(&self.cluster.world.views).into_iter().find(|alert| alert.kind == kind.name())
+    }
+
+    /// The alert of a kind that people see as open.
+    pub(super) fn listed(&self, kind: AlertKind) -> Option<Alert> {
+        self.list().into_iter().find(|alert| alert.kind == kind.name())
+    }
+
+    fn list(&self) -> Vec<Alert> {
+        open(&self.cluster.world.views, &self.view, &self.facts.tasks, self.cluster.world.now)
+    }
+}
+
+fn healthy(now: Timestamp) -> HostStatus {
+    let mut status = HostStatus::default();
+    status.firewall.mode = FirewallMode::Enforcing;
+    status.sensor.source = "eth0".to_owned();
+    status.geo.database = Some((FileDigest::new([1; 32]), now));
+    status
+}
+
+/// So many percent of a limit of 1 GiB, or of as many processes.
+pub(super) const fn filled(percent: u64) -> Option<Fill> {
+    Some(Fill { used: (percent << 30).div_ceil(100), limit: 1 << 30 })
+}
+
+/// The facts about a server at which everything works.
+pub(super) fn serving(id: VpsId) -> ServerFacts {
+    let outcomes = Outcomes {
+        responses: Outcome::Works,
+        registrations: Outcome::Works,
+        calls: Outcome::Works,
+        carriers: Outcome::Works,
+        trunks: Outcome::Works,
+        offices: Outcome::Works,
+    };
+    ServerFacts {
+        id,
+        condition: Some(ServerCondition::Running),
+        is_proven: true,
+        gauges: Gauges { connection: Some(Connection::Connected), disk: filled(10), processes: filled(10) },
+        phones: PhoneFacts { outcomes, passage: Outcome::Works },
+        ..ServerFacts::default()
+    }
+}

@@ -1,0 +1,139 @@
+//! Hosts that answer and cannot serve: a stall, a lost uplink, a broken pool.
+
+use std::time::Duration;
+
+use FailoverMode::{Automatic, Manual};
+use projections::alerts::{OffNetwork, off_network};
+use projections::plan::lapses::{Lapses, Leader};
+use projections::plan::stalls::{Progress, Stalls};
+
+use super::*;
+
+const fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+fn uplink() -> HostFault {
+    HostFault::Uplink("lan".to_owned())
+}
+
+impl Cluster {
+    fn note_fault(&mut self, host: HostId, fault: HostFault, is_there: bool) {
+        let report = self.state().fault_news(host, fault, is_there).unwrap();
+        assert_ne!(self.report(host, report), []);
+    }
+
+    /// What a leader reports that has just heard all hosts.
+    fn failovers(&self) -> Vec<Report> {
+        let mut lapses = Lapses::default();
+        [ONE, TWO, THREE].into_iter().for_each(|host| lapses.heard(host, seconds(100)));
+        lapses.due(
+            self.state(),
+            Leader { host: THREE, since: Duration::ZERO, now: seconds(100), log_now: self.world.now },
+        )
+    }
+
+    /// The first second in which the leader has news of the first host, whose pings say this.
+    fn stall_news(&self, elected: u64, ping: impl Fn(u64) -> Option<(u64, bool, bool)>) -> Option<u64> {
+        let mut stalls = Stalls::default();
+        (0..60).find(|at| {
+            let progress = ping(*at).map(|(applied, is_behind, misses_renewals)| {
+                (ONE, Progress { applied: LogIndex::new(applied), is_behind, misses_renewals })
+            });
+            stalls.follow(progress.into_iter(), seconds(*at));
+            !stalls.due(self.state(), seconds(elected), seconds(*at)).is_empty()
+        })
+    }
+}
+
+#[test]
+fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
+    let mut cluster = Cluster::protected(Automatic);
+    assert_eq!(cluster.stall_news(0, |_| Some((7, true, false))), Some(15));
+    assert_eq!(cluster.stall_news(0, |at| Some((7, false, 5 <= at))), Some(15));
+    assert_eq!(cluster.stall_news(0, |at| Some((at, true, false))), None, "it keeps up with a busy log");
+    assert_eq!(cluster.stall_news(30, |_| Some((7, false, true))), Some(45), "there was no leader");
+    assert_eq!(cluster.stall_news(0, |at| (20 <= at).then_some((7, false, at < 24))), None, "it was cut off");
+    cluster.note_fault(ONE, HostFault::Stalled, true);
+    assert_eq!(cluster.stall_news(0, |at| Some((at.max(20), true, false))), Some(21), "it works again");
+}
+
+#[test]
+fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.note_fault(ONE, HostFault::Stalled, true);
+    assert_eq!(cluster.failovers(), []);
+    cluster.world.pass(20);
+    assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::LeaseEnded));
+    assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    cluster.work_until(Some(Step::Stop));
+    assert_eq!(cluster.failovers(), [], "the host is heard, so only the target can count the lease");
+    assert!(cluster.job().is_failover() && cluster.state().may_lapse(&cluster.job()));
+}
+
+#[test]
+fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.world.pass(30 * 86_400);
+    cluster.note_fault(ONE, uplink(), true);
+    assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::UplinkDown));
+    assert_eq!(cluster.failovers(), [], "other hosts may yet report the same");
+    cluster.world.pass(8);
+    assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    assert!(matches!(cluster.job().work, JobKind::Move { .. }));
+    assert_eq!(cluster.failovers(), []);
+    cluster.work_until(None);
+    assert_eq!(cluster.vps("pbx").place.host, TWO);
+}
+
+#[test]
+fn a_move_that_keeps_failing_is_left_to_a_person() {
+    let mut cluster = Cluster::protected(Automatic);
+    cluster.note_fault(ONE, uplink(), true);
+    for _ in 0..MAX_FAILOVERS_AN_HOUR {
+        assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
+        cluster.answer(Err(Problem::new(ProblemCode::EngineFailed, "no")));
+    }
+    assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::Repeated)));
+}
+
+#[test]
+fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
+    for (mode, hosts) in [(Automatic, &[ONE, TWO, THREE][..]), (Manual, &[ONE])] {
+        let mut cluster = Cluster::protected(mode);
+        hosts.iter().for_each(|host| cluster.note_fault(*host, uplink(), true));
+        cluster.world.pass(60);
+        assert_eq!((cluster.failovers(), cluster.failover("pbx")), (vec![], None), "{mode:?}");
+    }
+}
+
+#[test]
+fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
+    let mut cluster = Cluster::protected(Automatic);
+    let pool = HostFault::Pool(cluster.vps("pbx").place.pool.clone());
+    [ONE, TWO].into_iter().for_each(|host| cluster.note_fault(host, pool.clone(), true));
+    assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::NoTarget)));
+    cluster.note_fault(TWO, pool, false);
+    cluster.report(THREE, Report::FailOver(cluster.pbx));
+    assert!(cluster.job().is_failover());
+}
+
+#[test]
+fn no_server_goes_to_a_host_that_could_not_serve_it() {
+    let mut cluster = Cluster::new();
+    let pool = HostFault::Pool(cluster.vps("pbx").place.pool.clone());
+    for (fault, words) in [
+        (uplink(), "does not reach the network lan"),
+        (HostFault::Stalled, "has stalled"),
+        (pool, "cannot write"),
+    ] {
+        cluster.note_fault(TWO, fault.clone(), true);
+        cluster.refuse(ComputeCommand::Move(cluster.pbx, Some(TWO)), "host_not_ready", words);
+        cluster.note_fault(TWO, fault, false);
+    }
+    let forged = FaultObserved { host: TWO, fault: uplink(), seconds: Some(0) };
+    assert_eq!(cluster.report(THREE, Report::Fault(forged)), [], "only a host sees its own uplink");
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+}

@@ -1,0 +1,69 @@
+//! Rule 7: a server that is off the network has an open alert.
+
+use engine_protocol::{PoolFault, PoolVitals};
+use log_format::event::{Alert, HostFault, Severity};
+use projections::alerts::{OwnFacts, open, own_findings};
+use projections::cluster_view::ClusterView;
+use projections::decide::Vps;
+use projections::read::Hosting;
+
+use crate::servers::sequences::Check;
+use crate::servers::sequences::cluster::Power;
+use crate::servers::sequences::world::{Side, World};
+
+impl World {
+    pub(super) fn check_alerts(&mut self) {
+        let state = self.source.state();
+        let is_expected = |vps: &&Vps| {
+            vps.is_on && state.taken_over_by(vps.id).is_none() && !self.is_busy((Side::Source, vps.id))
+        };
+        let off =
+            state.servers().filter(is_expected).filter(|vps| self.source.has_leader() && !self.serves(vps));
+        for vps in Vec::from_iter(off.cloned()) {
+            let (name, host) = (&vps.profile.name, vps.place.host);
+            // A host that cannot report has one alert for all that may be wrong there.
+            let tells = |alert: &Alert| {
+                alert.servers.iter().any(|server| server.id == vps.id)
+                    || (!self.source.follows(host) && alert.host == Some(host))
+            };
+            if !self
+                .alerts_about(&vps)
+                .iter()
+                .any(|alert| alert.severity == Severity::Critical && tells(alert))
+            {
+                self.find(
+                    Check::OffUntold,
+                    format!("{name} is off the network on h{host}, without an alert"),
+                );
+            }
+            if let Some(Ok(point)) = self.source.state().failover_of(&vps, self.source.clock()) {
+                self.find(Check::NoFailover, format!("{name} does not fail over to h{}", point.place.host));
+            }
+        }
+    }
+
+    /// Whether phones reach a server, and it can write.
+    fn serves(&self, vps: &Vps) -> bool {
+        let hinders = |fault: &HostFault| match fault {
+            HostFault::Uplink(_) => !vps.profile.nics.is_empty(),
+            HostFault::Pool(pool) => *pool == vps.place.pool,
+            HostFault::Stalled => false,
+        };
+        let engine = self.source.site.engines.get(&vps.place.host);
+        engine.is_some_and(|engine| engine.is_plugged_in(vps.id, self.now))
+            && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
+    }
+
+    /// The alerts that every host finds, and those that a server's own host finds.
+    fn alerts_about(&self, vps: &Vps) -> Vec<Alert> {
+        let (views, host, now) = (&self.source.views, vps.place.host, self.source.clock());
+        let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
+        let is_broken =
+            self.source.is(host, |own| own.faults.contains(&HostFault::Pool(vps.place.pool.clone())));
+        let pool =
+            PoolVitals { pool: vps.place.pool.clone(), fault: is_broken.then_some(PoolFault::ReadOnly) };
+        let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
+        [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
+            .concat()
+    }
+}
