@@ -3,7 +3,7 @@
 use std::fs;
 
 use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig, Running};
-use engines::{BridgeView, Interface};
+use engines::{BridgeView, Interface, Uplink};
 use log_format::event::{ProblemCode, StoreKind};
 
 use crate::host::{Host, fence, image, make, make_template, need_root, running, vps, wait_until};
@@ -120,7 +120,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
     let host = host_with(StoreKind::Btrfs, 1);
     let look = |bridge, range: &str, gateway: &str| {
         let look = || engines::inspect_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
-        let BridgeView { interface, is_range_reached } = host.as_user(look).unwrap();
+        let BridgeView { interface, is_range_reached, .. } = host.as_user(look).unwrap();
         (interface, is_range_reached)
     };
     assert_eq!(look("br9", "10.9.0.0/24", "10.9.0.254"), (Interface::Missing, false));
@@ -139,6 +139,23 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
         "link add docker0 address 02:42:00:00:00:01 up type bridge; address add 10.7.0.1/16 dev docker0",
     );
     assert_eq!(look("docker0", "10.7.0.0/16", "10.7.0.1"), (Interface::OtherBridge, true));
+}
+
+#[test]
+fn the_hosts_user_sees_whether_a_bridge_has_an_uplink() {
+    need_root!();
+    let host = host_with(StoreKind::Btrfs, 1);
+    let after = |change: &str| {
+        ip(&host, change);
+        let look = || engines::inspect_bridge("up0", "10.6.0.0/24".parse().unwrap(), [10, 6, 0, 1].into());
+        host.as_user(look).unwrap().uplink
+    };
+    assert_eq!(after("link add up0 up type bridge"), Some(Uplink::NoPort));
+    assert_eq!(after("link add lan up master up0 type veth peer name wire"), Some(Uplink::Down));
+    assert_eq!(after("link set wire up"), Some(Uplink::Up));
+    assert_eq!(after("link set wire down"), Some(Uplink::Down));
+    assert_eq!(after("address add 10.6.0.1/24 dev up0"), Some(Uplink::Up), "the host is the gateway");
+    assert_eq!(after("link delete up0"), None);
 }
 
 #[test]

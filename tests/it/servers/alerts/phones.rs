@@ -127,8 +127,20 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     let _system = registrar(&site);
     site.ends(&[("system-silent", "")]);
 
+    let serves =
+        || site.lab.rows("settings endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
+    wait_for(DEADLINES, "its phones are back", serves);
     drop(phones);
     site.tells_of(&[("phones-gone", "")]);
-    let _phones = Phones::register_at(&site, "10.77.0.11");
+    let phones = Phones::register_at(&site, "10.77.0.11");
     site.ends(&[("phones-gone", "")]);
+
+    wait_for(DEADLINES, "its phones are back", serves);
+    drop(phones);
+    let alert = site.tells_of(&[("phones-gone", "")]);
+    site.run(&format!("alerts dismiss {}", alert["id"].as_str().unwrap()));
+    site.ends(&[("phones-gone", "")]);
+    wait_for(DEADLINES, "the host forgets the office", || {
+        site.lab.rows("settings endpoints")[0]["service"]["state"] != "failing"
+    });
 }
