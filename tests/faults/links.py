@@ -318,12 +318,17 @@ class View:
         return {alert["kind"] for alert in self.alerts}
 
     @property
+    def sides(self) -> list[str]:
+        """The sides that the server's own page blames."""
+        return (self.server.get("service") or {}).get("failing") or []
+
+    @property
     def is_fine(self) -> bool:
         return self.server["state"] == "running" and (self.server.get("service") or {}).get("state") == "answering"
 
     def __str__(self) -> str:
         service = self.server.get("service") or {}
-        words = (self.server["state"], self.server.get("off_network"), service.get("state"), service.get("failing"))
+        words = (self.server["state"], self.server.get("off_network"), service.get("state"), *self.sides)
         return "/".join(str(word) for word in words if word)
 
 
@@ -549,6 +554,8 @@ class Trial:
         # Each fault with the second at which it was first seen, and all that was seen.
         self.faults: dict[str, float] = {}
         self.record: list[Row] = []
+        # The seconds at which the server's page has blamed each wrong side. Unlike an alert, it does not wait to be sure.
+        self.wrong_sides: dict[str, list[float]] = {}
         # Alerts that an earlier link has left open are its fault, and count neither for this link nor against it.
         self.stale = lab.look().kinds
 
@@ -569,6 +576,8 @@ class Trial:
             for kind in view.kinds:
                 if SIDE_OF[kind] != self.side:
                     self.fault(f"`{kind}` blames the {SIDE_OF[kind]}")
+            for side in set(view.sides) - {self.side}:
+                self.wrong_sides.setdefault(side, []).append(self.seconds())
             yield view
             time.sleep(1)
 
@@ -599,8 +608,8 @@ class Trial:
                 shown = shown or self.seconds()
             elif shown or alerted:
                 claims.setdefault("the server is shown as fine while calls fail", time.monotonic())
-            if (failing := (view.server.get("service") or {}).get("failing")) and self.side not in ("host", failing):
-                self.fault(f"the server's page blames the {failing}")
+            for side in set(view.sides) - {self.side} if named else ():
+                self.fault(f"the server's page blames the {side}, unlike the alert")
             if calls and named and not view.is_fine and self.link.lasts <= self.seconds():
                 return (f"{alerted:3.0f} s to {said}{late(alerted, ALERT_GOAL)}; after {shown:.0f} s not fine, then {view}; "
                         f"phones: {calls[-1].outcome}")
@@ -679,6 +688,8 @@ def play(rack: Rack, options: argparse.Namespace, logs: Path) -> list[str]:
             print(f"{name:18} {trial.play()}", flush=True)
         finally:
             trial.keep(logs / f"{name}.jsonl")
+            for side, seconds in trial.wrong_sides.items():
+                print(f"    note: from {seconds[0]:.0f} s to {seconds[-1]:.0f} s the server's page blames the {side}", flush=True)
             for fault, second in trial.faults.items():
                 print(f"    FAULT at {name}, after {second:.0f} s: {fault}", flush=True)
         if trial.faults:
