@@ -14,7 +14,7 @@ use actuators::system;
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
 use api_types::List;
-use api_types::cluster::{Cluster, Host, MailSettings, Outbox, OutboxQueue, Task};
+use api_types::cluster::{Cluster, ClusterAlert, Host, MailSettings, Outbox, OutboxQueue, Task};
 use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
 use cli::cluster::span;
@@ -74,6 +74,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     for kind in ["tls", "ports", "twin", "version", "webhook"] {
         findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
     }
+    findings.extend(config.iter().flat_map(faults_of_hosts));
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
     let listen = config.as_ref().and_then(|config| Some(config.hep.as_ref()?.listen));
@@ -105,6 +106,20 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
 /// An answer of the running host. `hosts` has warned if the host is behind.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
     ask::read(Answer { behind: None, ..get(config, path)? }).ok()
+}
+
+/// The open alerts about hosts that answer and cannot serve their servers.
+fn faults_of_hosts(config: &Config) -> Vec<Finding> {
+    let open = read::<List<ClusterAlert>>(config, "/alerts").map(|list| list.items).unwrap_or_default();
+    let finding = |alert: &ClusterAlert| {
+        let subject = ["uplink-down", "host-stalled"].into_iter().find(|kind| *kind == alert.kind)?;
+        Some(Finding {
+            subject,
+            health: Health::Limited,
+            detail: format!("{}; {}", alert.headline, alert.remedy),
+        })
+    };
+    open.iter().filter_map(finding).collect()
 }
 
 /// A host's alert of this kind.

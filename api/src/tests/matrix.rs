@@ -134,8 +134,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
         // These paths name nothing of the caller.
         let of_servers = ["{vps}", "{task}", "{point}", "{schedule}", "{dataset}", "/holdings"];
         let of_hosts = ["load", "servers", "drain", "undrain", "takeover", "failback"];
-        let removed =
-            ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence", "/alerts/{alert}/dismissal"];
+        let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
         (is_foreign_token
             || (is_outside && path == "/partitions/{partition}")
             || is_of_protection(route)
@@ -144,8 +143,9 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
             || (route.method == Method::DELETE && removed.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
             || path.strip_prefix("/hosts/{host}/").is_some_and(|part| of_hosts.contains(&part))
-            || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path))
-        .then_some(404)
+            || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path)
+            || path == "/alerts/{alert}/dismissal")
+            .then_some(404)
     }
 }
 

@@ -222,7 +222,9 @@ fn of_server(
         findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
     }
     let outage = outage(&about, (vps, facts), check.as_ref());
+    // A server that has missed a check is about to have an alert that says more.
     let is_out = outage.is_some()
+        || (check.is_some() && !facts.is_proven)
         || off.is_some()
         || facts.condition != Some(ServerCondition::Running)
         || shown.compute.state_of(vps) != VpsState::Running;

@@ -1,11 +1,17 @@
 //! The troubles of a telephone system's phones, calls and trunks, each with the side at fault.
 
+use std::time::Duration;
+
 use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Outcomes};
+use log_format::time::Timestamp;
 
 use super::{About, AlertKind, Findings};
+use crate::decide::Alerts;
 
 /// The most carriers that a sentence names.
 const MAX_NAMED_CARRIERS: usize = 3;
+/// How long phones may take to register again after the end of a block.
+const RETURN_AFTER_BLOCK: Duration = Duration::from_secs(300);
 
 /// Who keeps phones from working.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +48,17 @@ pub struct PhoneFacts {
 }
 
 impl PhoneFacts {
+    /// Phones that Palisade has dropped need some minutes to register again. Until then their
+    /// absence says nothing about their office.
+    pub fn excuse_blocked_offices(&mut self, about: &About, log: &Alerts, now: Timestamp) {
+        if self.outcomes.offices.failure().is_some() {
+            let id = about.id(AlertKind::PhonesBlocked);
+            let mut recent = log.ended().rev().take_while(|(_, at)| now.since(*at) < RETURN_AFTER_BLOCK);
+            if log.get(&id).is_some() || recent.any(|(alert, _)| alert.id == id) {
+                self.outcomes.offices = Outcome::Unknown;
+            }
+        }
+    }
     /// The sides at fault, without those whose trouble follows from another's.
     pub fn sides(&self) -> Vec<Side> {
         let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
@@ -89,7 +106,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     let text =
         worded(&facts.passage, |()| format!("{name}: an address from which its phones work is blocked"));
     let remedy = format!(
-        "{listing}, `palisade explain ADDRESS` says why, and `palisade unblock ADDRESS` lets them back in"
+        "{listing}, and `palisade explain ADDRESS` says why; run `palisade unblock ADDRESS`, or take it off its list"
     );
     judge(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
     let text = worded(responses, |()| format!("{name} does not answer its phones"));

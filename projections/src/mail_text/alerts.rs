@@ -56,7 +56,14 @@ impl Writer<'_> {
                 format!("{} ({}, {})", visible(&first.id), visible(&first.kind), first.severity.name()),
             );
         for alert in others.iter().take(MAX_ALERTS_IN_A_MAIL) {
-            mail = mail.note(words(alert));
+            let rows = affected(Hosting::new(self.views, at), alert, !is_over);
+            let is_in_table =
+                has_fates && alert.host == first.host && rows.iter().any(|row| row.fate.is_some());
+            mail = mail.note(if is_in_table {
+                format!("{}.", plain(&headline(alert, &[])))
+            } else {
+                words(alert)
+            });
         }
         if let more @ 1.. = others.len().saturating_sub(MAX_ALERTS_IN_A_MAIL) {
             mail = mail.note(format!("`palisade alerts --all` shows {more} more."));

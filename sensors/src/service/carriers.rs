@@ -18,7 +18,7 @@ const MAX_CARRIERS: usize = 64;
 /// The most addresses that are kept of one.
 const MAX_ADDRESSES: usize = 8;
 /// Refusals of so many different numbers are a failure, and so are so many in a row.
-const NUMBERS: usize = 3;
+const NUMBERS: usize = 4;
 const ROW: u32 = 8;
 /// How soon a system passes a carrier's refusal on to its caller.
 const PASSED_ON_WITHIN: Duration = Duration::from_secs(5);

@@ -239,7 +239,9 @@ impl Reader {
             _ => return,
         };
         let key = (system, ids::transaction(message));
-        if self.own.get(&key).is_some() {
+        // A system that repeats an answered REGISTER has not got the answer, so the next one counts.
+        if self.own.get(&key).is_some_and(|known| !matches!((known, own), (Own::Answered, Own::Register(..))))
+        {
             return;
         }
         self.own.insert(key, own);

@@ -112,7 +112,7 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
   let held: Route[] | null = [];
   await page.route(/\/api\/v1\/(?!events)|\/theme\.js$/, (route) => held?.push(route) ?? route.fallback());
   const notice = page.getByText(/has not answered since \d/);
-  // An answer that was already on its way starts the ten seconds anew.
+  // An answer that was already on its way starts the ten seconds again.
   await expect(async () => {
     await page.clock.runFor(10_000);
     await expect(notice).toBeVisible({ timeout: 1000 });

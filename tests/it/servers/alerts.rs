@@ -129,7 +129,12 @@ impl Site {
     fn mails_about(&self, alert: &Value, has_ended: bool) -> usize {
         let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
         let (sentence, mails) = (one_line(&alert["text"]), self.mail.mails_to(RECIPIENT, ""));
-        let tells = |text: &String| text.contains(&sentence) && text.contains("This is over") == has_ended;
+        // An alert about a host's servers has its headline and a table in place of the sentence.
+        let has_table =
+            |text: &str| text.contains(&one_line(&alert["headline"])) && text.contains("Age of copy");
+        let tells = |text: &String| {
+            (text.contains(&sentence) || has_table(text)) && text.contains("This is over") == has_ended
+        };
         mails.iter().map(|mail| one_line(&mail["text"])).filter(tells).count()
     }
 

@@ -17,9 +17,7 @@ use super::{ComputeView, escape_for_display, site_of, vps_problem};
 impl ComputeView<'_> {
     pub(crate) fn vps(self, vps: &decide::Vps) -> Vps {
         let (profile, primary, state) = (&vps.profile, vps.profile.addresses().next(), self.true_state(vps));
-        let seen = self.health_of(vps).filter(|_| vps.is_on);
         let off_network = self.off_network(vps).filter(|_| state == ServerState::OffNetwork);
-        let endings = seen.and_then(|seen| seen.endings.clone());
         let running_mac = if let Condition::Running(mac) = &vps.condition.0 { *mac } else { None };
         let failure = if let Condition::Failed(problem) = &vps.condition.0 { Some(problem) } else { None };
         let (options, is_container) = (&profile.options, profile.engine == event::EngineKind::Lxc);
@@ -48,7 +46,7 @@ impl ComputeView<'_> {
             failover: self.failover(vps),
             taken_over_by: self.compute.taken_over_by(vps.id).map(|away| away.site.clone()),
             from_site: self.compute.source_server(vps.id).map(|own| own.site.clone()),
-            endings: endings.map(|endings| VpsEndings { last_output: Vec::new(), ..endings }),
+            endings: self.endings_without_output(vps),
             host: self.host(vps.place.host),
             former_host: vps.former_place.as_ref().map(|place| self.host(place.host)),
             epoch: vps.epoch.get(),
@@ -86,6 +84,11 @@ impl ComputeView<'_> {
             task: task.map(|job| job.id.to_string()),
             created_at: vps.created_at.into(),
         }
+    }
+
+    fn endings_without_output(self, vps: &decide::Vps) -> Option<VpsEndings> {
+        let endings = self.health_of(vps).filter(|_| vps.is_on)?.endings.clone()?;
+        Some(VpsEndings { last_output: Vec::new(), ..endings })
     }
 
     /// A server that is off the network answers only its own host.

@@ -95,6 +95,8 @@ pub struct Vps {
     pub(super) history: History,
     /// Since when the server may run without a lease although it is replicated.
     pub waived_at: Option<Timestamp>,
+    /// Whether a person has switched it off at a site, and nobody has started it since.
+    pub(super) was_stopped_at_site: bool,
     /// When the cluster began a failover of the server, and to which host, since a person last
     /// moved it.
     pub(super) failovers: Vec<(Timestamp, HostId)>,

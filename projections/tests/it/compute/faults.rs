@@ -61,6 +61,7 @@ fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
 #[test]
 fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     let mut cluster = Cluster::protected(Automatic);
+    cluster.observe("pbx", Condition::Running(None));
     cluster.note_fault(ONE, HostFault::Stalled, true);
     assert_eq!(cluster.failovers(), []);
     cluster.world.pass(20);
@@ -75,6 +76,7 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
 #[test]
 fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     let mut cluster = Cluster::protected(Automatic);
+    cluster.observe("pbx", Condition::Running(None));
     cluster.world.pass(30 * 86_400);
     cluster.note_fault(ONE, uplink(), true);
     assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::UplinkDown));

@@ -25,15 +25,16 @@ fn repeat_in_vain(host: &mut Host, sent: &Sent) -> Outcome<Vec<CarrierFailure>> 
 }
 
 #[test]
-fn a_carrier_fails_if_it_refuses_three_numbers_or_eight_calls_in_a_row() {
+fn a_carrier_fails_if_it_refuses_four_numbers_or_eight_calls_in_a_row() {
     for (calls, expected) in [
         (&[(1, 403), (2, 403), (1, 403), (2, 403)][..], Unknown),
-        (&[(1, 403), (2, 503), (3, 404), (4, 402)], fails(Refuses(402))),
-        (&[(1, 407), (2, 407), (3, 407)], fails(Refuses(407))),
+        (&[(1, 403), (2, 403), (3, 403)], Unknown),
+        (&[(1, 403), (2, 503), (3, 404), (4, 403), (5, 402)], fails(Refuses(402))),
+        (&[(1, 407), (2, 407), (3, 407), (4, 407)], fails(Refuses(407))),
         (&[(1, 503); 7], Unknown),
         (&[(1, 503); 8], fails(Refuses(503))),
         (&[(1, 403), (2, 403), (3, 486), (4, 403)], Works),
-        (&[(1, 403), (2, 403), (3, 403), (4, 200)], Works),
+        (&[(1, 403), (2, 403), (3, 403), (4, 403), (5, 200)], Works),
         (&[(1, 404), (2, 484), (3, 480), (4, 487), (5, 603)], Unknown),
     ] {
         let mut host = Host::with_twin();
@@ -46,13 +47,13 @@ fn a_carrier_fails_if_it_refuses_three_numbers_or_eight_calls_in_a_row() {
 fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
     let (mut host, [phone]) = (Host::with_twin(), office(1));
     host.sign_on(&[phone], 3_600);
-    for (number, status) in [(1, 486), (2, 403), (3, 403), (4, 403)] {
+    for (number, status) in [(1, 486), (2, 403), (3, 403), (4, 403), (5, 403)] {
         let challenged = host.reach(CARRIER, ("INVITE", number), &[]);
         host.answer(&challenged, 407, &[]);
         host.dial_out(number, status);
         host.dial((phone.at, phone.user), number, 480);
     }
-    assert_eq!(host.summary().failed_percent, Some(75));
+    assert_eq!(host.summary().failed_percent, Some(80));
     host.restart_palisade(600);
     assert_eq!(host.outcomes(200_000).carriers, fails(Refuses(403)));
     host.dismiss(Part::Carriers);
@@ -132,6 +133,18 @@ fn a_trunk_that_runs_out_is_expired_until_it_signs_off() {
     assert_eq!(host.outcomes(200_000).trunks, fails(Expired));
     host.ask_carrier(&[("Expires", "0")]);
     assert_eq!(host.outcomes(0).trunks, Works);
+}
+
+#[test]
+fn a_registration_lasts_from_the_answer_that_the_system_has_got() {
+    let mut host = Host::new();
+    let sent = host.ask_carrier(&[]);
+    for _ in 0..2 {
+        host.send((sent.from, sent.to), &sent.bytes);
+        host.answer(&sent, 200, &[("Contact", "<sip:s@pbx>;expires=600")]);
+        host.after(30);
+    }
+    assert_eq!([570, 20].map(|seconds| host.outcomes(seconds).trunks), [Works, fails(Expired)]);
 }
 
 #[test]

@@ -324,7 +324,7 @@ impl Host {
         self.send((sent.from, sent.to), &sent.bytes);
     }
 
-    fn send(&mut self, ends: (SocketAddrV4, SocketAddrV4), bytes: &[u8]) {
+    pub(super) fn send(&mut self, ends: (SocketAddrV4, SocketAddrV4), bytes: &[u8]) {
         self.messages += 1;
         if self.connections.contains_key(&ends) {
             self.segment(ends, ACK, bytes);

@@ -21,7 +21,7 @@ fn troubled() -> (Host, Outcomes) {
     host.after(70);
     host.turn_down(&phones, 503);
     (1..=5).for_each(|callee| drop(host.dial((phones[0].at, 100), callee, 500)));
-    (1..=3).for_each(|number| host.dial_out(number, 402));
+    (1..=4).for_each(|number| host.dial_out(number, 402));
     let outcomes = Outcomes {
         responses: Fails(()),
         registrations: Fails(503),

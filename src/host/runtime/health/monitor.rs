@@ -265,7 +265,7 @@ impl ServiceMonitor {
             }
             _ => ServiceState::Unknown,
         };
-        let (service, phones) = blocks.service((&about, &addresses), state, summary);
+        let (service, phones) = blocks.service(&about, &addresses, state, summary);
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
@@ -302,7 +302,7 @@ impl ServiceMonitor {
                 Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
                 Some(_) | None => ServiceState::Unknown,
             };
-            let (service, phones) = blocks.service((&about, &addresses), state, summary);
+            let (service, phones) = blocks.service(&about, &addresses, state, summary);
             look.facts.systems.push(SystemFacts { about, phones });
             look.health.systems.insert(network, service);
         }

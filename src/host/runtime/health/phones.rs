@@ -63,13 +63,15 @@ impl<'a> Blocks<'a> {
     /// What a system serves, in the form of the API and as facts for the alerts.
     pub(super) fn service(
         self,
-        (about, system): (&About, &[IpAddr]),
+        about: &About,
+        system: &[IpAddr],
         state: ServiceState,
         summary: Summary,
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
-        let passage = self.passage((about, system), blocked, &summary);
-        let facts = PhoneFacts { outcomes: summary.outcomes, passage };
+        let passage = self.passage(about, system, blocked, &summary);
+        let mut facts = PhoneFacts { outcomes: summary.outcomes, passage };
+        facts.excuse_blocked_offices(about, &self.views.mail.alerts, self.now);
         let sides = if state == ServiceState::Silent { Vec::new() } else { facts.sides() };
         let service = Service {
             state: if sides.is_empty() { state } else { ServiceState::Failing },
@@ -91,7 +93,7 @@ impl<'a> Blocks<'a> {
 
     /// This host may have forgotten the office of an open alert, or never have known it. So the
     /// addresses that had standing in the log at that time count too.
-    fn passage(self, (about, system): (&About, &[IpAddr]), blocked: usize, summary: &Summary) -> Outcome<()> {
+    fn passage(self, about: &About, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
         let open = self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)).filter(|_| blocked == 0);
         let pairs = open.into_iter().flat_map(|open| {
             self.views.standing.pairs(self.now).filter(|pair| {
@@ -148,7 +150,7 @@ pub(super) fn addresses_in(
 }
 
 /// The page of phones that a query asks for.
-pub(super) fn list((host, geo): (&HostHandle, &Geo), sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
+pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
     let (serving, now) = (sensors.systems(), host.clocks.now().wall);
     let (text, mut complete, mut items) = (query.text.to_lowercase(), true, Vec::new());
     let address = text.parse::<IpAddr>().ok();

@@ -92,7 +92,7 @@ impl HealthReports {
             }
             (Ok(PeerRequest::Report), _) => serde_json::to_vec(&*self.own_report()),
             (Ok(PeerRequest::Phones(query)), Some(sensors)) => {
-                serde_json::to_vec(&phones::list((&self.host, &self.geo), sensors, &query))
+                serde_json::to_vec(&phones::list(&self.host, &self.geo, sensors, &query))
             }
         };
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
@@ -143,7 +143,7 @@ impl Health for HealthReports {
             }
             let (host, geo, sensors) =
                 (Arc::clone(&self.host), self.geo.clone(), Arc::clone(self.sensors.get()?));
-            spawn_blocking(move || phones::list((&host, &geo), &sensors, &query)).await.ok()
+            spawn_blocking(move || phones::list(&host, &geo, &sensors, &query)).await.ok()
         }
         .boxed()
     }

@@ -48,6 +48,8 @@ impl Watch {
         if has_ended {
             *self = Self::default();
         }
+        // What its former host has handed over is no answer of this run.
+        self.answered_at.take_if(|at| self.run.is_none() && length.is_some_and(|length| *at + length < now));
         self.run = length.map(|length| (length, now));
         has_ended
     }
@@ -214,6 +216,14 @@ mod tests {
         watch.served(seconds(2), seconds(12));
         assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
         assert_eq!(watch.condition(Some(&vitals(1)), None), ServerCondition::Running);
+    }
+
+    #[test]
+    fn an_answer_on_its_former_host_is_none_of_a_new_run() {
+        let mut watch = Watch::default();
+        watch.served(seconds(3), seconds(10));
+        watch.follow_run(Some(seconds(1)), seconds(12));
+        assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
     }
 
     #[test]

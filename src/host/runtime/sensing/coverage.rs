@@ -194,8 +194,8 @@ mod tests {
     fn tls_is_named_until_its_system_reports_or_its_sessions_end() {
         let mut clues = Clues::default();
         clues.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
-        let warning = clues.tls_warning(&[], at(0)).unwrap().0;
-        assert!(warning.contains("at 192.0.2.1:5061:") && warning.contains("Set sensor.hep"), "{warning}");
+        let (warning, remedy) = clues.tls_warning(&[], at(0)).unwrap();
+        assert!(warning.contains("at 192.0.2.1:5061:") && remedy.contains("Set sensor.hep"), "{warning}");
         assert_eq!(clues.tls_warning(&[], at(3_600)), None);
 
         let other = reports_about(&["192.0.2.2"]);

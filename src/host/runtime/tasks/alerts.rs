@@ -156,7 +156,8 @@ fn without_remedy(trouble: String) -> Words {
     (trouble, String::new())
 }
 
-fn danger(host: HostId, kind: AlertKind, (trouble, remedy): Words) -> Danger {
+fn danger(host: HostId, kind: AlertKind, words: Words) -> Danger {
+    let (trouble, remedy) = words;
     Danger { host, kind, trouble, remedy }
 }
 

@@ -48,7 +48,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         "held is left out: no other host has a recovery point",
     );
     site.wait_until_it_runs_on("manual", "host1");
-    assert!(site.run("alerts").contains("were taken over by host1"));
+    assert!(site.run("alerts").contains("2 servers have moved, 1 has no copy"));
     assert_eq!(mails(&site), before + 1, "{:?}", site.mail.mails_to(RECIPIENT, ""));
 
     site.lab.revive(Host2);

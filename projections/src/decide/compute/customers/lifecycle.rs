@@ -232,6 +232,7 @@ impl Rules<'_> {
             vps.profile.partition == partition
                 && self.compute.state_of(vps) != VpsState::Deleting
                 && self.refuse_if_at_site(vps).is_ok()
+                && !vps.was_stopped_at_site
         };
         let ran = suspension.running.iter().filter_map(|id| self.compute.vps(*id)).filter(may_start);
         let started = Vec::from_iter(ran.map(|vps| self.power(vps, true)));

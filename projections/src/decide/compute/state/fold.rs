@@ -108,6 +108,7 @@ impl Compute {
             ComputeEvent::SourceServerSet(set) => self.apply_source_server_set(set),
             ComputeEvent::PowerAtSiteSet(set) => {
                 self.sites.away.entry(set.subject.id).and_modify(|away| away.is_off = !set.is_on);
+                self.servers.entry(set.subject.id).and_modify(|vps| vps.was_stopped_at_site = !set.is_on);
             }
             ComputeEvent::VpsImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
             ComputeEvent::NetworkDefined(defined) => {
@@ -225,6 +226,7 @@ impl Compute {
         if set.is_on {
             self.change_source_server(id, |own| own.returning = None);
             self.sites.told.entry(id).and_modify(|told| told.is_stopped_here = false);
+            self.servers.entry(id).and_modify(|vps| vps.was_stopped_at_site = false);
         }
         for job in &self.open {
             if let Some(job) = self.jobs.get_mut(job).filter(|job| job.vps() == Some(id)) {
@@ -300,6 +302,7 @@ impl Compute {
             drilled_at: None,
             history: History { ancestor: self.ancestor_of(*id), ..History::new(*id) },
             waived_at: None,
+            was_stopped_at_site: false,
             failovers: Vec::new(),
             former_addresses: Vec::new(),
         };

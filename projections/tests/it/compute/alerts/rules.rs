@@ -1,6 +1,7 @@
-//! What ends an alert and what does not, whom it blames, and what it says of servers.
+//! What ends an alert and what does not, which side it blames, and what it says of servers.
 
-use projections::alerts::{Affected, Fate, PhoneFacts, ServerCondition, ServerFacts, Side};
+use log_format::outcomes::{OfficesGone, Outcome};
+use projections::alerts::{About, Affected, Fate, PhoneFacts, ServerCondition, ServerFacts, Side};
 
 use super::own::refusal;
 use super::scene::{filled, serving};
@@ -22,6 +23,28 @@ fn an_unknown_outcome_ends_no_alert() {
         scene.settle();
         assert!(scene.recorded(kind).is_some(), "{kind:?}");
     }
+}
+
+#[test]
+fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() {
+    let mut scene = Scene::new();
+    for passage in [Outcome::Fails(()), Outcome::Works] {
+        scene.server().phones.passage = passage;
+        scene.look();
+        scene.look_after(10);
+    }
+    let mut sides_after = |seconds| {
+        scene.look_after(seconds);
+        let (mut facts, shown) = (PhoneFacts::default(), scene.shown());
+        facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
+        facts.excuse_blocked_offices(
+            &About::server(scene.cluster.vps("pbx")),
+            &shown.views.mail.alerts,
+            shown.now,
+        );
+        facts.sides()
+    };
+    assert_eq!([sides_after(200), sides_after(200)], [vec![], vec![Side::Office]]);
 }
 
 #[test]
