@@ -64,7 +64,7 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     cluster.observe("pbx", Condition::Running(None));
     cluster.note_fault(ONE, HostFault::Stalled, true);
     assert_eq!(cluster.failovers(), []);
-    cluster.world.pass(20);
+    cluster.world.pass(21);
     assert_eq!(off_network(cluster.state(), cluster.vps("pbx"), None), Some(OffNetwork::LeaseEnded));
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
