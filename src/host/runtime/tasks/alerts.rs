@@ -2,7 +2,7 @@
 //! all hosts, where `cluster status`, `doctor` and the dashboard show them.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -57,9 +57,12 @@ impl BackgroundTask for AlertTask {
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
         let own = own.into_iter().chain(self.coverage(&cluster));
-        let own = own.filter_map(|(kind, words)| Some(danger(this, kind, words?)));
+        let own = own.filter_map(|(kind, words)| {
+            words.map(|(trouble, remedy)| Danger { host: this, kind, trouble, remedy })
+        });
         let older = cluster.hosts.iter().filter_map(|host| {
-            Some(danger(host.id, AlertKind::Version, held_up_by(host.status.as_ref()?.level, &HELD_UP)?))
+            let (trouble, remedy) = held_up_by(host.status.as_ref()?.level, &HELD_UP)?;
+            Some(Danger { host: host.id, kind: AlertKind::Version, trouble, remedy })
         });
         let noticed = Vec::from_iter(own.chain(self.twins()).chain(older).take(Danger::MOST));
         let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
@@ -121,14 +124,13 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let now = self.host.clocks.now().monotonic;
         let mut twins = self.host.state.twins.lock().unwrap_or_else(PoisonError::into_inner);
         twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
-        let advice = "Empty the copy's folder and let it join as a new host";
-        let detail = |source| {
-            (
-                format!("two machines have this host's identity; the copy at {source} was refused"),
-                advice.to_owned(),
-            )
+        let danger = |(host, (source, _)): (&HostId, &(IpAddr, Duration))| Danger {
+            host: *host,
+            kind: AlertKind::Twin,
+            trouble: format!("two machines have this host's identity; the copy at {source} was refused"),
+            remedy: "Empty the copy's folder and let it join as a new host".to_owned(),
         };
-        twins.iter().map(|(host, (source, _))| danger(*host, AlertKind::Twin, detail(source))).collect()
+        twins.iter().map(danger).collect()
     }
 
     fn log_new(&mut self, dangers: impl Iterator<Item = Danger>) {
@@ -154,11 +156,6 @@ fn held_up_by(level: Level, sentences: &[&str]) -> Option<Words> {
 
 fn without_remedy(trouble: String) -> Words {
     (trouble, String::new())
-}
-
-fn danger(host: HostId, kind: AlertKind, words: Words) -> Danger {
-    let (trouble, remedy) = words;
-    Danger { host, kind, trouble, remedy }
 }
 
 #[cfg(test)]
