@@ -342,10 +342,13 @@ impl<'a> Rules<'a> {
             self.refuse_if_busy(vps, Job::controls_start_and_stop)?;
         }
         let is_so = state == if is_on { VpsState::Running } else { VpsState::Stopped };
-        Ok((!is_so)
-            .then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into())
-            .into_iter()
-            .collect())
+        // The newer order counts, so a start ends a stop that waits for a moment without a call.
+        let is_overruled =
+            |job: &&Job| is_on && job.vps() == Some(id) && matches!(job.work, JobKind::Stop { .. });
+        let waiting = self.compute.open_jobs().filter(is_overruled);
+        let ended = waiting.flat_map(|job| self.end(job, JobOutcome::Cancelled(self.actor())));
+        let set = (!is_so).then(|| VpsPowerSet { subject: vps.subject(), is_on, grace_seconds }.into());
+        Ok(ended.chain(set).collect())
     }
 
     /// Starts a job that stops a server, whose host then starts it again. A server that is switched
