@@ -39,7 +39,9 @@ impl Viewer<'_> {
             Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
                 false
             }
-            Topic::PartitionAttack { ref partition, .. } | Topic::PartitionSummary { ref partition, .. } => {
+            Topic::PartitionAttack { ref partition, .. }
+            | Topic::PartitionSummary { ref partition, .. }
+            | Topic::ForgottenLines { ref partition, .. } => {
                 self.sees_partition(partition, message.queued_at)
             }
             Topic::Incident { .. } => message.to.is_none(),
@@ -92,7 +94,12 @@ impl Viewer<'_> {
             MailEvent::Chosen(_) | MailEvent::LoginOrdered(_) => true,
             MailEvent::Queued(queued) => queued.topics.iter().any(|topic| {
                 is_account_mail(topic)
-                    || matches!(topic, Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. })
+                    || matches!(
+                        topic,
+                        Topic::PartitionAttack { .. }
+                            | Topic::PartitionSummary { .. }
+                            | Topic::ForgottenLines { .. }
+                    )
             }),
             // The mail server's answer may quote the address.
             MailEvent::Failed(_) | MailEvent::Deferred(_) => !self.rights.reaches_all(),

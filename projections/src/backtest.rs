@@ -152,7 +152,7 @@ impl Backtest {
             Event::Attack(AttackEvent::StrikesCounted(counted)) => {
                 Replay::Decide(AttackEvent::StrikesCounted(counted.clone()))
             }
-            Event::Attack(AttackEvent::StandingSeen(_)) => Replay::Keep,
+            Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
             Event::Attack(AttackEvent::Noted(noted)) => match self.charge(noted) {
                 Some(observed) => Replay::Decide(AttackEvent::Observed(observed)),
                 None => Replay::Keep,

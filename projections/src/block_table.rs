@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::ops::Bound;
 
 use ipnet::IpNet;
-use log_format::event::{Sanction, Scope};
+use log_format::event::{AddressBlocked, BlockReason, PhonesSpared, Sanction, Scope};
 use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -20,10 +20,14 @@ use crate::digest::{Canonical, CanonicalHasher};
 pub(crate) const MAX_BLOCKED_ADDRESSES: usize = 1_048_576;
 /// Maximum blocks of one address: one of each sanction for the address, and some of its ports.
 pub(crate) const MAX_BLOCKS_OF_ADDRESS: usize = 8;
+/// Maximum blocks of one address that hold at one system each. They take no room from the others.
+pub(crate) const MAX_BLOCKS_AT_SYSTEMS: usize = 256;
 
+/// The prefix length of one site's IPv6 network.
+pub(crate) const SITE_PREFIX: u8 = 64;
 /// Prefix lengths that can be blocked for a time, longest first: a site's /64 and a customer's /56
-/// of IPv6. A wider block would hit other customers.
-const PREFIXES: [u8; 2] = [64, 56];
+/// or /48 of IPv6. A wider block would hit other customers.
+const PREFIXES: [u8; 3] = [SITE_PREFIX, 56, 48];
 
 /// The network to block for an observation: the widest allowed one within the requested length.
 pub(crate) fn blockable(address: IpAddr, length: u8) -> Option<(IpAddr, u8)> {
@@ -50,7 +54,8 @@ pub(crate) fn networks_from(base: IpAddr) -> impl Iterator<Item = IpNet> {
 pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
     let whole = IpNet::from(address);
     match scope {
-        Scope::Address | Scope::AddressPort(_) => whole,
+        Scope::AroundPhones if address.is_ipv6() => network_of(address, Scope::Prefix(SITE_PREFIX)),
+        Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => whole,
         Scope::Prefix(length) => IpNet::new(address, length).map_or(whole, |network| network.trunc()),
     }
 }
@@ -60,12 +65,23 @@ pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
 pub(crate) struct Block<T> {
     pub(crate) id: BlockId,
     pub(crate) scope: Scope,
+    /// The one system at which it holds; `None`: all.
+    pub(crate) system: Option<IpAddr>,
     pub(crate) sanction: Sanction,
     pub(crate) until: Timestamp,
     pub(crate) detail: T,
 }
 
 impl<T> Block<T> {
+    pub(crate) fn of(event: &AddressBlocked, detail: T) -> Self {
+        let AddressBlocked { block: id, scope, sanction, until, .. } = *event;
+        let system = match event.reason {
+            BlockReason::Attack { victim, .. } => scope.is_at_system().then_some(victim),
+            BlockReason::Manual { .. } => None,
+        };
+        Self { id, scope, system, sanction, until, detail }
+    }
+
     pub(crate) fn is_live(&self, now: Timestamp) -> bool {
         #[cfg(bug = "block_outlives_its_end")]
         if log_format::planted::is_on("block_outlives_its_end") {
@@ -83,13 +99,20 @@ impl<T> Block<T> {
         network_of(address, self.scope)
     }
 
+    /// Whether a block of this address covers a network, and not that address alone.
+    pub(crate) fn is_of_network(&self, address: IpAddr) -> bool {
+        self.network(address) != IpNet::from(address)
+    }
+
     pub(crate) fn is_firm(&self) -> bool {
         Sanction::SoftBlock < self.sanction
     }
 
     /// Whether the other block adds nothing to this one.
     fn covers(&self, other: &Self) -> bool {
-        self.scope == other.scope && other.sanction <= self.sanction && other.until <= self.until
+        (self.scope, self.system) == (other.scope, other.system)
+            && other.sanction <= self.sanction
+            && other.until <= self.until
     }
 }
 
@@ -187,14 +210,15 @@ impl<T> BlockTable<T> {
     /// The strongest live block of the whole address or of a network around it.
     pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<HeldBlock> {
         let own = self.strongest(address, now).map(|block| block.held(address));
-        let around = self.around(address).filter(|(_, block)| block.is_live(now));
+        let around = self.around(address).filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
         let around = around.map(|(base, block)| block.held(base));
         own.into_iter().chain(around).max_by_key(|held| (held.sanction, held.until))
     }
 
-    /// The live blocks of its ports.
+    /// The live blocks of its ports, also those that hold at one system.
     pub(crate) fn held_ports(&self, address: IpAddr, asked: Option<u16>, now: Timestamp) -> HeldPorts {
-        let blocks = || self.port_blocks(address, now);
+        let live = || self.blocks(address).iter().filter(|block| block.is_live(now));
+        let blocks = || live().filter_map(|block| Some((block.scope.port()?, block)));
         let of_asked =
             blocks().filter(|(port, _)| Some(*port) == asked).map(|(_, block)| block.held(address));
         HeldPorts {
@@ -207,7 +231,7 @@ impl<T> BlockTable<T> {
         }
     }
 
-    /// Live blocks of single ports.
+    /// Live blocks of single ports at all systems.
     pub(crate) fn port_blocks(
         &self,
         address: IpAddr,
@@ -216,15 +240,24 @@ impl<T> BlockTable<T> {
         let live = self.blocks(address).iter().filter(move |block| block.is_live(now));
         live.filter_map(|block| match block.scope {
             Scope::AddressPort(port) => Some((port, block)),
-            Scope::Address | Scope::Prefix(_) => None,
+            Scope::Address | Scope::Prefix(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => None,
         })
+    }
+
+    /// Live blocks that drop some ports of an address at one system.
+    pub(crate) fn at_systems(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &Block<T>> {
+        let ports = self.blocks(address).iter().filter(|block| matches!(block.scope, Scope::PortAtSystem(_)));
+        let around = self.blocks(PhonesSpared::source_of(address)).iter();
+        let around = around.filter(|block| block.scope == Scope::AroundPhones);
+        ports.chain(around).filter(move |block| block.is_live(now))
     }
 
     /// Blocks of networks that contain the address, with their first address; ended ones included.
     pub(crate) fn around(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
         let bases = PREFIXES.into_iter().filter_map(move |length| Some((length, base_of(address, length)?)));
         bases.flat_map(|(length, base)| {
-            let blocks = self.blocks(base).iter().filter(move |block| block.scope == Scope::Prefix(length));
+            let blocks =
+                self.blocks(base).iter().filter(move |block| block.network(base).prefix_len() == length);
             blocks.map(move |block| (base, block))
         })
     }
@@ -233,7 +266,7 @@ impl<T> BlockTable<T> {
     pub(crate) fn networks(&self) -> impl Iterator<Item = IpNet> {
         self.iter().filter_map(|(base, block)| match block.scope {
             Scope::Prefix(length) => IpNet::new(base, length).ok(),
-            Scope::Address | Scope::AddressPort(_) => None,
+            Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => None,
         })
     }
 
@@ -244,6 +277,7 @@ impl<T> BlockTable<T> {
             blocks.iter().filter_map(move |block| match block.scope {
                 Scope::Prefix(length) if shortest <= length => IpNet::new(*base, length).ok(),
                 Scope::Prefix(_) | Scope::Address | Scope::AddressPort(_) => None,
+                Scope::PortAtSystem(_) | Scope::AroundPhones => None,
             })
         })
     }
@@ -294,8 +328,10 @@ impl<T> BlockTable<T> {
                 }
                 let before = End::of(blocks);
                 blocks.retain(|other| other.is_live(at) && !block.covers(other));
-                if MAX_BLOCKS_OF_ADDRESS <= blocks.len() {
-                    blocks.sort_by_key(|other| (other.until, other.scope, other.id));
+                let is_alike = |other: &Block<T>| other.system.is_some() == block.system.is_some();
+                let most = if block.system.is_some() { MAX_BLOCKS_AT_SYSTEMS } else { MAX_BLOCKS_OF_ADDRESS };
+                if most <= blocks.iter().filter(|other| is_alike(other)).count() {
+                    blocks.sort_by_key(|other| (!is_alike(other), other.until, other.scope, other.id));
                     blocks.remove(0);
                     self.evicted = self.evicted.saturating_add(1);
                 }
@@ -341,11 +377,11 @@ impl<T> BlockTable<T> {
     /// Ends the blocks of exactly this network. Blocks of its first address alone, and of that
     /// address's ports, stay.
     pub(crate) fn release_network(&mut self, network: &IpNet) {
-        let (base, scope) = (network.network(), Scope::Prefix(network.prefix_len()));
+        let base = network.network();
         let Some(mut blocks) = self.by_address.remove(&base) else { return };
         let before = End::of(&blocks);
         self.ends_mut(before).remove(&(before.until, base));
-        blocks.retain(|block| block.scope != scope);
+        blocks.retain(|block| !(block.is_of_network(base) && block.network(base) == network.trunc()));
         if !blocks.is_empty() {
             let after = End::of(&blocks);
             self.ends_mut(after).insert((after.until, base));
@@ -375,9 +411,10 @@ impl End {
 
 impl<T: Canonical> Canonical for Block<T> {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { id, scope, sanction, until, detail } = self;
+        let Self { id, scope, system, sanction, until, detail } = self;
         id.put(out);
         scope.put(out);
+        system.put(out);
         sanction.put(out);
         until.put(out);
         detail.put(out);
@@ -425,7 +462,14 @@ mod tests {
     }
 
     fn block(id: u8, sanction: Sanction, until: u64) -> Block<()> {
-        Block { id: BlockId::new([id; 16]), scope: Scope::Address, sanction, until: at(until), detail: () }
+        Block {
+            id: BlockId::new([id; 16]),
+            scope: Scope::Address,
+            system: None,
+            sanction,
+            until: at(until),
+            detail: (),
+        }
     }
 
     #[test]
@@ -480,6 +524,18 @@ mod tests {
         }
         assert_eq!(table.blocks(address(1)).len(), MAX_BLOCKS_OF_ADDRESS);
         assert_eq!(table.live_counts(at(2)), (0, 1));
+    }
+
+    #[test]
+    fn blocks_at_systems_are_bounded_and_displace_no_other() {
+        let mut table = BlockTable::default();
+        table.insert(address(1), block(1, Sanction::Block, 50), at(1));
+        for number in 0..300_u32 {
+            let (scope, system) = (Scope::AroundPhones, Some(IpAddr::from(number.to_be_bytes())));
+            table.insert(address(1), Block { scope, system, ..block(2, Sanction::Block, 100) }, at(1));
+        }
+        assert_eq!(table.at_systems(address(1), at(2)).count(), MAX_BLOCKS_AT_SYSTEMS);
+        assert!(table.strongest(address(1), at(2)).is_some());
     }
 
     #[test]

@@ -229,8 +229,10 @@ impl Canonical for Scope {
     fn put(&self, out: &mut CanonicalHasher) {
         self.name().put(out);
         match self {
-            Self::Address => {}
+            Self::Address | Self::AroundPhones => {}
             Self::AddressPort(port) => port.put(out),
+            // It has the name of a port's block.
+            Self::PortAtSystem(port) => (true, *port).put(out),
             Self::Prefix(length) => length.put(out),
         }
     }

@@ -131,7 +131,10 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         }
         // Changes by administrators need no notice, and attacks come by the thousand.
         Event::Attack(
-            AttackEvent::Observed(_) | AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_),
+            AttackEvent::Observed(_)
+            | AttackEvent::StrikesCounted(_)
+            | AttackEvent::StandingSeen(_)
+            | AttackEvent::PhonesSpared(_),
         ) => None,
         Event::Denylist(_)
         | Event::Settings(_)

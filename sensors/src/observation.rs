@@ -1,5 +1,7 @@
 //! Findings of the engine.
 
+use std::net::SocketAddr;
+
 use log_format::event::{AttackObserved, NoteObserved};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -22,6 +24,8 @@ pub struct Verdict {
     pub seconds: u64,
     /// Source and victim are virtual servers, so the sanction applies to this pair only.
     pub is_between_servers: bool,
+    /// For a block around phones, the working phones of the source at the victim; else empty.
+    pub spared: Vec<SocketAddr>,
     /// Number of the triggering frame in its capture.
     pub packet: u64,
     /// Time of that frame.

@@ -580,6 +580,7 @@ fn provisional(observation: &Observation) -> Option<IpAddr> {
         AttackEvent::Observed(_)
         | AttackEvent::Noted(_)
         | AttackEvent::StrikesCounted(_)
-        | AttackEvent::StandingSeen(_) => None,
+        | AttackEvent::StandingSeen(_)
+        | AttackEvent::PhonesSpared(_) => None,
     }
 }

@@ -11,7 +11,7 @@ use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
 use serde::Serialize;
 
 use super::compute::own_protection::Within;
-use super::print::or_never;
+use super::print::{blocked_part, or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, ask, output};
 
@@ -86,9 +86,8 @@ fn row(block: &protection::Block) -> [String; 6] {
             [text(&block.rule), text(&block.user_agent)].into_iter().flatten().collect::<Vec<_>>().join(", ")
         }
     };
-    let port = block.port.map(|port| format!(" port {port}")).unwrap_or_default();
     [
-        format!("{}{port}", block.address),
+        blocked_part(&block.address, block.port, block.system.as_deref()),
         block.country.clone().flatten().unwrap_or_default(),
         block.sanction.to_string(),
         block.attack.clone().unwrap_or_default(),

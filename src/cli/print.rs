@@ -93,3 +93,13 @@ pub fn plain(text: &str) -> String {
     // One character at a time, because a `Text` is limited in length.
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }
+
+/// What a block drops of an address, and where.
+pub(crate) fn blocked_part(address: &str, port: Option<u16>, system: Option<&str>) -> String {
+    match (port, system) {
+        (None, None) => address.to_owned(),
+        (Some(port), None) => format!("{address} port {port}"),
+        (Some(port), Some(system)) => format!("{address} port {port} at {system}"),
+        (None, Some(system)) => format!("{address} at {system}, except its phones"),
+    }
+}

@@ -16,7 +16,7 @@ use std::time::Instant;
 use actuators::geo::Database;
 use clap::Args;
 use cli::{Failure, Format, output};
-use log_format::event::{Rule, Sanction};
+use log_format::event::{Rule, Sanction, Scope};
 use recording::Recording;
 use sensors::{Countries, Engine, Finding, Frame, LinkType, Note, Policy, Statistics, Verdict};
 
@@ -266,8 +266,15 @@ fn verdict_text(verdict: &Verdict) -> String {
     let observed = &verdict.observed;
     let agent = observed.user_agent.visible();
     let mark = if observed.known_user_agent { " (known)" } else { "" };
+    let reach = match observed.scope {
+        Scope::PortAtSystem(port) => format!("port {port} at {} only  ", observed.victim),
+        Scope::AroundPhones => {
+            format!("at {} only, phones spared: {}  ", observed.victim, verdict.spared.len())
+        }
+        Scope::Address | Scope::AddressPort(_) | Scope::Prefix(_) => String::new(),
+    };
     format!(
-        "{}  {:<39} {:<8} {:<18} {:<10} {:<10} {:>6} s  packet {}  {agent}{mark}",
+        "{}  {:<39} {:<8} {:<18} {:<10} {:<10} {:>6} s  packet {}  {reach}{agent}{mark}",
         verdict.at,
         observed.source.to_string(),
         observed.attack.name(),

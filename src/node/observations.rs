@@ -146,7 +146,7 @@ impl Observations {
         let priority = match observation.fact {
             // The host acts on an attack it reports: without the report its block would have no
             // reason in the log.
-            AttackEvent::Observed(_) => Priority::Action,
+            AttackEvent::Observed(_) | AttackEvent::PhonesSpared(_) => Priority::Action,
             // Nothing was done about it, so a full spool may forget it.
             AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => {
                 Priority::Observation

@@ -298,6 +298,7 @@ fn everything() -> Desired {
         soft_blocked: until(&["10.77.0.3"], NOW.after(HOUR)),
         narrow: BTreeMap::new(),
         pairs: BTreeMap::new(),
+        at_systems: BTreeMap::new(),
         provisional: until(&["10.77.0.4"], NOW.after(Duration::from_secs(60))),
         blocked_nets: BTreeSet::from(["2001:db8:0:1::/64".parse().unwrap()]),
         denied: ["198.51.100.0/24", "2001:db8::/32", "192.0.2.9/32"].map(|net| net.parse().unwrap()).into(),

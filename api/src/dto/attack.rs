@@ -60,6 +60,7 @@ pub(crate) fn attack(
         known_user_agent: *known_user_agent,
         count: *count,
         scope: scope.name().into(),
+        system: scope.is_at_system().then(|| victim.to_string()),
         account: shown(account),
         line: shown(line),
         country: country.map(|country| country.to_string()),
@@ -83,6 +84,7 @@ pub(crate) const CSV_HEADING: &str = "at,accepted_at,source,source_port,country,
 pub(crate) fn write_csv(attack: &Attack, out: &mut String) {
     let Attack {
         id: _, // `log_index` says the same.
+        system: _,
         geo_protection: _,
         host_version: _,
         host_kernel: _,

@@ -163,10 +163,7 @@ pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
         until: until.map(Time::from),
         sanction: sanction.name().into(),
         scope: scope.name().into(),
-        port: match scope {
-            Scope::AddressPort(port) => Some(port),
-            Scope::Address | Scope::Prefix(_) => None,
-        },
+        port: scope.port(),
         strikes,
         threshold: around.threshold,
         log_index: index.get(),
@@ -174,6 +171,7 @@ pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
         ..Block::default()
     };
     explain(&mut shown, why);
+    shown.system = shown.victim.clone().filter(|_| scope.is_at_system());
     shown
 }
 

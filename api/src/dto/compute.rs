@@ -25,7 +25,7 @@ pub use projections::read::escape_for_display;
 pub(crate) use projections::read::{has_left, hosts_for_servers, site_of};
 
 pub(crate) use self::customer::{
-    partition_address, partition_block, partition_countries, partition_list_entry,
+    forgotten_line, partition_address, partition_block, partition_countries, partition_list_entry,
 };
 
 pub(crate) use self::site::takeover_change;

@@ -33,6 +33,7 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
         Passed::OnNoList => (PassedCode::OnNoList, None),
         Passed::NoPortBlock => (PassedCode::NoPortBlock, None),
         Passed::OtherPorts(count) => (PassedCode::OtherPorts, Some(*count)),
+        Passed::AroundPhones => (PassedCode::AroundPhones, None),
         Passed::NoBlock => (PassedCode::NoBlock, None),
         Passed::WeakerThanPermanent => (PassedCode::WeakerThanPermanent, None),
         Passed::NotPermanent => (PassedCode::NotPermanent, None),

@@ -61,7 +61,10 @@ pub(crate) fn messages<'a>(
             }
             // Strikes are too many, and the `hosts` messages show hosts.
             Event::Attack(
-                AttackEvent::StrikesCounted(_) | AttackEvent::Noted(_) | AttackEvent::StandingSeen(_),
+                AttackEvent::StrikesCounted(_)
+                | AttackEvent::Noted(_)
+                | AttackEvent::StandingSeen(_)
+                | AttackEvent::PhonesSpared(_),
             )
             | Event::Host(_) => None,
             Event::Membership(_)

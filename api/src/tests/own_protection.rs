@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::Evidence;
+use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Standing, StandingSeen, Text};
+use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
 use super::compute::{set_up, work};
@@ -238,4 +239,53 @@ async fn a_customer_is_mailed_about_own_systems_only() {
         guess(&host, &format!("203.0.{number}.7"), "bank1");
     }
     assert_eq!(mails().await, before + 5);
+}
+
+#[tokio::test]
+async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_only() {
+    let (host, customer) = start().await;
+    for server in ["bank1", "pbx1"] {
+        let victim =
+            host.world.views().compute.named(server).unwrap().profile.addresses().next().unwrap().address;
+        let (source, account) = (OFFICE.parse().unwrap(), Text::new(format!("1001@{server}").as_bytes()));
+        let (attack, user_agent, line) = (AttackKind::Register, Text::default(), Text::default());
+        let noted = NoteObserved {
+            kind: NoteKind::StaleCredential,
+            source,
+            source_port: 5071,
+            victim,
+            victim_port: 5060,
+            attack,
+            rule: None,
+            account,
+            user_agent,
+            count: 7,
+            line,
+        };
+        host.world.advance(Duration::from_secs(1));
+        host.world.observe(CommandBody::Observe(noted.into()));
+        let pair = Standing {
+            source,
+            system: [10, 9, 9, 9].into(),
+            accounts: 2,
+            shared_port: None,
+            is_trunk: false,
+        };
+        host.world.observe(CommandBody::Observe(StandingSeen { pairs: vec![pair] }.into()));
+        guess(&host, OFFICE, server);
+    }
+    let lines = customer.get("/api/v1/partitions/bank/forgotten-lines").await.ok();
+    assert_eq!((&lines["total"], &lines["items"][0]["account"]), (&json!(1), &json!("1001@bank1")));
+    let blocks = customer.get("/api/v1/partitions/bank/blocks").await.ok();
+    assert_eq!((&blocks["total"], &blocks["items"][0]["system"]), (&json!(1), &lines["items"][0]["system"]));
+    let all = host.local().get("/api/v1/blocks").await.ok();
+    assert_eq!((&all["total"], &all["items"][0]["scope"]), (&json!(2), &json!("around-phones")));
+    assert_eq!(all["items"][0]["system"], all["items"][0]["victim"]);
+
+    assert_eq!(
+        [outcome(&host, "bank", OFFICE).await, outcome(&host, "shop", OFFICE).await],
+        ["port-blocked", "open"]
+    );
+    post(&customer, "partitions/bank/blocks/remove", json!({ "addresses": [OFFICE] })).await;
+    assert_eq!(outcome(&host, "bank", OFFICE).await, "unblocked");
 }

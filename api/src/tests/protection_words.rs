@@ -18,7 +18,7 @@ fn attacks_and_decisions_have_the_same_words() {
     assert_eq!(api::Sanction::WORDS, sanctions.map(Sanction::name));
     assert_eq!(
         api::Scope::WORDS,
-        [Scope::Address, Scope::AddressPort(5060), Scope::Prefix(64)].map(Scope::name)
+        [Scope::Address, Scope::AddressPort(5060), Scope::Prefix(64), Scope::AroundPhones].map(Scope::name)
     );
     assert_eq!(api::DecisionStep::WORDS, Step::ALL.map(Step::name));
     assert_eq!(api::ListSource::WORDS, [ListSource::Manual, ListSource::Threshold].map(ListSource::name));

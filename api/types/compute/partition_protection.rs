@@ -45,6 +45,10 @@ pub struct PartitionBlock {
     pub address: String,
     /// The one port that is blocked.
     pub port: Option<u16>,
+    /// The one telephone system at which the block holds; left out if it holds at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub system: Option<String>,
     pub country: Option<String>,
     pub since: Time,
     /// Null: until the provider ends it.
@@ -55,6 +59,23 @@ pub struct PartitionBlock {
     /// What applies at the partition's systems: as in the explanation of an address.
     pub outcome: PartitionOutcome,
     pub can_unblock: bool,
+}
+
+/// An account that equipment keeps trying with a password that is refused.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ForgottenLine {
+    /// As user@host. Invisible characters are escaped.
+    pub account: String,
+    /// The address of the equipment.
+    pub source: String,
+    /// The telephone system.
+    pub system: String,
+    /// May be empty. Invisible characters are escaped.
+    pub user_agent: String,
+    /// When a sensor last noted it.
+    pub at: Time,
 }
 
 /// An entry on a list of a partition.

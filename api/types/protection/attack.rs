@@ -26,8 +26,8 @@ words! {
 }
 
 words! {
-    /// What is blocked of an address.
-    Scope { Address = "address", AddressPort = "address-port", Prefix = "prefix" }
+    /// What is blocked of an address. around-phones: all but the ports of its working phones.
+    Scope { Address = "address", AddressPort = "address-port", Prefix = "prefix", AroundPhones = "around-phones" }
 }
 
 /// An attack.
@@ -65,6 +65,10 @@ pub struct Attack {
     pub count: u32,
     /// The scope that the sensor proposed.
     pub scope: Scope,
+    /// The one telephone system at which that block holds; left out if it holds at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub system: Option<String>,
     /// The account whose password or number was tried, as user@host; empty if unknown. Invisible
     /// characters are escaped.
     pub account: String,

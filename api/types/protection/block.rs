@@ -37,6 +37,10 @@ pub struct Block {
     /// The port, if the scope is address-port.
     #[cfg_attr(feature = "schemas", schemars(with = "Option<u32>", range(max = 65_535)))]
     pub port: Option<u16>,
+    /// The one telephone system at which the block holds; left out if it holds at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub system: Option<String>,
     /// SIP method or protocol of the attack; null for a manual block.
     #[serde(rename = "type")]
     #[cfg_attr(feature = "schemas", schemars(extend("enum" = AttackKind::ALL.map(AttackKind::name))))]

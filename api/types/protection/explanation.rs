@@ -44,6 +44,7 @@ words! {
         OnNoList = "on_no_list",
         NoPortBlock = "no_port_block",
         OtherPorts = "other_ports",
+        AroundPhones = "around_phones",
         NoBlock = "no_block",
         WeakerThanPermanent = "weaker_than_permanent",
         NotPermanent = "not_permanent",
@@ -194,7 +195,8 @@ pub struct Note {
     /// call from an unknown source was answered. business-partner: a protected system registers at
     /// this address, calls it or sends it OPTIONS. monitoring: the source only checks whether
     /// systems are up. target-under-attack: many sources attack one telephone system together.
-    /// certificate-refused: clients refuse the server's certificate.
+    /// certificate-refused: clients refuse the server's certificate. too-many-phones: a sensor's
+    /// list of phones is full, and the victim holds most of it.
     #[cfg_attr(feature = "schemas", schemars(extend("enum" = NoteKind::ALL.map(NoteKind::name))))]
     pub kind: String,
     pub source: String,

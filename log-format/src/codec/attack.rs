@@ -34,6 +34,8 @@ pub(crate) fn read(payload: &[u8]) -> Option<AttackObserved> {
             0 => Scope::Address,
             1 => Scope::AddressPort(port(fields)?),
             2 => Scope::Prefix(fields.u8()?),
+            3 => Scope::PortAtSystem(port(fields)?),
+            4 => Scope::AroundPhones,
             _ => return None,
         },
         account: text(fields)?,
@@ -122,7 +124,7 @@ mod tests {
     }
 
     /// Together they have each form of every field.
-    fn attacks() -> [AttackObserved; 3] {
+    fn attacks() -> [AttackObserved; 5] {
         let small = AttackObserved {
             source: IpAddr::from([192, 0, 2, 7]),
             source_port: 250,
@@ -144,6 +146,8 @@ mod tests {
         let wide = AttackObserved { source, count: 251, scope: Scope::Prefix(255), country, ..small.clone() };
         let (line, scope) = (Text::new(&[b'x'; Text::MAX_LENGTH]), Scope::AddressPort(u16::MAX));
         let widest = AttackObserved { count: 65_536, scope, line, ..small.clone() };
-        [small, wide, widest]
+        let [port, around] = [Scope::PortAtSystem(5_071), Scope::AroundPhones]
+            .map(|scope| AttackObserved { scope, ..small.clone() });
+        [small, wide, widest, port, around]
     }
 }

@@ -167,6 +167,9 @@ named! {
         TargetUnderAttack = "target-under-attack",
         /// Clients refuse the server's certificate and retry.
         CertificateRefused = "certificate-refused",
+        /// A sensor's list of phones is full, and the victim holds most of it. Until it has room,
+        /// wrong passwords of that system's offices are only reported.
+        TooManyPhones = "too-many-phones",
     }
 }
 
@@ -298,14 +301,38 @@ pub enum Scope {
     AddressPort(u16),
     /// The network of this prefix length that holds the address.
     Prefix(u8),
+    /// One port of the address, at the attacked system only.
+    PortAtSystem(u16),
+    /// The address at the attacked system only, except the ports of its working phones. Of IPv6
+    /// it is the address's whole /64.
+    AroundPhones,
 }
 
 impl Scope {
-    /// The name in API, console and command line.
+    /// The one port that is blocked.
+    pub const fn port(self) -> Option<u16> {
+        match self {
+            Self::AddressPort(port) | Self::PortAtSystem(port) => Some(port),
+            Self::Address | Self::Prefix(_) | Self::AroundPhones => None,
+        }
+    }
+
+    /// Whether the block holds at the attacked system only.
+    pub const fn is_at_system(self) -> bool {
+        matches!(self, Self::PortAtSystem(_) | Self::AroundPhones)
+    }
+
+    /// Whether all ports of the source are blocked, at all systems.
+    pub const fn is_whole(self) -> bool {
+        matches!(self, Self::Address | Self::Prefix(_))
+    }
+
+    /// The name in API, console and command line. They name the system of a block beside it.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Address => "address",
-            Self::AddressPort(_) => "address-port",
+            Self::AddressPort(_) | Self::PortAtSystem(_) => "address-port",
+            Self::AroundPhones => "around-phones",
             Self::Prefix(_) => "prefix",
         }
     }
@@ -315,7 +342,8 @@ impl fmt::Display for Scope {
     /// The name with port or prefix length, as the log's text has it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Address => f.write_str(self.name()),
+            Self::Address | Self::AroundPhones => f.write_str(self.name()),
+            Self::PortAtSystem(port) => write!(f, "port-at-system:{port}"),
             Self::AddressPort(port) => write!(f, "{}:{port}", self.name()),
             Self::Prefix(length) => write!(f, "{}/{length}", self.name()),
         }

@@ -122,6 +122,14 @@ pub enum Topic {
         /// The day, counted from 1970-01-01.
         day: u32,
     },
+    /// Accounts that keep failing at the systems of a partition. This variant needs log format
+    /// level 16.
+    ForgottenLines {
+        /// The customer's partition, or `system` for the systems without one.
+        partition: String,
+        /// The mail names the accounts whose first note of a day came at this time or later.
+        since: Timestamp,
+    },
 }
 
 named! {
@@ -133,6 +141,9 @@ named! {
         /// Passwords are being guessed from an address that legitimate phones also use, or a
         /// virtual server attacks the outside.
         Guessing = "guessing",
+        /// The system has more phones than a sensor can list. This variant needs log format level
+        /// 16.
+        TooManyPhones = "too-many-phones",
     }
 }
 
@@ -149,7 +160,10 @@ impl Topic {
             Self::ReplicationFailed { .. } => "replication-failed",
             Self::ReplicationRecovered { .. } => "replication-recovered",
             Self::Alerts { .. } => "alert",
-            Self::Incident { .. } | Self::FirewallFailing { .. } | Self::Abuse { .. } => "incident",
+            Self::Incident { .. }
+            | Self::FirewallFailing { .. }
+            | Self::Abuse { .. }
+            | Self::ForgottenLines { .. } => "incident",
         }
     }
 }

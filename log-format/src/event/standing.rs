@@ -1,6 +1,6 @@
 //! Standing: what a source has at one telephone system, such as accounts that work from there.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,73 @@ impl Standing {
     pub const LASTS: Duration = Duration::from_secs(25 * 3_600);
 }
 
+/// The working phones that a block with [`Scope::AroundPhones`](super::Scope::AroundPhones) lets
+/// through. It replaces the last list of its source and system.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PhonesSpared {
+    /// The address of the phones; for IPv6 the first address of their /64.
+    pub source: IpAddr,
+    /// The telephone system.
+    pub system: IpAddr,
+    /// All of them, at most [`PhonesSpared::MAX_PHONES`]; none if they work at other systems only.
+    pub phones: Vec<SparedPhone>,
+}
+
+/// A phone of a known source. With whole IPv6 addresses the longest list would not fit an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SparedPhone {
+    /// The last 64 bits of its IPv6 address; 0 for IPv4.
+    pub interface: u64,
+    /// The port from which it works.
+    pub port: u16,
+}
+
+impl PhonesSpared {
+    /// Maximum phones of one event: keeps the payload below the codec's limit.
+    pub const MAX_PHONES: usize = 4_096;
+
+    /// The list of those phones that belong to the source; `None` if they are too many.
+    pub fn new(source: IpAddr, system: IpAddr, phones: &[SocketAddr]) -> Option<Self> {
+        let source = Self::source_of(source);
+        let own = phones.iter().filter(|phone| Self::source_of(phone.ip()) == source);
+        let phones = Vec::from_iter(own.map(|phone| {
+            let interface = match phone.ip().to_canonical() {
+                IpAddr::V4(_) => 0,
+                IpAddr::V6(address) => u64::try_from(address.to_bits() & INTERFACE_BITS).unwrap_or(0),
+            };
+            SparedPhone { interface, port: phone.port() }
+        }));
+        (phones.len() <= Self::MAX_PHONES).then_some(Self { source, system: system.to_canonical(), phones })
+    }
+
+    /// The source to which an address belongs: itself, or for IPv6 the first address of its /64.
+    pub const fn source_of(address: IpAddr) -> IpAddr {
+        match address.to_canonical() {
+            IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !INTERFACE_BITS)),
+            address @ IpAddr::V4(_) => address,
+        }
+    }
+
+    /// The address and port of each phone.
+    pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.phones.iter().map(|phone| match Self::source_of(self.source) {
+            IpAddr::V6(network) => {
+                (Ipv6Addr::from_bits(network.to_bits() | u128::from(phone.interface)), phone.port).into()
+            }
+            IpAddr::V4(address) => (address, phone.port).into(),
+        })
+    }
+
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.word("source", self.source);
+        out.word("system", self.system);
+        out.list("phones", self.addresses());
+    }
+}
+
+/// The bits of an IPv6 address behind its /64.
+const INTERFACE_BITS: u128 = u64::MAX as u128;
+
 /// An administrator removed an address's standing at all telephone systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StandingRemoved {
@@ -63,5 +130,22 @@ impl StandingRemoved {
         let Self { source, by } = self;
         out.word("source", source);
         out.actor(by);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::Event;
+
+    #[test]
+    fn the_longest_list_of_phones_fits_an_event_and_a_longer_one_is_not_cut() {
+        let phone = |host: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 1, 0xffff, 0, 0, host], 65_535));
+        let phones = Vec::from_iter((0..=4_096).map(phone));
+        let (source, system) = (phone(7).ip(), "2001:db8::18".parse().unwrap());
+        assert_eq!(PhonesSpared::new(source, system, &phones), None);
+        let spared = PhonesSpared::new(source, system, &phones[1..]).unwrap();
+        assert_eq!(Vec::from_iter(spared.addresses()), phones[1..]);
+        assert!(Event::from(spared).encode().unwrap().len() <= crate::codec::MAX_PAYLOAD);
     }
 }

@@ -168,6 +168,8 @@ events! {
         0x0103 Noted(NoteObserved), schema 2, Attack;
         /// Sources have working accounts or a trunk at telephone systems.
         0x0104 StandingSeen(StandingSeen), schema 1, Attack, level 6;
+        /// A block at one telephone system lets these phones through.
+        0x0105 PhonesSpared(PhonesSpared), schema 1, Attack, level 16;
     }
     /// Blocks, and the lists of allowed and denied addresses.
     Denylist(DenylistEvent) {

@@ -3,8 +3,8 @@
 
 use super::spec_v1::SchemaOne;
 use super::{
-    ComputeEvent, Destination, Event, GuestAccess, JobKind, Kind, MailEvent, Output, SnapshotPurpose, Source,
-    Step, Topic, VpsSpec,
+    Abuse, AttackEvent, ComputeEvent, DenylistEvent, Destination, Event, GuestAccess, JobKind, Kind,
+    MailEvent, NoteKind, Output, SnapshotPurpose, Source, Step, Topic, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -44,6 +44,10 @@ pub enum Feature {
     CustomerTerms,
     /// The log records the faults of hosts that answer.
     HostFaults,
+    /// A source with working phones is blocked at the attacked system only.
+    BlocksAtSystems,
+    /// Accounts that keep failing, and a sensor's full list of phones, are mailed.
+    MailsAboutPhones,
 }
 
 impl Feature {
@@ -57,7 +61,9 @@ impl Feature {
             | Self::FailbackToAnyHost
             | Self::ImportOrigin
             | Self::CustomerTerms
-            | Self::HostFaults => 16,
+            | Self::HostFaults
+            | Self::BlocksAtSystems
+            | Self::MailsAboutPhones => 16,
         };
         Level::new(first) <= level
     }
@@ -120,6 +126,15 @@ impl Event {
                 ComputeEvent::VpsEntered(entered) => entered.access.level(),
                 _ => None,
             },
+            Self::Attack(AttackEvent::Observed(attack)) => {
+                attack.scope.is_at_system().then_some(Level::new(16))
+            }
+            Self::Attack(AttackEvent::Noted(noted)) => {
+                (noted.kind == NoteKind::TooManyPhones).then_some(Level::new(16))
+            }
+            Self::Denylist(DenylistEvent::AddressBlocked(blocked)) => {
+                blocked.scope.is_at_system().then_some(Level::new(16))
+            }
             Self::Mail(event) => match &**event {
                 MailEvent::Queued(queued) => queued.topics.iter().filter_map(Topic::level).max(),
                 _ => None,
@@ -143,6 +158,9 @@ impl Topic {
             | Self::ReplicationRecovered { .. }
             | Self::Incident { .. }
             | Self::FirewallFailing { .. } => None,
+            Self::Abuse { kind: Abuse::TooManyPhones, .. } | Self::ForgottenLines { .. } => {
+                Some(Level::new(16))
+            }
             Self::Abuse { .. } => Some(Level::new(6)),
             Self::Alerts { .. } => Some(Level::new(10)),
             Self::PartitionAttack { .. } | Self::PartitionSummary { .. } => Some(Level::new(13)),

@@ -160,7 +160,11 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         }
         Kind::RequestNoted => ("request.run", &[]),
         Kind::ChangeRequested => ("request.no-change", &[]),
-        Kind::AttackObserved | Kind::StrikesCounted | Kind::NoteObserved | Kind::StandingSeen => return None,
+        Kind::AttackObserved
+        | Kind::StrikesCounted
+        | Kind::NoteObserved
+        | Kind::StandingSeen
+        | Kind::PhonesSpared => return None,
         Kind::ChapterCut | Kind::ChapterSealed | Kind::SealWitnessed | Kind::AttackRolledUp => return None,
         Kind::MessagesQueued
         | Kind::MessageClaimed

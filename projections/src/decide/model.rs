@@ -109,7 +109,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 29;
+    pub(crate) const STATE_VERSION: u32 = 30;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -120,7 +120,8 @@ impl Model {
             self.standing.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             match event {
-                Event::Mail(_) | Event::Attack(AttackEvent::StandingSeen(_)) => {}
+                Event::Mail(_)
+                | Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => {}
                 Event::Compute(event) => {
                     // Else the next strike would end the unblock.
                     if let log_format::event::ComputeEvent::PartitionUnblocked(unblocked) = &**event {

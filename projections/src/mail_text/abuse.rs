@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use log_format::envelope::Envelope;
-use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteObserved};
+use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteKind, NoteObserved};
 
 use super::{RenderedMail, Writer, visible};
 use crate::decide::Mail;
@@ -15,6 +15,9 @@ impl Writer<'_> {
     pub(super) fn abuse(&self, entry: &Envelope, cause: &Event, system: IpAddr) -> Option<RenderedMail> {
         let Event::Attack(cause) = cause else { return None };
         let (mail, kind, source) = match cause {
+            AttackEvent::Noted(noted) if noted.kind == NoteKind::TooManyPhones => {
+                (self.too_many_phones_mail(entry, system), Abuse::TooManyPhones, system)
+            }
             AttackEvent::Noted(noted) => (self.fraud_mail(entry, noted), Abuse::AccountFraud, noted.source),
             AttackEvent::Observed(attack) if attack.source == system => {
                 (self.break_in_mail(entry, attack), Abuse::Guessing, attack.source)
@@ -22,7 +25,9 @@ impl Writer<'_> {
             AttackEvent::Observed(attack) => {
                 (self.password_guessing_mail(entry, attack), Abuse::Guessing, attack.source)
             }
-            AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => return None,
+            AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_) => {
+                return None;
+            }
         };
         let pause = match Mail::pause_after(kind).as_secs() / 3_600 {
             1 => "an hour".to_owned(),
@@ -52,6 +57,21 @@ impl Writer<'_> {
                  on the telephone system, end its calls, and tell your carrier. If no phone of yours is at that \
                  address, block it too: palisade block {source}"
             ))
+    }
+
+    fn too_many_phones_mail(&self, entry: &Envelope, system: IpAddr) -> RenderedMail {
+        let lead = format!("A sensor's list of phones is full, and {system} holds most of it.");
+        self.new_mail("Too Many Phones", entry.accepted_at, lead)
+            .with_subject_detail(&system.to_string())
+            .fact("Telephone system", self.system_label(system))
+            .fact(
+                "Action",
+                "Until the list has room, wrong passwords of this system's offices are only reported",
+            )
+            .note(
+                "Strangers are blocked as before. If the system should not have so many phones, look for an \
+                 account that registers from many ports. Otherwise move some systems to another host.",
+            )
     }
 
     fn password_guessing_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
@@ -108,7 +128,7 @@ impl Writer<'_> {
     }
 
     /// A system's address, with its name if it has one.
-    fn system_label(&self, address: IpAddr) -> String {
+    pub(super) fn system_label(&self, address: IpAddr) -> String {
         let named = self.views.endpoints.of(address);
         named.map_or_else(|| address.to_string(), |named| format!("{} ({address})", named.name.visible()))
     }

@@ -130,10 +130,24 @@ impl Writer<'_> {
         let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;
         let subject = match scope {
             Scope::Address => format!("IP address {source}"),
-            Scope::AddressPort(port) => format!("Port {port} of IP address {source}"),
-            Scope::Prefix(_) => format!("Network {}", network_of(source, scope)),
+            Scope::AroundPhones if source.is_ipv4() => format!("IP address {source}"),
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => {
+                format!("Port {port} of IP address {source}")
+            }
+            Scope::Prefix(_) | Scope::AroundPhones => format!("Network {}", network_of(source, scope)),
         };
         let seconds = until.since(entry.accepted_at).as_secs();
+        if let BlockReason::Attack { victim, .. } = blocked.reason
+            && scope.is_at_system()
+        {
+            let except = if scope == Scope::AroundPhones { ", except for its working phones" } else { "" };
+            let action =
+                format!("{subject} is dynamically blocked for {seconds} seconds at {victim} only{except}");
+            return [
+                action,
+                "Phones work from this address, so its block never becomes permanent".to_owned(),
+            ];
+        }
         let is_server = self.views.compute.sender_of(source).is_some();
         let note = match self.views.settings.current().block_threshold {
             _ if is_server => {

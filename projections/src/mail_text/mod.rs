@@ -9,6 +9,7 @@ mod alerts;
 mod attack;
 mod examples;
 mod layout;
+mod lines;
 mod replication;
 mod summary;
 #[cfg(test)]
@@ -97,6 +98,7 @@ impl<'a> Writer<'a> {
                 cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
             }
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
+            Topic::ForgottenLines { partition, since } => self.forgotten_lines(partition, *since, at),
             Topic::FirewallFailing { .. } => None,
         }
     }

@@ -9,6 +9,7 @@
 //! blocks. Denials by the threshold and temporary blocks of networks yield to every allowance, so
 //! the plan leaves them out where one applies.
 
+mod at_systems;
 mod pairs;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +19,13 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    BlockReason, BlockScope, DenylistEvent, EnforcementMode, Event, HostEvent, PortRange, Rule, RuleMode,
-    Sanction, Scope, SettingsEvent,
+    AttackEvent, BlockReason, BlockScope, DenylistEvent, EnforcementMode, Event, HostEvent, PortRange, Rule,
+    RuleMode, Sanction, Scope, SettingsEvent,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
+pub use self::at_systems::{AtSystem, Sparing, SystemBlocks};
 pub use self::pairs::MAX_PAIRS;
 use super::partitions::{self, PartitionRules, PartitionsChange};
 use crate::block_table::{network_of, networks_from};
@@ -38,6 +40,8 @@ pub struct FirewallPlan {
     pub soft_blocked: BTreeMap<IpAddr, Timestamp>,
     /// Single ports of an address, blocked on SIP ports until then.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
+    /// For each source, its blocks at single systems.
+    pub at_systems: BTreeMap<IpAddr, SystemBlocks>,
     /// Virtual servers that are blocked at other servers until then.
     pub pairs: BTreeMap<Pair, Timestamp>,
     /// IPv6 networks that are blocked for a time, until the plan removes them.
@@ -128,6 +132,11 @@ pub struct FirewallChange {
     pub addresses: BTreeMap<IpAddr, AddressPlan>,
     /// Addresses with their blocked ports; all other ports are not blocked.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
+    /// Sources with all their blocks at single systems.
+    pub at_systems: BTreeMap<IpAddr, SystemBlocks>,
+    /// Addresses with working phones that a sensor has blocked at all systems, and the leader has
+    /// not. Their provisional blocks end on every host.
+    pub overruled: BTreeSet<IpAddr>,
     /// All blocked pairs of virtual servers, if they may have changed.
     pub pairs: Option<BTreeMap<Pair, Timestamp>>,
     /// Networks to block or unblock.
@@ -155,6 +164,8 @@ impl FirewallChange {
         let Self {
             addresses,
             port_blocks,
+            at_systems,
+            overruled,
             pairs,
             blocked_nets,
             denied,
@@ -166,6 +177,8 @@ impl FirewallChange {
         self.partitions.merge(partitions);
         self.addresses.extend(addresses);
         self.port_blocks.extend(port_blocks);
+        self.at_systems.extend(at_systems);
+        self.overruled.extend(overruled);
         self.pairs = pairs.or_else(|| self.pairs.take());
         self.blocked_nets.extend(blocked_nets);
         self.denied.extend(denied);
@@ -181,6 +194,8 @@ impl FirewallPlan {
         let FirewallChange {
             addresses,
             port_blocks,
+            at_systems,
+            overruled: _,
             pairs,
             blocked_nets,
             denied,
@@ -204,6 +219,10 @@ impl FirewallPlan {
             if !ports.is_empty() {
                 self.port_blocks.insert(*address, ports.clone());
             }
+        }
+        for (source, blocks) in at_systems {
+            self.at_systems.remove(source);
+            self.at_systems.extend((!blocks.is_empty()).then(|| (*source, blocks.clone())));
         }
         if let Some(pairs) = pairs {
             self.pairs.clone_from(pairs);
@@ -235,6 +254,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         blocked: BTreeMap::new(),
         soft_blocked: BTreeMap::new(),
         port_blocks: BTreeMap::new(),
+        at_systems: BTreeMap::new(),
         pairs: pairs::blocked(model, host, now),
         blocked_nets: model
             .addresses
@@ -264,6 +284,8 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         if !ports.is_empty() {
             plan.port_blocks.insert(address, ports);
         }
+        let blocks = at_systems::of_source(model, address, now);
+        plan.at_systems.extend((!blocks.is_empty()).then_some((address, blocks)));
     }
     plan
 }
@@ -285,7 +307,13 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
     let mut denied = list_difference(&from.denied, &to.denied);
     let stay = addresses.keys().map(|address| IpNet::from(*address));
     denied.extend(stay.filter(|own| to.denied.contains(own)).map(|own| (own, Membership::Listed)));
+    let sources = from.at_systems.keys().chain(to.at_systems.keys());
+    let sources = sources.filter(|source| from.at_systems.get(*source) != to.at_systems.get(*source));
     FirewallChange {
+        at_systems: sources
+            .map(|source| (*source, to.at_systems.get(source).cloned().unwrap_or_default()))
+            .collect(),
+        overruled: BTreeSet::new(),
         port_blocks: port_blocks
             .map(|address| (*address, to.port_blocks.get(address).cloned().unwrap_or_default()))
             .collect(),
@@ -308,6 +336,12 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
     for recorded in &envelope.events {
         change.partitions.note(&recorded.event, &model.compute);
         match &recorded.event {
+            Event::Attack(AttackEvent::PhonesSpared(spared)) => {
+                change.note_at_systems(spared.source, model, now)
+            }
+            Event::Attack(AttackEvent::Observed(attack)) if at_systems::is_overruled(attack, model, now) => {
+                change.overruled.insert(attack.source);
+            }
             Event::Attack(_) => {}
             Event::Denylist(event) => change.note_denylist(event, model, now),
             Event::Settings(SettingsEvent::Changed(_)) => change.terms = Some(Terms::of(model, host)),
@@ -351,12 +385,14 @@ impl FirewallChange {
             // The block of a server changes only pairs.
             DenylistEvent::AddressBlocked(AddressBlocked {
                 source,
+                scope,
                 reason: BlockReason::Attack { .. },
                 ..
-            }) if model.addresses.pairs.has(*source) => {}
+            }) if model.addresses.pairs.has(*source) && !scope.is_at_system() => {}
             DenylistEvent::AddressBlocked(AddressBlocked { source, scope, .. }) => match scope {
                 Scope::Address => self.note_address(*source, model, now),
                 Scope::AddressPort(_) => self.note_ports(*source, model, now),
+                Scope::PortAtSystem(_) | Scope::AroundPhones => self.note_at_systems(*source, model, now),
                 Scope::Prefix(_) => self.note_blocked(network_of(*source, *scope), model, now),
             },
             #[cfg(bug = "release_not_enforced")]
@@ -364,6 +400,7 @@ impl FirewallChange {
             DenylistEvent::AddressReleased(AddressReleased { source, cause: _ }) => {
                 self.note_address(*source, model, now);
                 self.note_ports(*source, model, now);
+                self.note_at_systems(*source, model, now);
                 self.note_denied(IpNet::from(*source), model, now);
                 for network in networks_from(*source) {
                     self.note_blocked(network, model, now);
@@ -384,6 +421,7 @@ impl FirewallChange {
                     let is_blockable = networks_from(network.network()).any(|other| other == *network);
                     if is_blockable {
                         self.note_blocked(*network, model, now);
+                        self.note_at_systems(network.network(), model, now);
                     }
                 }
             },
@@ -402,6 +440,10 @@ impl FirewallChange {
         self.port_blocks.insert(address, port_plan(model, address, now));
     }
 
+    fn note_at_systems(&mut self, source: IpAddr, model: &Model, now: Timestamp) {
+        self.at_systems.insert(source, at_systems::of_source(model, source, now));
+    }
+
     /// A list entry hides the blocks of its addresses, so they change with it.
     fn note_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         // A sensor may have blocked a single address for a minute; that ends as well.
@@ -409,6 +451,7 @@ impl FirewallChange {
         for address in model.addresses.blocks.addresses_within(&network).chain(single) {
             self.note_address(address, model, now);
             self.note_ports(address, model, now);
+            self.note_at_systems(address, model, now);
         }
     }
 

@@ -56,6 +56,9 @@ fn is_about(event: &Event, asked: IpNet) -> bool {
         Event::Attack(AttackEvent::StandingSeen(seen)) => {
             seen.pairs.iter().any(|pair| asked.contains(&pair.source))
         }
+        Event::Attack(AttackEvent::PhonesSpared(spared)) => {
+            meets(network_of(spared.source, log_format::event::Scope::AroundPhones))
+        }
         Event::Settings(SettingsEvent::StandingRemoved(event)) => asked.contains(&event.source),
         Event::Denylist(DenylistEvent::AddressBlocked(event)) => meets(network_of(event.source, event.scope)),
         Event::Denylist(DenylistEvent::AddressReleased(event)) => asked.contains(&event.source),

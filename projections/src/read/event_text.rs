@@ -257,6 +257,12 @@ fn attack(event: &AttackEvent) -> String {
             }
         }
         AttackEvent::Noted(noted) => note(noted),
+        AttackEvent::PhonesSpared(spared) => format!(
+            "A block of {} at {} lets {} through.",
+            crate::address::shown(&crate::block_table::network_of(spared.source, Scope::AroundPhones)),
+            spared.system,
+            counted(spared.phones.len() as u64, "working phone")
+        ),
         AttackEvent::StandingSeen(StandingSeen { pairs }) => match pairs.as_slice() {
             [one] => format!("A sensor reported the standing of {} at {}.", one.source, one.system),
             many => format!("A sensor reported the standing of {} pairs of source and system.", many.len()),
@@ -297,6 +303,10 @@ fn note(NoteObserved { kind, source, victim, account, rule, count, .. }: &NoteOb
             let what = rule.map_or("sources attack it", target_attack);
             format!("{victim} is under attack: {count} {what}. No source is blocked for that alone.")
         }
+        NoteKind::TooManyPhones => format!(
+            "A sensor's list of phones is full, and {victim} holds most of it. Until it has room, wrong \
+             passwords of that system's offices are only reported."
+        ),
         NoteKind::CertificateRefused => {
             format!("{source} refuses the TLS certificate of {victim}, {}.", times(*count))
         }
@@ -327,10 +337,18 @@ fn denylist(event: &DenylistEvent) -> String {
         }) => {
             let what = match scope {
                 Scope::Address => source.to_string(),
-                Scope::AddressPort(port) => format!("Port {port} of {source}"),
+                Scope::AddressPort(port) | Scope::PortAtSystem(port) => format!("Port {port} of {source}"),
+                Scope::AroundPhones => {
+                    let network = crate::block_table::network_of(*source, *scope);
+                    format!("{}, except for its working phones,", crate::address::shown(&network))
+                }
                 Scope::Prefix(length) => format!("Network {source}/{length}"),
             };
-            let on_ports = if *sanction == Sanction::SoftBlock { " on SIP ports" } else { "" };
+            let on_ports = match reason {
+                BlockReason::Attack { victim, .. } if scope.is_at_system() => format!(" at {victim} only"),
+                _ if *sanction == Sanction::SoftBlock => " on SIP ports".to_owned(),
+                BlockReason::Attack { .. } | BlockReason::Manual { .. } => String::new(),
+            };
             format!(
                 "{what} is blocked{on_ports} until {} because {}.",
                 moment(*until),

@@ -44,6 +44,7 @@ pub use protection::denylist::{
 };
 pub use protection::endpoints::{EndpointQuery, EndpointSort};
 pub use protection::explain::{Explanation, LocalFacts, MAX_SHOWN, PanicOpened};
+pub use protection::forgotten::ForgottenLine;
 pub use protection::history::{AttackHistory, Erasure, MAX_ATTACK_COUNTS};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
@@ -112,7 +113,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 28;
+    pub(crate) const STATE_VERSION: u32 = 29;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -155,7 +156,7 @@ impl ReadModels {
                 self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
             }
             Event::Attack(AttackEvent::StrikesCounted(_)) => {} // Not yet an attack.
-            Event::Attack(AttackEvent::StandingSeen(_)) => {}
+            Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());
                 self.note_latest(command, event);

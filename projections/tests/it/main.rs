@@ -14,6 +14,7 @@ mod compute;
 mod explain;
 mod golden;
 mod lists;
+mod offices;
 mod once;
 mod properties;
 mod removal;

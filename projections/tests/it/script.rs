@@ -306,6 +306,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
             format!("counted {}", deltas.join(", "))
         }
         Event::Attack(AttackEvent::StandingSeen(seen)) => format!("standing {:?}", seen.pairs),
+        Event::Attack(AttackEvent::PhonesSpared(spared)) => format!("spared {:?}", spared.phones),
         Event::Attack(AttackEvent::Noted(noted)) => {
             format!("noted {} {}", noted.source, noted.kind.name())
         }
@@ -351,6 +352,7 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                     Scope::Address => String::new(),
                     Scope::AddressPort(port) => format!(" port {port}"),
                     Scope::Prefix(length) => format!("/{length}"),
+                    Scope::PortAtSystem(_) | Scope::AroundPhones => format!(" {scope}"),
                 },
                 fact.sanction.name(),
                 fact.strikes
@@ -385,6 +387,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         blocked,
         soft_blocked,
         port_blocks,
+        at_systems: _,
         pairs,
         blocked_nets,
         denied,
@@ -420,6 +423,8 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
     let FirewallChange {
         addresses,
         port_blocks,
+        at_systems: _,
+        overruled: _,
         pairs,
         blocked_nets,
         denied,

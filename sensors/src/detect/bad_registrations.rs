@@ -341,8 +341,8 @@ impl Weighing<'_> {
         if self.facts.is_known {
             let cost = |triggered: &Triggered| match triggered.scope {
                 _ if triggered.most == Sanction::Observe => (0, triggered.evidence),
-                Scope::AddressPort(_) => (1, triggered.evidence),
-                Scope::Address | Scope::Prefix(_) => (2, triggered.evidence),
+                Scope::AddressPort(_) | Scope::PortAtSystem(_) => (1, triggered.evidence),
+                Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => (2, triggered.evidence),
             };
             return rules.filter_map(|rule| self.weigh_known(rule)).rev().max_by_key(cost);
         }

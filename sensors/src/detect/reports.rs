@@ -69,8 +69,8 @@ impl Place {
     pub(crate) const fn of(scope: Scope, is_excused: bool) -> Self {
         match scope {
             _ if is_excused => Self::Excused,
-            Scope::AddressPort(port) => Self::Port(port),
-            Scope::Address | Scope::Prefix(_) => Self::Whole,
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => Self::Port(port),
+            Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => Self::Whole,
         }
     }
 

@@ -206,6 +206,7 @@ impl Engine {
             },
             seconds: if sanction == Sanction::Observe { 0 } else { seconds },
             is_between_servers: false,
+            spared: Vec::new(),
             packet: seen.packet,
             at: seen.at,
         }
@@ -280,7 +281,9 @@ impl Engine {
             (Evidence::Unproven, _) => (Sanction::SoftBlock, policy.soft_block_seconds),
             (Evidence::Proven | Evidence::Corroborated, _) => match charge.scope {
                 // The cluster prolongs it for repeated offences.
-                Scope::AddressPort(_) => (Sanction::Block, policy.soft_block_seconds),
+                Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
+                    (Sanction::Block, policy.soft_block_seconds)
+                }
                 Scope::Address | Scope::Prefix(_) => (Sanction::Block, policy.block_seconds),
             },
         };

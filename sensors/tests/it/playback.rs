@@ -59,7 +59,7 @@ pub(crate) fn verdicts_of(findings: Vec<Finding>) -> Vec<Verdict> {
 
 /// A verdict on one line.
 pub(crate) fn line(verdict: &Verdict) -> String {
-    let Verdict { observed, seconds, packet, at, is_between_servers: _ } = verdict;
+    let Verdict { observed, seconds, packet, at, is_between_servers: _, spared: _ } = verdict;
     format!(
         "packet={packet} at={at} source={} port={} victim={}:{} attack={} rule={} evidence={} sanction={} scope={} \
          seconds={seconds} count={} known={} agent={:?}",

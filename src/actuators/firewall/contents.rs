@@ -1,7 +1,7 @@
 //! What the firewall is asked to hold: the whole ([`Desired`]), and single steps ([`Change`]).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use ipnet::IpNet;
 use log_format::time::Timestamp;
 use projections::decide::Pair;
 use projections::feeds::Dropped;
+use projections::plan::firewall::{AtSystem, SystemBlocks};
 use serde::{Deserialize, Serialize};
 
 use super::ranges::{Ranges, canonical, family, single};
@@ -33,6 +34,8 @@ pub struct Desired {
     pub narrow: BTreeMap<(IpAddr, u16), Timestamp>,
     /// Sources that are dropped at one destination until then.
     pub pairs: BTreeMap<Pair, Timestamp>,
+    /// Sources that are dropped at one telephone system, each with the phones that pass.
+    pub at_systems: SystemBlocks,
     /// Dropped until then, as decided by this host alone. Blocks installed by
     /// [`Change::Provisional`] need not be repeated.
     pub provisional: BTreeMap<IpAddr, Timestamp>,
@@ -97,6 +100,33 @@ pub enum Change {
     },
     /// Take back a [`Change::BlockPair`].
     UnblockPair(Pair),
+    /// Drop the SIP that a source sends to one system, from now on, for so long. A block around
+    /// phones comes with a [`Change::Spare`] for each of them; if one finds no room, nothing is
+    /// dropped.
+    BlockAtSystem {
+        /// The source, the system, and which ports.
+        at: AtSystem,
+        /// How long.
+        lasts: Duration,
+    },
+    /// Take back a [`Change::BlockAtSystem`].
+    UnblockAtSystem(AtSystem),
+    /// Let a phone through the block of its source at a system.
+    Spare {
+        /// The phone's address and port.
+        phone: SocketAddr,
+        /// The system.
+        system: IpAddr,
+        /// How long the block lasts; the exception lasts a little longer.
+        lasts: Duration,
+    },
+    /// Take back a [`Change::Spare`].
+    EndSparing {
+        /// The phone's address and port.
+        phone: SocketAddr,
+        /// The system.
+        system: IpAddr,
+    },
     /// Do not drop an address for its country, from now on, for so long.
     ExemptRegistered {
         /// The address.

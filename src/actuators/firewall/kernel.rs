@@ -1,5 +1,6 @@
 //! The firewall of a process that may change the kernel: plans against what stands there, and acts.
 
+mod at_systems;
 mod countries;
 mod fast_path;
 mod feeds;
@@ -160,10 +161,10 @@ impl Kernel {
         let mut refused = batch.refused;
         self.plan_steps(batch.wanted, now, &mut edits, &mut refused);
         let mut table = TableState::Intact;
-        let settled = match self.settle(&edits, now) {
+        let settled = match self.settle_sparing(&edits, &refused, now) {
             Err(TransactionError::NoSet(_)) => {
                 table = self.ensure()?;
-                self.settle(&edits, now)
+                self.settle_sparing(&edits, &refused, now)
             }
             settled => settled,
         };
@@ -197,7 +198,7 @@ impl Kernel {
             let wanted = self.wanted(set, desired, now);
             refused.extend(self.plan_singles(set, &wanted, now, &mut edits));
         }
-        let tally = self.settle(&edits, now).map_err(FirewallError::Transaction)?;
+        let tally = self.settle_sparing(&edits, &refused, now).map_err(FirewallError::Transaction)?;
         self.converge_fast_path(now);
         refused.extend(tally.full);
         Ok(Drift { refused, added: tally.added, renewed: tally.renewed, removed: tally.removed, table })
@@ -306,6 +307,10 @@ impl Kernel {
                 }
                 Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => continue,
                 Change::BlockPair { .. } | Change::UnblockPair(_) => continue,
+                Change::BlockAtSystem { .. }
+                | Change::UnblockAtSystem(_)
+                | Change::Spare { .. }
+                | Change::EndSparing { .. } => continue,
                 Change::Unblock { address } => self.lists.undeny(IpNet::from(address)),
                 Change::BlockNet(net) => {
                     families.insert(family(&self.lists.block(net)));
@@ -356,6 +361,10 @@ impl Kernel {
             }
             Change::BlockPair { pair, lasts } => self.plan_pair(pair, lasts, batch),
             Change::UnblockPair(pair) => batch.unblock_pair(pair),
+            Change::BlockAtSystem { at, lasts } => batch.block_at_system(at, lasts),
+            Change::UnblockAtSystem(at) => batch.block_at_system(at, Duration::ZERO),
+            Change::Spare { phone, system, lasts } => batch.spare(phone, system, Some(lasts)),
+            Change::EndSparing { phone, system } => batch.spare(phone, system, None),
             Change::UnblockPorts { address } => self.plan_open_ports(address.to_canonical(), batch),
             Change::ExemptRegistered { address, lasts } => {
                 self.plan_registered(address.to_canonical(), lasts, now, batch)
@@ -495,6 +504,9 @@ impl Kernel {
             List::Pairs | List::SoftPairs | List::PairPorts => {
                 return self.wanted_pairs(set, &desired.pairs, now);
             }
+            List::SystemPorts | List::AroundPhones | List::SparedPhones => {
+                return at_systems::wanted(set, &desired.at_systems, now);
+            }
             List::Flooded => return momentary::flooded(set.family, &desired.flooded, now),
             List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&none, &none),
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
@@ -603,6 +615,7 @@ const fn longest(list: List) -> Duration {
         List::BlockedNets | List::Feeds | List::FeedNets | List::Home | List::Countries => LONGEST,
         List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => LONGEST,
         List::PartlyBlocked | List::OfCountry(_) => LONGEST,
+        List::SystemPorts | List::AroundPhones | List::SparedPhones => LONGEST,
         List::Probe => PROBE_LONGEST,
     }
 }

@@ -120,6 +120,8 @@ pub struct Traffic {
     pub sip_ports: Vec<PortRange>,
     /// The ports that blocks close; none: everything, also what has no ports.
     pub block_ports: Vec<PortRange>,
+    /// The ports that blocks at one system close: SIP of every transport. None: nothing.
+    pub system_ports: Vec<PortRange>,
     /// What each source may have only so much of.
     pub shaped: Shaped,
 }
@@ -197,8 +199,7 @@ impl Layout {
             devices.iter().map(|name| DeviceName::try_new(name)).collect::<Result<_, _>>()?;
         devices.sort();
         devices.dedup();
-        let traffic =
-            Traffic { sip_ports: sip_ports.to_vec(), block_ports: Vec::new(), shaped: Shaped::default() };
+        let traffic = Traffic::of_sip(sip_ports.to_vec());
         let (traffic, fast_path) = (traffic.checked()?, UseFastPath::default());
         Ok(Self { devices, table, traffic, fast_path, is_everywhere: false, awake: BTreeSet::new() })
     }
@@ -266,24 +267,35 @@ impl Layout {
 }
 
 impl Traffic {
+    /// That of a layout whose blocks close everything.
+    fn of_sip(sip_ports: Vec<PortRange>) -> Self {
+        Self {
+            system_ports: sip_ports.clone(),
+            sip_ports,
+            block_ports: Vec::new(),
+            shaped: Shaped::default(),
+        }
+    }
+
     /// The same with its ports in order, if the kernel can take them.
     fn checked(self) -> Result<Self, LayoutError> {
-        let Self { sip_ports, block_ports, shaped } = self;
+        let Self { sip_ports, block_ports, system_ports, shaped } = self;
+        let system_ports = merged_ports(&system_ports)?;
         let (sip_ports, block_ports) = (merged_ports(&sip_ports)?, merged_ports(&block_ports)?);
         if sip_ports.is_empty() || MAX_PORT_RANGES < sip_ports.len() {
             return Err(LayoutError::PortRanges(sip_ports.len()));
         }
-        if MAX_BLOCK_PORT_RANGES < block_ports.len() {
-            return Err(LayoutError::BlockPortRanges(block_ports.len()));
+        let longest = block_ports.len().max(system_ports.len());
+        if MAX_BLOCK_PORT_RANGES < longest {
+            return Err(LayoutError::BlockPortRanges(longest));
         }
-        Ok(Self { sip_ports, block_ports, shaped })
+        Ok(Self { sip_ports, block_ports, system_ports, shaped })
     }
 }
 
 impl Default for Layout {
     fn default() -> Self {
-        let sip_ports = vec![PortRange { first: 5060, last: 5060 }];
-        let traffic = Traffic { sip_ports, block_ports: Vec::new(), shaped: Shaped::default() };
+        let traffic = Traffic::of_sip(vec![PortRange { first: 5060, last: 5060 }]);
         let (devices, table, awake) = (Vec::new(), TableName::default(), BTreeSet::new());
         Self { devices, table, traffic, fast_path: UseFastPath::default(), is_everywhere: false, awake }
     }
@@ -382,7 +394,7 @@ mod tests {
 
     fn with_ports(sip_ports: &[PortRange], block_ports: &[PortRange]) -> Result<Layout, LayoutError> {
         let (sip_ports, block_ports) = (sip_ports.to_vec(), block_ports.to_vec());
-        Layout::default().with_traffic(Traffic { sip_ports, block_ports, shaped: Shaped::default() })
+        Layout::default().with_traffic(Traffic { block_ports, ..Traffic::of_sip(sip_ports) })
     }
 
     #[test]

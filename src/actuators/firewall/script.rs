@@ -13,6 +13,7 @@
 //!     4. drop    narrow, to SIP ports over UDP and TCP
 //!     5. drop    soft, to SIP ports over UDP and TCP
 //!        drop    pairs, soft_pairs, narrow_pairs: as 2, 5 and 4, at one destination
+//!        drop    system_ports, and around_phones unless spared_phones: SIP at one destination
 //!     6. drop    feeds, feed_nets, to the ports that blocks close
 //!     7. drop    countries, unless home holds the source
 //!        accept  on bridges and VLAN devices: their ports have counted it
@@ -86,6 +87,7 @@ pub(super) struct Rule {
 pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let sip = ports(&layout.traffic().sip_ports);
     let block = ports(&layout.traffic().block_ports);
+    let at_systems = ports(&layout.traffic().system_ports);
     let is_awake = |list: List| layout.awake().contains(&list);
     let is_on = |meter: &Meter| match meter.shape {
         Shape::Tftp => layout.traffic().shaped.tftp,
@@ -99,7 +101,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
             rules
                 .push(Rule { comment: format!("ask {PARTITIONS}"), statement: format!("jump {PARTITIONS}") });
         }
-        rules.extend(rule(*set, (&sip, &block)));
+        rules.extend(rule(*set, (&sip, &block)).or_else(|| rule_at_systems(*set, &at_systems)));
     }
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
     rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
@@ -143,11 +145,27 @@ fn rule(set: SetId, (sip, block): (&str, &str)) -> Option<Rule> {
             drop_rule(name, &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"), sip)
         }
         List::Home | List::Flooded | List::OfCountry(_) => return None,
+        List::SystemPorts | List::AroundPhones | List::SparedPhones => return None,
         List::Countries => {
             let home = SetId::new(List::Home, set.family).name();
             drop_rule(name, &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"), block)
         }
     })
+}
+
+/// The rule of a set of blocks at one system. Its own set comes first, so that any other packet
+/// costs one lookup in a set that is nearly always empty.
+fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
+    let (name, protocol) = (set.name(), protocol(set.family));
+    let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
+    let source = if set.list == List::AroundPhones {
+        let site = if set.family == Family::V6 { " & ffff:ffff:ffff:ffff::" } else { "" };
+        let spared = SetId::new(List::SparedPhones, set.family).name();
+        format!("{protocol} saddr{site} . {protocol} daddr @{name} {phone} != @{spared}")
+    } else {
+        (set.list == List::SystemPorts).then(|| format!("{phone} @{name}"))?
+    };
+    (!ports.is_empty()).then(|| drop_rule(name, &source, ports))
 }
 
 /// Drops what matches and goes to one of these ports; if no ports are named, to wherever.
@@ -269,6 +287,8 @@ pub(super) const fn counts(set: SetId) -> bool {
         List::Denied | List::DeniedNets | List::PortBlocks | List::Feeds | List::FeedNets => true,
         List::Blocked | List::BlockedNets | List::Provisional | List::Soft | List::Countries => true,
         List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked => true,
+        List::SystemPorts | List::AroundPhones => true,
+        List::SparedPhones => false,
     }
 }
 
@@ -468,6 +488,10 @@ mod tests {
                 "drop narrow6 to 5060-5061,5080",
                 "drop soft4 to 5060-5061,5080",
                 "drop soft6 to 5060-5061,5080",
+                "drop system_ports4 to 5060-5061,5080",
+                "drop system_ports6 to 5060-5061,5080",
+                "drop around_phones4 to 5060-5061,5080",
+                "drop around_phones6 to 5060-5061,5080",
                 "drop feeds4",
                 "drop feeds6",
                 "drop feed_nets4",

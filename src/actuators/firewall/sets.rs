@@ -4,6 +4,7 @@ use log_format::event::Country;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
+use projections::decide::MAX_SPARED;
 use projections::plan::firewall::MAX_PAIRS;
 
 /// Elements of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
@@ -20,6 +21,10 @@ pub const PROVISIONAL_SIZE: u32 = 16_384;
 const NARROW_SIZE: u32 = 65_536;
 /// Elements of a set of pairs of virtual servers.
 const PAIRS_SIZE: u32 = MAX_PAIRS as u32;
+/// Elements of a set of blocks at one system.
+const AT_SYSTEM_SIZE: u32 = 16_384;
+/// Elements of a set of spared phones: those of the log, and as many of provisional blocks.
+const SPARED_SIZE: u32 = 2 * MAX_SPARED as u32;
 /// Single addresses that are denied for good.
 const DENIED_SIZE: u32 = 262_144;
 /// Interval ends of networks: two for each of the 262,144 that people may deny; fewer may be
@@ -74,6 +79,13 @@ pub(super) enum List {
     SoftPairs,
     /// The same for one port of the source.
     PairPorts,
+    /// Single ports of sources, dropped at one system on SIP of every transport.
+    SystemPorts,
+    /// The same for all ports of a source but those in [`List::SparedPhones`]. For IPv6 a source is
+    /// a /64.
+    AroundPhones,
+    /// Address, system and port of the phones that [`List::AroundPhones`] lets through.
+    SparedPhones,
     /// Single addresses that others name, perhaps a million.
     Feeds,
     /// Networks that others name.
@@ -97,6 +109,7 @@ impl List {
             }
             Self::Blocked | Self::Provisional | Self::Soft | Self::Feeds | Self::FeedNets => None,
             Self::Home | Self::Countries | Self::OfCountry(_) => None,
+            Self::SystemPorts | Self::AroundPhones | Self::SparedPhones => None,
         }
     }
 }
@@ -181,7 +194,7 @@ impl SetId {
     /// Every set, in the order of decision. Probes precede the allowlist, which holds this host's
     /// own addresses. Of the sets that drop, those with the cluster's blocks come first: floods
     /// come from there, and one more rule before them made each packet dearer.
-    pub(super) const ALL: [Self; 35] = [
+    pub(super) const ALL: [Self; 41] = [
         Self::new(List::Probe, Family::V4),
         Self::new(List::Probe, Family::V6),
         Self::new(List::AllowedNets, Family::V4),
@@ -207,6 +220,12 @@ impl SetId {
         Self::new(List::SoftPairs, Family::V6),
         Self::new(List::PairPorts, Family::V4),
         Self::new(List::PairPorts, Family::V6),
+        Self::new(List::SystemPorts, Family::V4),
+        Self::new(List::SystemPorts, Family::V6),
+        Self::new(List::SparedPhones, Family::V4),
+        Self::new(List::SparedPhones, Family::V6),
+        Self::new(List::AroundPhones, Family::V4),
+        Self::new(List::AroundPhones, Family::V6),
         Self::new(List::Feeds, Family::V4),
         Self::new(List::Feeds, Family::V6),
         Self::new(List::FeedNets, Family::V4),
@@ -254,6 +273,12 @@ impl SetId {
             (List::SoftPairs, Family::V6) => "soft_pairs6",
             (List::PairPorts, Family::V4) => "narrow_pairs4",
             (List::PairPorts, Family::V6) => "narrow_pairs6",
+            (List::SystemPorts, Family::V4) => "system_ports4",
+            (List::SystemPorts, Family::V6) => "system_ports6",
+            (List::AroundPhones, Family::V4) => "around_phones4",
+            (List::AroundPhones, Family::V6) => "around_phones6",
+            (List::SparedPhones, Family::V4) => "spared_phones4",
+            (List::SparedPhones, Family::V6) => "spared_phones6",
             (List::Feeds, Family::V4) => "feeds4",
             (List::Feeds, Family::V6) => "feeds6",
             (List::FeedNets, Family::V4) => "feed_nets4",
@@ -277,8 +302,8 @@ impl SetId {
             List::PartlyBlocked => Holds::TimedAddresses,
             List::Denied | List::Feeds => Holds::Addresses,
             List::Probe | List::PortBlocks => Holds::TimedPorts,
-            List::Pairs | List::SoftPairs => Holds::TimedPairs,
-            List::PairPorts => Holds::TimedPairPorts,
+            List::Pairs | List::SoftPairs | List::AroundPhones => Holds::TimedPairs,
+            List::PairPorts | List::SystemPorts | List::SparedPhones => Holds::TimedPairPorts,
             List::Blocked | List::Provisional | List::Soft | List::Home | List::Flooded => {
                 Holds::TimedAddresses
             }
@@ -315,6 +340,8 @@ impl SetId {
             List::Provisional => PROVISIONAL_SIZE,
             List::Soft => SOFT_SIZE,
             List::Pairs | List::SoftPairs | List::PairPorts => PAIRS_SIZE,
+            List::SystemPorts | List::AroundPhones => AT_SYSTEM_SIZE,
+            List::SparedPhones => SPARED_SIZE,
             List::Home => HOME_SIZE,
             List::Countries | List::OfCountry(_) => COUNTRIES_SIZE,
             List::Probe => PROBE_SIZE,

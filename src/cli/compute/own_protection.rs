@@ -14,7 +14,7 @@ use log_format::event::AddressList;
 use super::{format_time, resource_path, submit, text_or_empty};
 use crate::ask::{Received, get, send};
 use crate::client::named;
-use crate::print::plain;
+use crate::print::{blocked_part, plain};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
@@ -22,7 +22,7 @@ const BLOCK_TABLE: Table<PartitionBlock, 6> = Table {
     headings: ["ADDRESS", "COUNTRY", "OWN PHONES", "HERE", "UNTIL", "REASON"],
     row: |block| {
         [
-            block.port.map_or(block.address.clone(), |port| format!("{} port {port}", block.address)),
+            blocked_part(&block.address, block.port, block.system.as_deref()),
             text_or_empty(block.country.as_ref()),
             if block.has_phones { "yes" } else { "no" }.to_owned(),
             block.outcome.to_string(),

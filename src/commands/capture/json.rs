@@ -1,6 +1,6 @@
 //! The JSON of `palisade capture`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use log_format::event::{Rule, Scope};
@@ -32,6 +32,12 @@ pub(super) enum Line<'a> {
         port: Option<u16>,
         #[serde(skip_serializing_if = "Option::is_none")]
         prefix_length: Option<u8>,
+        /// The one system at which the block holds.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        system: Option<IpAddr>,
+        /// The phones that a block around phones lets through.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        spared: Option<Vec<SocketAddr>>,
     },
     Note {
         kind: &'a str,
@@ -88,11 +94,6 @@ pub(super) struct Located<'a> {
 impl Line<'_> {
     pub(super) fn attack(verdict: &Verdict) -> Self {
         let observed = &verdict.observed;
-        let (port, prefix_length) = match observed.scope {
-            Scope::Address => (None, None),
-            Scope::AddressPort(port) => (Some(port), None),
-            Scope::Prefix(length) => (None, Some(length)),
-        };
         Self::Attack {
             source: observed.source,
             source_port: observed.source_port,
@@ -110,8 +111,10 @@ impl Line<'_> {
             count: observed.count,
             account: observed.account.visible(),
             line: observed.line.visible(),
-            port,
-            prefix_length,
+            port: observed.scope.port(),
+            prefix_length: if let Scope::Prefix(length) = observed.scope { Some(length) } else { None },
+            system: observed.scope.is_at_system().then_some(observed.victim),
+            spared: (observed.scope == Scope::AroundPhones).then(|| verdict.spared.clone()),
         }
     }
 

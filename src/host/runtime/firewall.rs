@@ -1,6 +1,7 @@
 //! The firewall of this host: the thread that brings blocks to the kernel, and what others exchange
 //! with it.
 
+mod at_systems;
 pub(crate) mod commands;
 pub(crate) mod conntrack;
 pub(crate) mod counters;

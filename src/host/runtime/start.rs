@@ -93,7 +93,7 @@ use super::urgent::Urgent;
 use super::workers::Workers;
 use super::{api_server, twin};
 use crate::exemptions::networks;
-use crate::runtime::sensing::policy::{Servers, policy_of, ports_beside_sip};
+use crate::runtime::sensing::policy::{Servers, connection_ports, policy_of};
 use crate::shared_files::SharedFiles;
 
 /// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
@@ -235,7 +235,7 @@ impl Startup<'_> {
         let setup = worker::Setup {
             workers: Arc::clone(self.workers),
             layout,
-            block_ports: ports_beside_sip(&self.config.surroundings),
+            connection_ports: connection_ports(&self.config.surroundings),
             never_block: networks(&spared.now([])),
         };
         let block_feed = BlockFeed::default();

@@ -2,12 +2,13 @@
 //! limits.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use actuators::firewall::{Change, Desired, Firewall, Layout, Shaped, TableState, Traffic};
-use log_format::event::PortRange;
+use log_format::event::{PortRange, Scope};
 use projections::decide::{Closed, Pair};
+use projections::plan::firewall::{AtSystem, Sparing};
 
 use super::world::{HERE, WIRE, World, drops, elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};
@@ -78,6 +79,76 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
                 world.passes(from, 5060);
             }
         }
+    });
+}
+
+#[test]
+fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
+    const TEST: &str = "firewall::scopes::a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule";
+    isolated(TEST, |world| {
+        world.connect_peer(TEST);
+        let system_ports = vec![PortRange { first: 5060, last: 5061 }];
+        let layout = layout_with(|traffic| Traffic { system_ports, ..traffic });
+        let mut firewall = open_with(layout.clone());
+        let rules = nft(&["--stateless", "list", "chain", "netdev", "palisade", "ingress"]);
+        for (working, guesser, system, other, family) in [
+            ("10.77.0.2:6001", "10.77.0.2:6002", HERE[0], "10.77.0.9", 4),
+            ("[fd77::2]:6001", "[fd77::3]:6001", HERE[1], "fd77::9", 6),
+        ] {
+            let (phone, system): (SocketAddr, _) = (working.parse().unwrap(), ip(system));
+            let block = |system, scope| AtSystem::of(phone.ip(), system, scope).unwrap();
+            let (at, elsewhere) = (block(system, Scope::AroundPhones), block(ip(other), Scope::AroundPhones));
+            firewall.apply(&[Change::BlockAtSystem { at: elsewhere, lasts: HOUR }], NOW).unwrap();
+            world.passes(guesser, 5060);
+            let around =
+                [Change::Spare { phone, system, lasts: HOUR }, Change::BlockAtSystem { at, lasts: HOUR }];
+            firewall.apply(&around, NOW).unwrap();
+            assert_eq!(nft(&["--stateless", "list", "chain", "netdev", "palisade", "ingress"]), rules);
+            drop(firewall);
+            firewall = Firewall::open(layout.clone()).unwrap();
+            let sparing = Sparing { until: NOW.after(HOUR), phones: vec![phone] };
+            let desired = Desired { at_systems: [(at, sparing)].into(), ..Desired::default() };
+            let drift = firewall.converge(&desired, NOW).unwrap();
+            assert_eq!((drift.added, drift.removed), (0, 1));
+            for port in [5060, 5061] {
+                world.is_dropped(&mut firewall, guesser, port, &format!("around_phones{family}"));
+                world.passes(working, port);
+            }
+            [53, 69, 80, RTP].into_iter().for_each(|port| world.passes(guesser, port));
+
+            let port = block(system, Scope::PortAtSystem(6001));
+            firewall.apply(&[Change::BlockAtSystem { at: port, lasts: HOUR }], NOW).unwrap();
+            world.is_dropped(&mut firewall, working, 5061, &format!("system_ports{family}"));
+            let ended = [
+                Change::UnblockAtSystem(port),
+                Change::EndSparing { phone, system },
+                Change::UnblockAtSystem(at),
+            ];
+            assert_eq!(firewall.apply(&ended, NOW).unwrap().removed, 3);
+            [working, guesser].into_iter().for_each(|source| world.passes(source, 5060));
+        }
+    });
+}
+
+#[test]
+fn a_source_whose_phones_find_no_room_is_not_dropped() {
+    const TEST: &str = "firewall::scopes::a_source_whose_phones_find_no_room_is_not_dropped";
+    isolated(TEST, |world| {
+        world.connect_peer(TEST);
+        let mut firewall = open();
+        let system = ip(HERE[0]);
+        let spare =
+            |source, port| Change::Spare { phone: SocketAddr::new(ip(source), port), system, lasts: HOUR };
+        let at = AtSystem::of(ip("10.77.0.2"), system, Scope::AroundPhones).unwrap();
+        let block = Change::BlockAtSystem { at, lasts: HOUR };
+        firewall.apply(&[spare("10.77.0.2", 6001), block], NOW).unwrap();
+        world.is_dropped(&mut firewall, "10.77.0.2:6002", 5060, "around_phones4");
+        let others = (0..=u16::MAX).flat_map(|port| [spare("192.0.2.1", port), spare("192.0.2.2", port)]);
+        assert_eq!(firewall.apply(&Vec::from_iter(others.skip(2)), NOW).unwrap().refused, []);
+        // One place is left.
+        let longer = [spare("10.77.0.2", 6002), spare("10.77.0.2", 6003), block];
+        assert_eq!(firewall.apply(&longer, NOW).unwrap().refused.len(), 1);
+        ["10.77.0.2:6002", "10.77.0.2:6003"].into_iter().for_each(|phone| world.passes(phone, 5060));
     });
 }
 

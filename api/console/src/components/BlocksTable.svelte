@@ -84,6 +84,9 @@
             </span>{/if}
           <Address address={block.address} strong />{#if block.port !== null}
             <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}
+          {#if block.system !== undefined}<span class="dim small">
+              {words.blocks.atSystem(block.system, block.port === null)}
+            </span>{/if}
         </th>
         <td class="why"><Why {block} /></td>
         {#if block.rule === null}

@@ -32,6 +32,9 @@
             <td class="first">
               <Address address={block.address} strong />{#if block.port !== null}
                 <span class="dim small nowrap">{words.blocks.port(block.port)}</span>{/if}
+              {#if block.system !== undefined}<span class="dim small">
+                  {words.blocks.atSystem(block.system, block.port === null)}
+                </span>{/if}
             </td>
             <td class="why"><Why {block} short /></td>
             <td class="hosts"><Lamps {block} /></td>

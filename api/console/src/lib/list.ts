@@ -36,9 +36,10 @@ export interface BlockList {
   fresh: string[];
 }
 
-/** Identifies a row: an address may have several blocked ports, each with a row of its own. */
+/** Identifies a row: an address may have blocks of several ports and at several systems, a row for each. */
 export function blockKey(block: Block): string {
-  return block.port === null ? block.address : `${block.address} ${block.port}`;
+  const part = block.port === null ? block.address : `${block.address} ${block.port}`;
+  return block.system === undefined ? part : `${part} at ${block.system}`;
 }
 
 export function fromPage(page: Page<Block>): BlockList {

@@ -102,7 +102,7 @@ class Releases {
       return { label: words.blocks.undoDenied, run: () => void enlist('deny', [denial(block)]) };
     const left = remaining(block.since, block.until, clock.read());
     // By hand only whole addresses are blocked: that would be more than before.
-    if (left.state !== 'running' || block.port !== null) return null;
+    if (left.state !== 'running' || block.port !== null || block.system !== undefined) return null;
     return { label: words.blocks.undo(left.text), run: () => void this.#blockAgain(block, left.ms) };
   }
 }
@@ -126,9 +126,10 @@ function secondsOf(ms: number): number {
 async function blockSeveral(blocks: readonly Block[]): Promise<void> {
   const denied = blocks.filter(({ sanction }) => sanction === 'permanent');
   if (denied.length > 0) await enlist('deny', denied.map(denial));
-  const items = blocks.flatMap(({ address, port, since, until, note, sanction }) => {
+  const items = blocks.flatMap(({ address, port, system, since, until, note, sanction }) => {
     const left = remaining(since, until, clock.read());
-    const wasTemporary = left.state === 'running' && sanction !== 'permanent' && port === null;
+    const wasTemporary =
+      left.state === 'running' && sanction !== 'permanent' && port === null && system === undefined;
     return wasTemporary ? [{ address, seconds: secondsOf(left.ms), note: note ?? '' }] : [];
   });
   const done = await inBatches('blocks', items, (batch, confirm) =>

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use api_types::Time;
 use api_types::compute::{
-    BlockCause, CountryPolicy, PartitionAddress, PartitionBlock, PartitionContents, PartitionCountries,
-    PartitionListEntry,
+    BlockCause, CountryPolicy, ForgottenLine, PartitionAddress, PartitionBlock, PartitionContents,
+    PartitionCountries, PartitionListEntry,
 };
 use ipnet::IpNet;
-use log_format::event::{GeoProtection, Scope};
+use log_format::event::GeoProtection;
 use projections::decide::{Contents, PartitionEntry};
 use projections::read::{self, Cause};
 
@@ -66,14 +66,26 @@ pub(crate) fn partition_block(
 ) -> PartitionBlock {
     PartitionBlock {
         address: network_in_words(block.row.network()),
-        port: if let Scope::AddressPort(port) = block.row.scope { Some(port) } else { None },
+        port: block.row.scope.port(),
+        system: block.row.system().map(|system| system.to_string()),
         country: country.map(|country| country.to_string()),
         since: block.row.since.into(),
         until: block.row.until.map(Time::from),
         cause: block_cause(block.cause),
         has_phones: block.has_phones,
         outcome: block.outcome.name().into(),
-        can_unblock: block.outcome.yields_to_unblock() && !matches!(block.row.scope, Scope::Prefix(_)),
+        can_unblock: block.outcome.yields_to_unblock()
+            && block.row.network() == IpNet::from(block.row.address),
+    }
+}
+
+pub(crate) fn forgotten_line(line: read::ForgottenLine<'_>) -> ForgottenLine {
+    ForgottenLine {
+        account: crate::dto::shown(line.account),
+        source: line.source.to_string(),
+        system: line.system.to_string(),
+        user_agent: crate::dto::shown(line.user_agent),
+        at: line.at.into(),
     }
 }
 

@@ -15,6 +15,7 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<compute::PartitionChanged>,
     SchemaGenerator::subschema_for::<compute::PartitionAddress>,
     SchemaGenerator::subschema_for::<List<compute::PartitionBlock>>,
+    SchemaGenerator::subschema_for::<List<compute::ForgottenLine>>,
     SchemaGenerator::subschema_for::<List<compute::PartitionListEntry>>,
     SchemaGenerator::subschema_for::<compute::PartitionCountries>,
     SchemaGenerator::subschema_for::<compute::MonthUsage>,

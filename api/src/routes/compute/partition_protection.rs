@@ -11,7 +11,8 @@ use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
-    ComputeView, partition_address, partition_block, partition_countries, partition_list_entry,
+    ComputeView, forgotten_line, partition_address, partition_block, partition_countries,
+    partition_list_entry,
 };
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
@@ -24,6 +25,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may_in_own(Privilege::SipRead),
     Route::post("/partitions/{partition}/blocks/remove", |call| Box::pin(unblock(call)))
         .may_in_own(Privilege::SipBlock),
+    Route::get("/partitions/{partition}/forgotten-lines", |call| Box::pin(list_forgotten_lines(call)))
+        .may_in_own(Privilege::SipRead),
     Route::get("/partitions/{partition}/ip/{address}", |call| Box::pin(explain(call)))
         .may_in_own(Privilege::SipRead),
     Route::get("/partitions/{partition}/lists/{list}", |call| Box::pin(show_list(call)))
@@ -80,6 +83,14 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
         let blocks = PartitionView::new(views, &partition, now).blocks();
         let show = |block| partition_block(&block, context.country_of(block.row.address));
         paginate(ComputeView::new(views, now), blocks, page, show)
+    }))
+}
+
+async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
+    let (context, partition) = begin_read(&mut call).await?;
+    let (page, now) = (requested_page(&call)?, context.now());
+    context.json(&context.view(|views| {
+        paginate(ComputeView::new(views, now), views.forgotten_lines(&partition, now), page, forgotten_line)
     }))
 }
 

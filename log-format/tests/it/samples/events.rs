@@ -20,10 +20,10 @@ use log_format::event::{
     FeedSubscribed, FeedUnsubscribed, FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection, HostActive,
     HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole,
     HostSwitched, JoinTokenIssued, JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent,
-    MessagesQueued, NoteKind, NoteObserved, PortRange, ProtectionTested, ReleaseCause, RetentionCut, Rule,
-    RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, Standing, StandingRemoved,
-    StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
+    MessagesQueued, NoteKind, NoteObserved, PhonesSpared, PortRange, ProtectionTested, ReleaseCause,
+    RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange,
+    SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, Standing,
+    StandingRemoved, StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
 };
 use log_format::ids::{
     BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
@@ -50,7 +50,9 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(license::events());
     events.extend(mail::events());
     events.extend(compute::events());
-    let topics = Abuse::ALL.map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) }).into();
+    let topics = [Abuse::AccountFraud, Abuse::Guessing]
+        .map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) })
+        .into();
     let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
     events.push(("-abuse".to_owned(), MessagesQueued { topics, to }.into()));
     let partition = || "city-bank".to_owned();
@@ -61,7 +63,26 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     let to = Addressees::Mail(vec!["ana@example.net".to_owned()]);
     events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
     events.extend(standing().map(|event| (String::new(), event)));
+    events.extend(about_phones());
     events
+}
+
+fn about_phones() -> [(String, Event); 4] {
+    let spared = |source, system| {
+        let phones = [5060, 40_001].map(|port| std::net::SocketAddr::new(source, port));
+        Event::from(PhonesSpared::new(source, system, &phones).expect("two phones"))
+    };
+    let queued = |topic| {
+        let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
+        Event::from(MessagesQueued { topics: vec![topic], to })
+    };
+    [
+        ("", spared(v4(7), v4(18))),
+        ("-network", spared(v6(9), v6(18))),
+        ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
+        ("-lines", queued(Topic::ForgottenLines { partition: "city-bank".to_owned(), since: at(5) })),
+    ]
+    .map(|(case, event)| (case.to_owned(), event))
 }
 
 fn standing() -> [Event; 2] {
@@ -210,6 +231,8 @@ fn denylist() -> [(&'static str, DenylistEvent); 12] {
         ("", blocked(Scope::Address, Sanction::Block, attack_reason())),
         ("-manual", blocked(Scope::AddressPort(5071), Sanction::SoftBlock, manual(administrator()))),
         ("-system", blocked(Scope::Prefix(24), Sanction::Block, manual(Actor::System))),
+        ("-port-at-system", blocked(Scope::PortAtSystem(5071), Sanction::Block, attack_reason())),
+        ("-around-phones", blocked(Scope::AroundPhones, Sanction::Block, attack_reason())),
         ("", released(ReleaseCause::Expired)),
         ("-manual", released(ReleaseCause::Manual { by: administrator() })),
         ("", denied("203.0.113.7/32", threshold, None)),

@@ -6,12 +6,13 @@ use std::net::IpAddr;
 
 use log_format::event::{
     Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor,
-    MailChoice, MailEvent, MessagesQueued, Person, Privilege, Topic,
+    MailChoice, MailEvent, MessagesQueued, NoteKind, Person, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
 use super::rules::MAX_SUBSCRIBERS;
-use crate::decide::{CommandBody, Model, User, Verdict};
+use super::state::Mail;
+use crate::decide::{Accounts, CommandBody, Model, User, Verdict};
 use crate::incidents::IncidentKind::{HostActive, HostInactive};
 use crate::incidents::{incident, is_account_fraud, is_unblocked_guessing};
 
@@ -56,7 +57,10 @@ pub(in crate::decide) fn queue_messages(
 /// The addresses that get a kind of notification: the configured recipients, and the users who
 /// chose it. A user's own choice overrides the list of recipients.
 pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec<String> {
-    let (mail, accounts) = (&model.mail, &model.accounts);
+    addresses_among(&model.mail, &model.accounts, wants)
+}
+
+fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bool) -> Vec<String> {
     let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
     addresses.retain(|listed| accounts.user_by_email(listed).is_none_or(|user| wants(mail.choice_of(user))));
     let may_know = |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
@@ -66,12 +70,25 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
     addresses.into_iter().cloned().collect()
 }
 
+impl Mail {
+    /// Who gets what no block can mend: the configured recipients, even if mails for each attack
+    /// are off, and the users who chose those.
+    pub(super) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
+        let mut addresses = BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
+        addresses.extend(self.notifications.recipients.iter().cloned());
+        (!addresses.is_empty()).then(|| Addressees::Mail(Vec::from_iter(addresses)))
+    }
+}
+
 /// The kind of abuse that an event shows, and the address of the abused telephone system.
 fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
     let Event::Attack(event) = event else { return None };
     let is_exempt =
         |source| matches!(model.verdict(source, at), Verdict::Allowed { .. } | Verdict::NeverBlocked(_));
     match event {
+        AttackEvent::Noted(noted) if noted.kind == NoteKind::TooManyPhones => {
+            Some((Abuse::TooManyPhones, noted.victim))
+        }
         AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
         // This mail is about the attacking server, and is limited for that server.
         AttackEvent::Observed(attack) if model.compute.is_outgoing(attack.source, attack.victim) => {
@@ -83,21 +100,17 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
             && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
-        AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => None,
+        AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_) => None,
     }
 }
 
-/// Queues the mail about abuse. Blocking cannot stop abuse, so the configured recipients get it
-/// even if mails for each attack are off.
+/// Queues the mail about abuse.
 fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
     if !model.mail.may_mail(kind, system, at) {
         return None;
     }
-    let mut addresses = BTreeSet::from_iter(addresses_for(model, |choice| choice.each_attack));
-    addresses.extend(model.mail.notifications.recipients.iter().cloned());
     let topics = vec![Topic::Abuse { ordinal: 0, kind, system }];
-    (!addresses.is_empty())
-        .then(|| MessagesQueued { topics, to: Addressees::Mail(Vec::from_iter(addresses)) })
+    Some(MessagesQueued { topics, to: model.mail.administrators(&model.accounts)? })
 }
 
 /// One mail for each new block, or else one for the attack, within the rate limits.

@@ -104,7 +104,7 @@ impl Mail {
     }
 
     /// The users of a partition who want a kind of mail and may have it now.
-    fn subscribers(
+    pub(super) fn subscribers(
         &self,
         accounts: &Accounts,
         partition: &str,

@@ -5,6 +5,7 @@ mod alerts;
 mod calendar;
 mod causes;
 mod customers;
+mod lines;
 mod outbox;
 mod rations;
 mod rules;

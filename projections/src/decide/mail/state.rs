@@ -59,6 +59,7 @@ pub struct Mail {
     /// For each host, the last failure of its firewall that was queued for the webhook.
     pub(super) failing: BTreeMap<HostId, LogIndex>,
     outbox_since: Option<LogIndex>,
+    pub(super) lines: super::lines::LineMails,
     pub(super) customer_mails: CustomerMails,
     pub(super) subscriptions: super::customers::Subscriptions,
 }
@@ -148,6 +149,7 @@ impl Mail {
         match kind {
             Abuse::AccountFraud => REPEAT_MAIL_INTERVAL,
             Abuse::Guessing => Duration::from_secs(6 * 3_600),
+            Abuse::TooManyPhones => DAY,
         }
     }
 
@@ -237,6 +239,7 @@ impl Mail {
             Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. } => {
                 self.subscriptions.record(topic, at)
             }
+            Topic::ForgottenLines { ref partition, .. } => self.lines.record(partition, at),
             Topic::Summary { day } => self.last_summary = day,
             Topic::TokenEnds { token, until, days, .. } => {
                 self.warned.retain(|_, (_, until)| at < *until);

@@ -17,6 +17,7 @@ use super::aged::{Aged, Bound};
 use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
+use super::standing::{FIRST_ADDRESS, LAST_ADDRESS};
 use crate::block_table::{Block, BlockTable};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
@@ -41,6 +42,9 @@ const RELEASES: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_
 /// Blocks of single ports are remembered for a day, so that the next one is longer. As many as
 /// there are sources with strikes.
 const PORT_BLOCKS: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
+
+/// A source, a system, and the one port that is blocked there.
+type AtSystem = (IpAddr, (IpAddr, Option<u16>));
 
 /// The terms of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,6 +164,8 @@ pub(crate) struct Addresses {
     released: Aged<IpAddr, ()>,
     /// How often in a row a port was blocked.
     port_blocks: Aged<(IpAddr, u16), u32>,
+    /// The same for blocks at one system.
+    system_blocks: Aged<AtSystem, u32>,
 }
 
 impl Default for Addresses {
@@ -172,6 +178,7 @@ impl Default for Addresses {
             histories: Histories::default(),
             released: Aged::default(),
             port_blocks: Aged::default(),
+            system_blocks: Aged::default(),
         }
     }
 }
@@ -220,6 +227,18 @@ impl Addresses {
         self.port_blocks.get(&(source, port), PORT_BLOCKS, now).map_or(0, |(_, count)| *count)
     }
 
+    /// How often in a row a source was blocked with this scope at a system, within the last day.
+    pub(crate) fn blocks_counted_at(
+        &self,
+        source: IpAddr,
+        system: IpAddr,
+        scope: Scope,
+        now: Timestamp,
+    ) -> u32 {
+        let counted = self.system_blocks.get(&(source, (system, scope.port())), PORT_BLOCKS, now);
+        counted.map_or(0, |(_, count)| *count)
+    }
+
     /// Whether an attack on this victim, seen by this host, is corroborated by earlier blocks that
     /// still count: by another victim or another host.
     pub(crate) fn is_corroborated(
@@ -239,7 +258,8 @@ impl Addresses {
         let is_longer = self.blocks.blocks(*source).iter().any(|held| held.id == *block && held.is_live(at));
         let is_dynamic = matches!(reason, BlockReason::Attack { .. });
         let detail = Terms { length: until.since(at), strikes: *strikes, is_dynamic };
-        let held = Block { id: *block, scope: *scope, sanction: *sanction, until: *until, detail };
+        let held = Block::of(event, detail);
+        let system = held.system;
         self.blocks.insert(*source, held, at);
         if is_longer || *sanction <= Sanction::SoftBlock {
             return;
@@ -248,6 +268,10 @@ impl Addresses {
             let count = self.port_blocks_counted(*source, port, at).saturating_add(1);
             self.port_blocks.insert((*source, port), count, PORT_BLOCKS, at);
         }
+        if let Some(system) = system {
+            let count = self.blocks_counted_at(*source, system, *scope, at).saturating_add(1);
+            self.system_blocks.insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
+        }
         if 0 < *strikes {
             self.histories.push(*source, (victim_of(reason), Seen::One(host)), at);
         }
@@ -255,7 +279,9 @@ impl Addresses {
 
     /// Notes the victim of a block whose source is a virtual server.
     pub(crate) fn block_pair(&mut self, event: &AddressBlocked, at: Timestamp) {
-        if let BlockReason::Attack { victim, .. } = event.reason {
+        if let BlockReason::Attack { victim, .. } = event.reason
+            && !event.scope.is_at_system()
+        {
             let closed = Closed::of(event.scope, event.sanction);
             self.pairs.block(Pair { source: event.source, victim, closed }, event.until, at);
         }
@@ -285,6 +311,7 @@ impl Addresses {
     fn forgive(&mut self, source: IpAddr, at: Timestamp) {
         self.histories.take(source);
         self.port_blocks.forget((source, 0)..=(source, u16::MAX));
+        self.system_blocks.forget((source, (FIRST_ADDRESS, None))..=(source, (LAST_ADDRESS, Some(u16::MAX))));
         self.released.insert(source, (), RELEASES, at);
     }
 
@@ -386,7 +413,7 @@ impl Canonical for Histories {
 
 impl Canonical for Addresses {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, denied, allowed, pairs, histories, released, port_blocks } = self;
+        let Self { blocks, denied, allowed, pairs, histories, released, port_blocks, system_blocks } = self;
         blocks.put(out);
         denied.put(out);
         allowed.put(out);
@@ -394,5 +421,6 @@ impl Canonical for Addresses {
         histories.put(out);
         released.put(out);
         port_blocks.put(out);
+        system_blocks.put(out);
     }
 }

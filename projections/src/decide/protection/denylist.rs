@@ -1,5 +1,6 @@
 //! Rules for blocks: which events follow from attacks, strikes, and requests of administrators.
 
+mod offices;
 mod servers;
 
 use std::collections::BTreeSet;
@@ -9,8 +10,8 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressBlocked, AddressDenied, AddressReleased, AttackEvent, AttackKind, AttackObserved,
-    BlockReason, DenyReason, DenylistEvent, Event, Evidence, NoteObserved, ReleaseCause, Rule, RuleMode,
-    Sanction, Scope, StrikeDelta, StrikesCounted,
+    BlockReason, DenyReason, DenylistEvent, Event, Evidence, NoteObserved, PhonesSpared, ReleaseCause, Rule,
+    RuleMode, Sanction, Scope, StrikeDelta, StrikesCounted,
 };
 use log_format::ids::{BlockId, CommandId, HostId};
 use log_format::time::Timestamp;
@@ -76,6 +77,7 @@ pub(in crate::decide) fn observe(
         AttackEvent::Observed(observed) => report_attack(model, observed, sighting, at),
         AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, sighting, at),
         AttackEvent::StandingSeen(seen) => vec![super::standing::seen(seen)],
+        AttackEvent::PhonesSpared(spared) => vec![super::standing::spared(&spared)],
         AttackEvent::Noted(noted) => {
             let (source, victim) = (canonical(noted.source), canonical(noted.victim));
             vec![NoteObserved { source, victim, ..noted }.into()]
@@ -110,9 +112,12 @@ fn report_attack(
     let offence = offence.filter(|_| !super::unblocks::is_allowed_at(model, source, victim, at));
     let ended =
         offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
+    let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
+    let (offence, list) = narrowed.unzip();
     let sanction = offence.and_then(|offence| sanction(model, (offence, source), at));
+    let list = list.flatten().filter(|_| sanction.is_some()).map(Event::from);
     let fact = Event::from(observed);
-    std::iter::once(fact).chain(sanction.map(Event::Denylist)).chain(ended).collect()
+    std::iter::once(fact).chain(list).chain(sanction.map(Event::Denylist)).chain(ended).collect()
 }
 
 /// The address or network to block: at most what the sensor suggests. Unproven attacks never block
@@ -122,7 +127,8 @@ fn aimed(source: IpAddr, scope: Scope, due: Due) -> (IpAddr, Scope) {
         (Scope::Prefix(length), Due::Block) => blockable(source, length)
             .map_or((source, Scope::Address), |(base, length)| (base, Scope::Prefix(length))),
         (Scope::Address | Scope::Prefix(_), _) => (source, Scope::Address),
-        (Scope::AddressPort(_), _) => (source, scope),
+        (Scope::AddressPort(_) | Scope::PortAtSystem(_), _) => (source, scope),
+        (Scope::AroundPhones, _) => (PhonesSpared::source_of(source), scope),
     }
 }
 
@@ -144,7 +150,8 @@ fn count_strikes(
     let sums = countable(&model.addresses, &deltas, seen.host, (seen.at, at));
     let triggered: Vec<Event> = sums
         .into_iter()
-        .filter(|_| is_enforced)
+        // The sum names no system, so its block would cut off the phones that work from the source.
+        .filter(|(source, _)| is_enforced && model.standing.of(*source, at).next().is_none())
         .filter_map(|(source, added)| {
             let tally = model.strikes.tally(source, at).and(added);
             let evidence = tally.triggers(limit)?;
@@ -305,7 +312,12 @@ fn sanction(model: &Model, (offence, address): (Offence, IpAddr), at: Timestamp)
     }
     match (model.verdict(address, at), offence.scope, offence.due) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }, _, _) => None,
-        (Verdict::Blocked { .. }, Scope::AddressPort(_), _) => None,
+        (
+            Verdict::Blocked { .. },
+            Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones,
+            _,
+        ) => None,
+        (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => offices::block(model, offence, at),
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), _) => {
             block_port(model, offence, port, at)
         }
@@ -348,8 +360,8 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
 fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Option<DenylistEvent> {
     let (sanction, until) = port_terms(model, &offence, port, at);
-    let held = model.addresses.blocks.held_ports(offence.source, Some(port), at).asked;
-    let pays = held.is_some_and(|held| sanction <= held.sanction);
+    let mut held = model.addresses.blocks.port_blocks(offence.source, at);
+    let pays = held.any(|(blocked, held)| blocked == port && sanction <= held.sanction);
     if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
 }
 

@@ -35,7 +35,7 @@ pub use self::settings::{
     MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,
 };
 pub use self::standing::{
-    MAX_PARTNERS, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding, REMOVAL_LASTS,
-    StandingRemoval, Standings,
+    MAX_PARTNERS, MAX_SPARED, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding,
+    REMOVAL_LASTS, StandingRemoval, Standings,
 };
 pub use self::strikes::{MAX_STRIKING_SOURCES, STRIKE_WINDOW};

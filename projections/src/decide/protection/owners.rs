@@ -48,11 +48,15 @@ impl Systems {
 impl<'a> Owners<'a> {
     /// The customer's partition that has an address.
     pub fn of(self, address: IpAddr) -> Option<&'a str> {
-        let owner = match self.compute.holder_of_address(canonical(address)) {
+        self.since_when(address).map(|(partition, _)| partition)
+    }
+
+    /// The same, and since when it has it.
+    pub(crate) fn since_when(self, address: IpAddr) -> Option<Owner<'a>> {
+        match self.compute.holder_of_address(canonical(address)) {
             Some(holder) => Some(holder).filter(|(partition, _)| *partition != SYSTEM),
             None => self.endpoints.of(address).and_then(|endpoint| self.of_endpoint(endpoint)),
-        };
-        owner.map(|(partition, _)| partition)
+        }
     }
 
     /// The systems of the partitions that are meant.

@@ -41,9 +41,9 @@ impl Closed {
     /// What a sanction with this scope closes.
     pub fn of(scope: Scope, sanction: Sanction) -> Self {
         match scope {
-            Scope::AddressPort(port) => Self::SourcePort(port),
-            Scope::Address | Scope::Prefix(_) if sanction <= Sanction::SoftBlock => Self::SipPorts,
-            Scope::Address | Scope::Prefix(_) => Self::BlockPorts,
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => Self::SourcePort(port),
+            _ if sanction <= Sanction::SoftBlock => Self::SipPorts,
+            Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => Self::BlockPorts,
         }
     }
 

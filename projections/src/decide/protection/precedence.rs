@@ -113,6 +113,8 @@ pub enum Passed {
     NoPortBlock,
     /// This many other ports of it are blocked.
     OtherPorts(usize),
+    /// It is blocked at single systems, around its working phones.
+    AroundPhones,
     /// Neither it nor a network around it is blocked for a time.
     NoBlock,
     /// A permanent block is stronger than its soft block, or that of one port.
@@ -135,6 +137,7 @@ impl fmt::Display for Passed {
             Self::NoPortBlock => f.write_str("none of its ports is blocked"),
             Self::OtherPorts(1) => f.write_str("one of its ports is blocked, the others are not"),
             Self::OtherPorts(count) => write!(f, "{count} of its ports are blocked, the others are not"),
+            Self::AroundPhones => f.write_str("it is blocked at attacked systems only, around its phones"),
             Self::NoBlock => f.write_str("it has no temporary block"),
             Self::WeakerThanPermanent => f.write_str("its permanent block is stronger"),
             Self::NotPermanent => f.write_str("it has no permanent block"),

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AddressDelisted, AddressList, AddressReleased, DenylistEvent, Event, ReleaseCause, Scope, Text,
+    Actor, AddressDelisted, AddressList, AddressReleased, DenylistEvent, Event, ReleaseCause, Text,
 };
 use log_format::time::Timestamp;
 
@@ -116,9 +116,8 @@ fn network_releases(
     cause: &ReleaseCause,
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
-    let scope = Scope::Prefix(network.prefix_len());
     let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();
-    let is_blocked = blocks.any(|block| block.scope == scope && block.is_live(at));
+    let is_blocked = blocks.any(|block| block.network(network.addr()) == network && block.is_live(at));
     if model.addresses.denied.get(&network, at).is_none() {
         return if is_blocked { release_network(model, network, cause, at) } else { Vec::new() };
     }

@@ -5,12 +5,14 @@
 //! their erasure must reach the same state, which it could not with the time of a first report.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use log_format::event::{
-    Actor, AttackEvent, ChapterEvent, Event, NoteKind, SettingsEvent, Standing, StandingRemoved, StandingSeen,
+    Actor, AttackEvent, ChapterEvent, Event, NoteKind, PhonesSpared, SettingsEvent, Standing,
+    StandingRemoved, StandingSeen,
 };
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
@@ -26,13 +28,18 @@ pub const MAX_STANDING_PAIRS: usize = 65_536;
 pub const MAX_PARTNERS: usize = 4_096;
 /// Maximum removals in force: enough to remove every partner.
 pub const MAX_STANDING_REMOVALS: usize = MAX_PARTNERS;
+/// Maximum phones in all lists of spared ones, and maximum lists. The oldest list makes room, and
+/// its block then drops nothing.
+pub const MAX_SPARED: usize = 65_536;
+/// How long a list of spared phones is kept at least: longer than any block around them.
+const SPARED_LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How long a business partner stays one after its last note.
 pub const PARTNER_LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// How long a removed address cannot become a business partner.
 pub const REMOVAL_LASTS: Duration = Duration::from_secs(30 * 86_400);
 
-const FIRST_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-const LAST_ADDRESS: IpAddr = IpAddr::V6(Ipv6Addr::from_bits(u128::MAX));
+pub(super) const FIRST_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+pub(super) const LAST_ADDRESS: IpAddr = IpAddr::V6(Ipv6Addr::from_bits(u128::MAX));
 
 /// A source and a telephone system.
 type Pair = (IpAddr, IpAddr);
@@ -42,6 +49,9 @@ type Pair = (IpAddr, IpAddr);
 pub struct Standings {
     phones: Reports<Phones>,
     partners: Reports<()>,
+    spared: Reports<Vec<SocketAddr>>,
+    /// Derived from `spared`: the phones of all lists.
+    spared_count: usize,
     removals: BTreeMap<IpAddr, StandingRemoval>,
     revision: LogIndex,
 }
@@ -101,6 +111,26 @@ impl Standings {
         self.pairs_of(source..=source, now)
     }
 
+    /// The standing of all addresses of a network at `now`.
+    pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+        self.pairs_of(network.network()..=network.broadcast(), now)
+    }
+
+    /// The phones that a block of this source at a system lets through; `None` if the log has no
+    /// such list.
+    pub fn spared(&self, source: IpAddr, system: IpAddr) -> Option<&[SocketAddr]> {
+        self.spared_report(source, system).map(|report| report.what.as_slice())
+    }
+
+    /// When the log got that list.
+    pub(super) fn spared_at(&self, source: IpAddr, system: IpAddr) -> Option<Timestamp> {
+        self.spared_report(source, system).map(|report| report.at)
+    }
+
+    fn spared_report(&self, source: IpAddr, system: IpAddr) -> Option<&Report<Vec<SocketAddr>>> {
+        self.spared.by_pair.get(&(PhonesSpared::source_of(source), system))
+    }
+
     /// The removals in force at `now`, in order of address.
     pub fn removals(&self, now: Timestamp) -> impl Iterator<Item = &StandingRemoval> {
         self.removals.values().filter(move |removal| now < removal.until)
@@ -154,6 +184,10 @@ impl Standings {
                 self.phones.forget_while(|report| report.at.after(Standing::LASTS) <= at)
                     | pairs.iter().fold(false, |is_changed, pair| self.report(pair, index, at) | is_changed)
             }
+            Event::Attack(AttackEvent::PhonesSpared(spared)) => {
+                self.spare(spared, index, at);
+                false // Sensors do not read these lists.
+            }
             Event::Attack(AttackEvent::Noted(noted))
                 if noted.kind == NoteKind::BusinessPartner && self.removal(noted.source, at).is_none() =>
             {
@@ -188,6 +222,31 @@ impl Standings {
     pub(crate) fn erase_upto(&mut self, last: LogIndex) {
         self.phones.forget_while(|report| report.index <= last);
         self.partners.forget_while(|note| note.index <= last);
+        self.forget_spared_while(|list, _| list.index <= last);
+    }
+
+    /// Replaces the list of one source and system. Older lists make room, and none is ever cut.
+    fn spare(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
+        let (pair, what) = ((spared.source, spared.system), Vec::from_iter(spared.addresses()));
+        self.forget_spared(pair);
+        self.spared_count += places(&what);
+        self.forget_spared_while(|list, count| MAX_SPARED < count || list.at.after(SPARED_LASTS) <= at);
+        self.spared.insert(pair, Report { index, at, what }, usize::MAX);
+    }
+
+    /// Drops the oldest list as long as `is_over` holds for it and the number of all phones.
+    fn forget_spared_while(&mut self, is_over: impl Fn(&Report<Vec<SocketAddr>>, usize) -> bool) {
+        while let Some((_, pair)) = self.spared.by_age.first().copied()
+            && self.spared.by_pair.get(&pair).is_some_and(|list| is_over(list, self.spared_count))
+        {
+            self.forget_spared(pair);
+        }
+    }
+
+    fn forget_spared(&mut self, pair: Pair) {
+        let freed = self.spared.by_pair.get(&pair).map_or(0, |list| places(&list.what));
+        self.spared_count = self.spared_count.saturating_sub(freed);
+        self.spared.remove(pair);
     }
 
     /// Replaces the report of one pair, and says whether that changed anything.
@@ -200,6 +259,19 @@ impl Standings {
         self.phones.insert((source, system), Report { index, at, what }, MAX_STANDING_PAIRS);
         true
     }
+}
+
+/// What a list takes of [`MAX_SPARED`].
+fn places(phones: &[SocketAddr]) -> usize {
+    phones.len().max(1)
+}
+
+/// A sensor's list of spared phones as the log records it. One that is too long is not cut: it
+/// becomes an empty report, which changes nothing.
+pub(in crate::decide) fn spared(list: &PhonesSpared) -> Event {
+    let phones = Vec::from_iter(list.addresses());
+    let spared = PhonesSpared::new(list.source, list.system, &phones);
+    spared.map_or_else(|| StandingSeen { pairs: Vec::new() }.into(), Event::from)
 }
 
 /// A sensor's report as the log records it: canonical, and within its bounds.
@@ -328,9 +400,10 @@ impl Canonical for StandingRemoval {
 
 impl Canonical for Standings {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { phones, partners, removals, revision } = self;
+        let Self { phones, partners, spared, spared_count: _, removals, revision } = self;
         phones.by_pair.put(out);
         partners.by_pair.put(out);
+        spared.by_pair.put(out);
         removals.put(out);
         revision.put(out);
     }

@@ -253,7 +253,7 @@ impl DenylistView {
     }
 
     fn block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
-        let AddressBlocked { block, source, scope, sanction, reason, until, strikes } = event;
+        let AddressBlocked { block, source, scope, reason, strikes, .. } = event;
         // An extended block keeps its start and its reason.
         let held = self.blocks.blocks(*source).iter();
         let mut held =
@@ -262,8 +262,7 @@ impl DenylistView {
             Some(held) => held.detail.clone(),
             None => Detail::new((entry, network_of(*source, *scope)), *strikes, reason),
         };
-        let block = Block { id: *block, scope: *scope, sanction: *sanction, until: *until, detail };
-        self.put_block(*source, block, entry.at);
+        self.put_block(*source, Block::of(event, detail), entry.at);
     }
 
     fn deny(&mut self, entry: Entry<'_>, event: &AddressDenied) {
@@ -319,7 +318,7 @@ impl DenylistView {
     /// The rows that block an address at `now`: its own blocks, and blocked or denied networks
     /// around it.
     pub fn rows_of(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = DenylistRow<'_>> {
-        let own = self.blocks.blocks(address).iter().filter(|block| !matches!(block.scope, Scope::Prefix(_)));
+        let own = self.blocks.blocks(address).iter().filter(move |block| !block.is_of_network(address));
         let around = self.blocks.around(address);
         let blocked = own.map(move |block| (address, block)).chain(around);
         let blocked = blocked.filter(move |(address, block)| self.drops(*address, block, now));
@@ -389,6 +388,12 @@ impl DenylistRow<'_> {
         network_of(self.address, self.scope)
     }
 
+    /// The one telephone system at which it holds; `None`: all.
+    pub fn system(&self) -> Option<IpAddr> {
+        let Reason::Attack(reason) = self.reason else { return None };
+        reason.victim.filter(|_| self.scope.is_at_system())
+    }
+
     pub(super) fn fits(&self, query: &DenylistQuery<'_>) -> bool {
         let (attack, user_agent) = match self.reason {
             Reason::Attack(reason) => (Some(reason.attack), Some(&reason.user_agent)),
@@ -436,7 +441,7 @@ impl Detail {
 }
 
 pub(super) fn block_row(address: IpAddr, block: &Block<Detail>) -> DenylistRow<'_> {
-    let Block { id, scope, sanction, until, detail } = block;
+    let Block { id, scope, system: _, sanction, until, detail } = block;
     detail.row((*id, address), (*scope, *sanction), Some(*until))
 }
 

@@ -1,10 +1,10 @@
 //! Explains why an address is blocked or not: the deciding rule, and all data about the address.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use log_format::event::{Country, EnforcementMode, Text};
+use log_format::event::{Country, EnforcementMode, Scope, Text};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -13,7 +13,7 @@ use super::denylist::{AllowedRow, DenylistRow};
 use super::notes::NoteRow;
 use super::standing::StandingRow;
 use crate::address::canonical;
-use crate::decide::precedence::{self, Border, Held, Ruling};
+use crate::decide::precedence::{self, Border, Held, HeldBlock, Passed, Ruling};
 use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
 use crate::read::{Page, ReadModels};
 
@@ -108,7 +108,9 @@ impl ReadModels {
             Some(_) if here.is_partner => Border::Exempt,
             Some(_) => Border::Closed(IpNet::from(address)),
         };
-        let ruling = precedence::ruling(&Held { feeds: here.feeds, border, ..self.held(address, port, now) });
+        let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
+        let held = Held { feeds: here.feeds, border, ..self.held(address, port, now) };
+        let ruling = self.ruling_with(held, &blocks, port.map(|port| SocketAddr::new(address, port)));
         let allowed = match ruling.verdict {
             Verdict::Allowed { network, .. } => self.denylist.allowance_of(network, now),
             Verdict::NeverBlocked(_)
@@ -130,7 +132,7 @@ impl ReadModels {
             mode: self.settings.current().mode,
             here,
             border,
-            blocks: self.denylist.rows_of(address, now).collect(),
+            blocks,
             allowed,
             attacks_total: hosts.iter().map(|(_, count)| count).sum(),
             hosts: hosts.into_iter().filter_map(|(shared, _)| shared.host()).collect(),
@@ -142,6 +144,39 @@ impl ReadModels {
             system: self.endpoints.of(address),
             standing: self.standing_of(address, now).collect(),
             views: self,
+        }
+    }
+
+    /// The ruling with the blocks around phones: they count like a block of each port that they
+    /// drop.
+    fn ruling_with(&self, mut held: Held, blocks: &[DenylistRow<'_>], asked: Option<SocketAddr>) -> Ruling {
+        let around = || blocks.iter().filter(|row| self.spared_by(row).is_some());
+        let dropping = around().filter(|row| asked.is_some_and(|phone| self.is_hit_by(row, phone)));
+        let dropping = dropping.filter_map(|row| {
+            Some(HeldBlock { network: row.network(), sanction: row.sanction, until: row.until? })
+        });
+        held.ports.asked = dropping.chain(held.ports.asked).max_by_key(|block| (block.sanction, block.until));
+        let mut ruling = precedence::ruling(&held);
+        for (_, why) in &mut ruling.passed {
+            if matches!(why, Passed::NoPortBlock | Passed::OtherPorts(_)) && around().next().is_some() {
+                *why = Passed::AroundPhones;
+            }
+        }
+        ruling
+    }
+
+    /// The phones that a block around phones lets through. `None` for any other block, and for one
+    /// that drops nothing because its list is gone.
+    pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
+        self.standing.spared(row.address, row.system().filter(|_| row.scope == Scope::AroundPhones)?)
+    }
+
+    /// Whether a block of a phone's address drops that phone, at the systems where it holds.
+    pub(super) fn is_hit_by(&self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
+        match row.scope {
+            Scope::Address | Scope::Prefix(_) => true,
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => port == phone.port(),
+            Scope::AroundPhones => self.spared_by(row).is_some_and(|spared| !spared.contains(&phone)),
         }
     }
 }

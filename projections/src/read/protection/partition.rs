@@ -37,6 +37,8 @@ pub enum Outcome {
     Blocked(Timestamp),
     /// Some of its ports are blocked, the last one until then.
     PortsBlocked(Timestamp),
+    /// It is blocked at a system that it attacked until then, except for its working phones.
+    AroundPhones(Timestamp),
     /// A blocklist that the provider follows names it.
     OnBlocklist,
     /// The provider blocks their country.
@@ -54,7 +56,7 @@ impl Outcome {
             Self::CountryDenied(_) => "country",
             Self::DeniedByProvider => "provider-denied",
             Self::Blocked(_) => "blocked",
-            Self::PortsBlocked(_) => "port-blocked",
+            Self::PortsBlocked(_) | Self::AroundPhones(_) => "port-blocked",
             Self::OnBlocklist => "blocklist",
             Self::CountryDeniedByProvider(_) => "provider-country",
         }
@@ -67,12 +69,16 @@ impl Outcome {
 
     /// Whether the partition's unblock would let them through.
     pub const fn yields_to_unblock(self) -> bool {
-        matches!(self, Self::Blocked(_) | Self::PortsBlocked(_))
+        matches!(self, Self::Blocked(_) | Self::PortsBlocked(_) | Self::AroundPhones(_))
     }
 
     /// When it ends by itself.
     pub const fn until(self) -> Option<Timestamp> {
-        if let Self::Unblocked(until) | Self::Blocked(until) | Self::PortsBlocked(until) = self {
+        if let Self::Unblocked(until)
+        | Self::Blocked(until)
+        | Self::PortsBlocked(until)
+        | Self::AroundPhones(until) = self
+        {
             Some(until)
         } else {
             None
@@ -164,6 +170,10 @@ impl Ruling {
             Outcome::PortsBlocked(until) => {
                 format!("A phone at {address} is blocked at {place} until {}.", moment(until))
             }
+            Outcome::AroundPhones(until) => format!(
+                "{address} is blocked at the system that it attacked until {}; its working phones get through.",
+                moment(until)
+            ),
             Outcome::OnBlocklist => {
                 format!("{address} is dropped at {place}, since a public blocklist names it.")
             }
@@ -212,14 +222,15 @@ impl<'a> PartitionView<'a> {
         self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.partition))
     }
 
-    /// Whether the answering host drops what a phone sends to the partition's systems. It is the
-    /// outcome of [`Self::ruling`] for the phone's own port, on a host that does not only watch.
-    pub fn drops(&self, phone: SocketAddr, here: &LocalFacts) -> bool {
+    /// Whether the answering host drops what a phone sends to the partition's system with these
+    /// addresses. It is the outcome of [`Self::ruling`] for the phone's own port, on a host that
+    /// does not only watch.
+    pub fn drops(&self, phone: SocketAddr, system: &[IpAddr], here: &LocalFacts) -> bool {
         let address = canonical(phone.ip());
-        let is_its =
-            |row: &DenylistRow<'_>| !matches!(row.scope, Scope::AddressPort(port) if port != phone.port());
-        let rows =
-            self.views.denylist.rows_of(address, self.now).filter(|row| is_its(row) && self.applies(row));
+        let rows = self.views.denylist.rows_of(address, self.now).filter(|row| {
+            row.system().map_or_else(|| self.applies(row), |at| system.contains(&at))
+                && self.views.is_hit_by(row, SocketAddr::new(address, phone.port()))
+        });
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
             || here.opened.is_some()
             || here.exclusion.is_some();
@@ -232,7 +243,7 @@ impl<'a> PartitionView<'a> {
         let rows =
             Vec::from_iter(self.views.denylist.rows_of(address, self.now).filter(|row| self.applies(row)));
         let strongest =
-            rows.iter().max_by_key(|row| (!matches!(row.scope, Scope::AddressPort(_)), row.sanction));
+            rows.iter().max_by_key(|row| (row.scope.port().is_none(), row.scope.is_whole(), row.sanction));
         let cause = strongest.map(|row| self.cause(row));
         Ruling { address, outcome: self.outcome(address, &rows, here), cause }
     }
@@ -251,6 +262,12 @@ impl<'a> PartitionView<'a> {
             known.flat_map(|address| denylist.rows_of(address, now).map(move |row| (address, row)));
         let of_attackers = denylist.rows(now).filter(is_own).map(|row| (row.address, row));
         let rows = of_known.chain(of_attackers).filter(|(_, row)| self.applies(row));
+        let rows =
+            rows.map(|(address, row)| (if row.scope.is_at_system() { row.address } else { address }, row));
+        let has_phones = |address: IpAddr, row: &DenylistRow<'_>| {
+            let network = if row.scope.is_at_system() { row.network() } else { IpNet::from(address) };
+            offices.range(network.network()..=network.broadcast()).next().is_some()
+        };
         let mut blocks =
             Vec::from_iter(rows.filter(|(address, row)| seen.insert((*address, row.block))).map(
                 |(address, row)| PartitionBlock {
@@ -261,7 +278,7 @@ impl<'a> PartitionView<'a> {
                         DenylistRow { address, scope: Scope::Address, ..row }
                     },
                     cause: self.cause(&row),
-                    has_phones: offices.contains(&address),
+                    has_phones: has_phones(address, &row),
                     outcome: self.ruling(address, &LocalFacts::default()).outcome,
                 },
             ));
@@ -271,10 +288,10 @@ impl<'a> PartitionView<'a> {
     }
 
     /// Whether the partition may know of a block. That of another's server, for an attack on a third
-    /// one, would tell of both.
+    /// one, would tell of both. One that holds at another's system does not concern it.
     fn applies(&self, row: &DenylistRow<'_>) -> bool {
         let holder = self.views.compute.holder_of_address(row.address);
-        holder.is_none_or(|(holder, _)| holder == self.partition)
+        (holder.is_none_or(|(holder, _)| holder == self.partition) && !row.scope.is_at_system())
             || matches!(self.cause(row), Cause::Attack { .. })
     }
 
@@ -300,22 +317,20 @@ impl<'a> PartitionView<'a> {
                 Outcome::Denied(network)
             };
         }
-        let end = |of_port: bool| {
+        let end = |is_meant: fn(Scope) -> bool| {
             let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
-            timed
-                .filter(|row| matches!(row.scope, Scope::AddressPort(_)) == of_port)
-                .filter_map(|row| row.until)
-                .max()
+            timed.filter(|row| is_meant(row.scope)).filter_map(|row| row.until).max()
         };
         let country = here.country.filter(|_| !here.is_partner);
         let of_provider = &self.views.settings.current().geo;
         let outcomes = [
             self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
-            end(false).map(Outcome::Blocked),
+            end(Scope::is_whole).map(Outcome::Blocked),
             country.filter(|country| self.lists.geo.drops(*country)).map(Outcome::CountryDenied),
             here.feeds.map(|_| Outcome::OnBlocklist),
             country.filter(|country| of_provider.drops(*country)).map(Outcome::CountryDeniedByProvider),
-            end(true).map(Outcome::PortsBlocked),
+            end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
+            end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),
         ];
         outcomes.into_iter().flatten().next().unwrap_or(Outcome::Open)
     }

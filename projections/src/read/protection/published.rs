@@ -1,6 +1,6 @@
 //! The feed that this cluster publishes: addresses that are blocked for proven attacks.
 
-use log_format::event::{Evidence, Sanction, Scope};
+use log_format::event::{Evidence, Sanction};
 use log_format::time::Timestamp;
 
 use super::denylist::{DenylistRow, Reason};
@@ -16,7 +16,7 @@ impl ReadModels {
             Reason::Manual { note: _ } => false,
         };
         let rows = self.denylist.rows(now).filter(is_proven);
-        let whole = rows.filter(|row| !matches!(row.scope, Scope::AddressPort(_))).map(|row| row.network());
+        let whole = rows.filter(|row| row.scope.is_whole()).map(|row| row.network());
         Named::of(whole.filter(|network| {
             let allowed = &self.denylist.allowed;
             let is_allowed = allowed.covering(network.addr(), now).next().is_some()

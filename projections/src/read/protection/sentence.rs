@@ -2,6 +2,7 @@
 //! Untrusted text is shown in quotes and only as [`Text::visible`].
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 
 use log_format::event::{Actor, EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
@@ -14,6 +15,7 @@ use crate::decide::precedence::{Border, Step};
 use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
+use crate::read::counted;
 
 impl Explanation<'_> {
     /// The explanation as text.
@@ -27,7 +29,7 @@ impl Explanation<'_> {
                     None => self.dropped("is"),
                 }
             }
-            Verdict::Free => self.free(),
+            Verdict::Free => self.around_phones().unwrap_or_else(|| self.free()),
         };
         match (self.border, self.ruling.step) {
             (Border::Open, _) | (Border::Closed(_), Step::Countries) => {}
@@ -157,9 +159,9 @@ impl Explanation<'_> {
 
     /// Describes the block or denial that decided: the strongest matching one.
     fn dropped(&self, verb: &str) -> String {
-        let fits = |row: &&DenylistRow<'_>| match (row.scope, self.port) {
-            (Scope::AddressPort(port), asked) => asked == Some(port),
-            (Scope::Address | Scope::Prefix(_), _) => true,
+        let fits = |row: &&DenylistRow<'_>| match self.port {
+            Some(port) => self.views.is_hit_by(row, SocketAddr::new(self.address, port)),
+            None => row.scope.is_whole(),
         };
         let end = |row: &&DenylistRow<'_>| row.until.unwrap_or(Timestamp::MAX);
         let decides = |row: &&DenylistRow<'_>| match self.ruling.verdict {
@@ -187,13 +189,20 @@ impl Explanation<'_> {
             Some(until) => format!("until {}", moment(until)),
             None => "until an administrator unblocks it".to_owned(),
         };
-        let whole = match row.scope {
-            Scope::Prefix(_) => format!(" with its network {}", row.network()),
-            Scope::Address | Scope::AddressPort(_) => String::new(),
-        };
+        let network = row.network();
+        let is_network = network.prefix_len() < network.max_prefix_len();
+        let whole = if is_network { format!(" with its network {network}") } else { String::new() };
+        if let Some(system) = row.system() {
+            let except = match self.views.spared_by(row).map_or(0, <[_]>::len) {
+                0 => String::new(),
+                count => format!(", except for {},", counted(count as u64, "working phone")),
+            };
+            return format!("blocked{whole} at {system} only{except} {until} because {}", self.because(row));
+        }
         let is_of_server = self.server.is_some() && matches!(row.reason, Reason::Attack(_));
         let reach = match row.scope {
             _ if !is_of_server || row.sanction == Sanction::Permanent => "",
+            Scope::PortAtSystem(_) | Scope::AroundPhones => "",
             Scope::AddressPort(_) => ". This applies only at the virtual server that it attacked",
             Scope::Address | Scope::Prefix(_) => {
                 ". This applies only at the virtual servers that it attacked, and at those of other \
@@ -238,13 +247,27 @@ impl Explanation<'_> {
         )
     }
 
-    fn free(&self) -> String {
-        let blocks = || {
-            self.blocks.iter().filter_map(|row| match row.scope {
-                Scope::AddressPort(port) => Some((port, row)),
-                Scope::Address | Scope::Prefix(_) => None,
-            })
+    /// Describes the blocks around phones of an address that no other block drops as a whole.
+    fn around_phones(&self) -> Option<String> {
+        let rows = || self.blocks.iter().filter(|row| self.views.spared_by(row).is_some());
+        let block = self.block(rows().max_by_key(|row| row.until)?);
+        let more = match BTreeSet::from_iter(rows().map(DenylistRow::system)).len().saturating_sub(1) {
+            0 => String::new(),
+            count => format!(" The same holds at {}.", counted(count as u64, "other system")),
         };
+        let (first, verb) =
+            self.nothing_dropped().map_or((String::new(), "is"), |why| (why + " ", "would be"));
+        let subject = self.subject();
+        Some(match self.port {
+            Some(_) => format!(
+                "{first}{subject} is let through, since a phone works from it. The address {verb} {block}.{more}"
+            ),
+            None => format!("{first}{subject} {verb} {block}.{more}"),
+        })
+    }
+
+    fn free(&self) -> String {
+        let blocks = || self.blocks.iter().filter_map(|row| Some((row.scope.port()?, row)));
         let ports: BTreeSet<u16> = blocks().map(|(port, _)| port).collect();
         let subject = self.subject();
         let longest = blocks().map(|(_, row)| row).max_by_key(|row| row.until);

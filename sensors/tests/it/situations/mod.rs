@@ -153,8 +153,10 @@ impl Situation {
         };
         let address = IpAddr::from(address);
         let is_hit = match observed.scope {
-            Scope::Address => observed.source == address,
-            Scope::AddressPort(port) => observed.source == address && !is_spared(port),
+            Scope::Address | Scope::AroundPhones => observed.source == address,
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => {
+                observed.source == address && !is_spared(port)
+            }
             Scope::Prefix(length) => {
                 IpNet::new(observed.source, length).is_ok_and(|network| network.contains(&address))
             }

@@ -139,6 +139,7 @@ const fn reason(list: List) -> Option<Reason> {
         List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => None,
         List::BlockedNets | List::Feeds | List::FeedNets | List::Probe | List::Flooded => None,
         List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked | List::OfCountry(_) => None,
+        List::SystemPorts | List::AroundPhones | List::SparedPhones => None,
         List::Denied => Some(Reason::Denied),
         List::Blocked => Some(Reason::Blocked),
         List::Provisional => Some(Reason::Provisional),

@@ -12,7 +12,7 @@ use log_format::ids::LogIndex;
 use node::wire::Warning;
 use projections::decide::Pair;
 use projections::feeds::Dropped;
-use projections::plan::firewall::{FirewallChange, FirewallPlan};
+use projections::plan::firewall::{AtSystem, FirewallChange, FirewallPlan, Sparing};
 use sensors::Networks;
 
 /// Commands in the queue at most. When it is full, single blocks are dropped, and the thread asks
@@ -33,6 +33,8 @@ pub(crate) enum FirewallCommand {
         pair: Pair,
         lasts: Duration,
     },
+    /// Boxed for the same reason.
+    ProvisionalAtSystem(Box<ProvisionalAtSystem>),
     Lift {
         source: IpAddr,
     },
@@ -71,6 +73,14 @@ pub(crate) enum FirewallCommand {
     /// The kernel has reported a change of the table.
     Noticed,
     Stop,
+}
+
+/// A sensor's block at one system.
+pub(crate) struct ProvisionalAtSystem {
+    pub(crate) at: AtSystem,
+    pub(crate) sparing: Sparing,
+    /// As for [`FirewallHandle::provisional`].
+    pub(crate) triggered_at: Option<Duration>,
 }
 
 /// How long a test waits for the thread, which may be converging full sets.
@@ -148,6 +158,12 @@ impl FirewallHandle {
     /// Blocks a virtual server at the one that it attacks, until the log has decided.
     pub(crate) fn provisional_pair(&self, pair: Pair, lasts: Duration) {
         self.offer(FirewallCommand::ProvisionalPair { pair, lasts });
+    }
+
+    /// Blocks a source from which phones work at the system that it attacks, until the log has
+    /// decided.
+    pub(crate) fn provisional_at_system(&self, block: ProvisionalAtSystem) {
+        self.offer(FirewallCommand::ProvisionalAtSystem(Box::new(block)));
     }
 
     /// Ends a provisional block: the log decided against it.

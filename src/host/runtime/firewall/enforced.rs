@@ -89,6 +89,10 @@ impl BlockFeed {
                 }
                 Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => None,
                 Change::BlockPair { .. } | Change::UnblockPair(_) => None,
+                Change::BlockAtSystem { .. }
+                | Change::UnblockAtSystem(_)
+                | Change::Spare { .. }
+                | Change::EndSparing { .. } => None,
                 Change::BlockNet(_) | Change::UnblockNet(_) => None,
                 Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => None,
             }

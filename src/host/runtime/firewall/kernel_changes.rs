@@ -8,6 +8,11 @@ use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
 use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, Terms};
 
+/// What phones need beside SIP: name service, TFTP and HTTP. No block at a system closes them.
+const PROVISIONING: [u16; 3] = [53, 69, 80];
+/// HTTPS, which a block at a system closes only if it is configured as a port of SIP.
+const HTTPS: u16 = 443;
+
 /// The kernel's changes for a change of the plan, in order.
 pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Change> {
     let mut changes = Vec::new();
@@ -48,17 +53,30 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
 }
 
 /// The ports that blocks close, and what is shaped. In watch mode nothing is shaped.
-pub(crate) fn traffic(terms: &Terms, beside_sip: &[PortRange]) -> Traffic {
+pub(crate) fn traffic(terms: &Terms, over_connections: &[PortRange]) -> Traffic {
     let Terms { mode, exclusion: _, sip_ports, block_scope, is_tftp_shaped, is_dns_shaped } = terms;
     let is_blocking = *mode == EnforcementMode::Block;
+    let all_sip = [sip_ports, over_connections].concat();
+    let beside_sip =
+        PROVISIONING.into_iter().chain([HTTPS]).map(|port| PortRange { first: port, last: port });
     Traffic {
         sip_ports: sip_ports.clone(),
         block_ports: match block_scope {
-            BlockScope::Signalling => [sip_ports, beside_sip].concat(),
+            BlockScope::Signalling => all_sip.iter().copied().chain(beside_sip).collect(),
             BlockScope::Everything => Vec::new(),
         },
+        system_ports: PROVISIONING.into_iter().fold(all_sip, without),
         shaped: Shaped { tftp: is_blocking && *is_tftp_shaped, dns: is_blocking && *is_dns_shaped },
     }
+}
+
+/// The ranges without one port.
+fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
+    let parts = ranges.into_iter().flat_map(|PortRange { first, last }| {
+        let below = PortRange { first, last: last.min(port.saturating_sub(1)) };
+        [below, PortRange { first: first.max(port.saturating_add(1)), last }]
+    });
+    parts.filter(|range| range.first <= range.last).collect()
 }
 
 /// The changes without those that the kernel refused: allowed addresses, and addresses for which
@@ -73,6 +91,10 @@ pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Ch
         Change::BlockPort { .. } | Change::UnblockPorts { .. } => true,
         Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => true,
         Change::BlockPair { .. } | Change::UnblockPair(_) => true,
+        Change::BlockAtSystem { .. }
+        | Change::UnblockAtSystem(_)
+        | Change::Spare { .. }
+        | Change::EndSparing { .. } => true,
         Change::BlockNet(_) | Change::UnblockNet(_) => true,
         Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => true,
     };
@@ -86,6 +108,21 @@ mod tests {
     use actuators::firewall::Refusal;
 
     use super::*;
+
+    #[test]
+    fn a_block_at_a_system_closes_all_of_sip_and_nothing_else() {
+        let ports = |first, last| PortRange { first, last };
+        let terms = Terms {
+            mode: EnforcementMode::Block,
+            exclusion: None,
+            sip_ports: vec![ports(5060, 5060)],
+            block_scope: BlockScope::Everything,
+            is_tftp_shaped: false,
+            is_dns_shaped: false,
+        };
+        let closed = traffic(&terms, &[ports(80, 81), ports(5061, 5061)]).system_ports;
+        assert_eq!(closed, [ports(5060, 5060), ports(81, 81), ports(5061, 5061)]);
+    }
 
     #[test]
     fn refused_blocks_are_left_out() {

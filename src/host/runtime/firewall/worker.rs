@@ -21,7 +21,8 @@ use projections::host_status::FirewallMode;
 use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan};
 use sensors::Networks;
 
-use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken};
+use super::at_systems::BlocksAtSystems;
+use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken, ProvisionalAtSystem};
 use super::conntrack;
 use super::counters::{Counters, note_drift};
 use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
@@ -81,10 +82,11 @@ struct FirewallWorker {
     failure: Option<String>,
     /// Why the log lets this host only watch; `None`: it blocks.
     watching: Option<String>,
-    /// Ports that a block closes besides those of SIP.
-    block_ports: Vec<PortRange>,
+    /// This host's ports of SIP over connections.
+    connection_ports: Vec<PortRange>,
     provisional: ProvisionalBlocks,
     pairs: PairBlocks,
+    at_systems: BlocksAtSystems,
     rations: Rations,
     /// Networks that country blocks drop.
     countries: Box<Networks>,
@@ -108,8 +110,8 @@ struct FirewallWorker {
 pub(crate) struct Setup {
     pub(crate) workers: Arc<Workers>,
     pub(crate) layout: Layout,
-    /// Ports that a block closes besides those of SIP.
-    pub(crate) block_ports: Vec<PortRange>,
+    /// This host's ports of SIP over connections.
+    pub(crate) connection_ports: Vec<PortRange>,
     /// Networks that this host never drops, whatever the log says.
     pub(crate) never_block: BTreeSet<IpNet>,
 }
@@ -122,7 +124,7 @@ pub(crate) fn start(
     block_feed: BlockFeed,
     urgent: &Urgent,
 ) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
-    let Setup { workers, layout, block_ports, never_block } = setup;
+    let Setup { workers, layout, connection_ports, never_block } = setup;
     let (sender, orders) = FirewallHandle::channel();
     let shared = Arc::new(FirewallStatus::default());
     let layout = suited_to_bridges(layout, config);
@@ -146,9 +148,10 @@ pub(crate) fn start(
         is_loading: false,
         failure: None,
         watching: None,
-        block_ports,
+        connection_ports,
         provisional: ProvisionalBlocks::default(),
         pairs: PairBlocks::default(),
+        at_systems: BlocksAtSystems::default(),
         rations: Rations::default(),
         countries: Box::default(),
         partition_countries: BTreeMap::new(),
@@ -240,11 +243,17 @@ impl FirewallWorker {
         if let Some(Err(error)) = self.firewall.take().map(FirewallProcess::remove) {
             self.fail(&error);
         }
-        self.provisional.clear();
-        self.pairs.clear();
-        self.rations.clear();
+        self.clear_provisional();
         self.block_feed.send(&BlockUpdate::Nothing);
         self.ask_for_plan();
+    }
+
+    /// Forgets all that this host has decided by itself.
+    fn clear_provisional(&mut self) {
+        self.provisional.clear();
+        self.pairs.clear();
+        self.at_systems.clear();
+        self.rations.clear();
     }
 
     fn open(&mut self) {
@@ -272,9 +281,7 @@ impl FirewallWorker {
         for order in batch {
             match order {
                 FirewallCommand::Change { change, upto } => {
-                    self.note_change(&change);
-                    changes.extend(kernel_changes(&change, now));
-                    changes.extend(self.pair_changes(&change, now));
+                    changes.extend(self.follow(&change, now));
                     self.upto = upto;
                 }
                 FirewallCommand::Provisional { warning, triggered_at } => {
@@ -285,10 +292,13 @@ impl FirewallWorker {
                 FirewallCommand::ProvisionalPair { pair, lasts } => {
                     changes.extend(self.is_blocking().then(|| self.pairs.block(pair, lasts, now)).flatten());
                 }
-                FirewallCommand::Lift { source } => changes.extend(self.lift(source)),
+                FirewallCommand::ProvisionalAtSystem(block) => {
+                    changes.extend(self.block_at_system(*block, &mut triggered, now));
+                }
+                FirewallCommand::Lift { source } => changes.extend(self.lift(source, now)),
                 FirewallCommand::ExemptRegistered { sources } => {
-                    let lasts = recent_registrations::LASTS;
-                    let exempt = |address| Change::ExemptRegistered { address, lasts };
+                    let exempt =
+                        |address| Change::ExemptRegistered { address, lasts: recent_registrations::LASTS };
                     changes.extend(sources.into_iter().map(exempt));
                 }
                 FirewallCommand::Ration { system, lasts } => {
@@ -335,14 +345,47 @@ impl FirewallWorker {
         is_over
     }
 
+    /// Follows a change of the plan, and returns the kernel's changes for it.
+    fn follow(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
+        let mut changes: Vec<Change> =
+            change.overruled.iter().filter_map(|source| self.lift_everywhere(*source)).collect();
+        self.note_change(change);
+        changes.extend(kernel_changes(change, now));
+        changes.extend(self.pair_changes(change, now));
+        for (source, blocks) in &change.at_systems {
+            changes.extend(self.at_systems.decide(*source, blocks, now));
+        }
+        changes.extend(change.addresses.keys().flat_map(|source| self.at_systems.lift(*source, now)));
+        changes
+    }
+
+    /// Returns the kernel's changes for a sensor's block at one system.
+    fn block_at_system(
+        &mut self,
+        block: ProvisionalAtSystem,
+        triggered: &mut Vec<Duration>,
+        now: Timestamp,
+    ) -> Vec<Change> {
+        let ProvisionalAtSystem { at, sparing, triggered_at } = block;
+        let changes = if self.is_blocking() { self.at_systems.block(at, sparing, now) } else { Vec::new() };
+        triggered.extend(triggered_at.filter(|_| !changes.is_empty()));
+        changes
+    }
+
     /// Ends the provisional blocks of a source, and returns the kernel's changes for that.
-    fn lift(&mut self, source: IpAddr) -> Vec<Change> {
+    fn lift(&mut self, source: IpAddr, now: Timestamp) -> Vec<Change> {
+        let mut changes = self.pairs.lift(source);
+        changes.extend(self.at_systems.lift(source, now));
+        changes.extend(self.lift_everywhere(source));
+        changes
+    }
+
+    /// The same for only those that hold at all systems.
+    fn lift_everywhere(&mut self, source: IpAddr) -> Option<Change> {
         if self.provisional.lift_ports(source) {
             self.ask_for_plan(); // The plan has the other blocked ports of this address.
         }
-        let mut changes = self.pairs.lift(source);
-        changes.extend(self.provisional.lift(source).then_some(Change::Unblock { address: source }));
-        changes
+        self.provisional.lift(source).then_some(Change::Unblock { address: source })
     }
 
     /// The kernel's changes for what a change of the plan says about virtual servers.
@@ -436,6 +479,7 @@ impl FirewallWorker {
         self.upto = upto;
         self.provisional.decide_all(plan);
         self.pairs.decide(&plan.pairs, now);
+        self.at_systems.decide_all(&plan.at_systems);
         let was_closed = self.firewall.is_none();
         if was_closed {
             self.open();
@@ -490,7 +534,7 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         };
-        let layout = self.layout.with_traffic(traffic(&plan.terms, &self.block_ports))?;
+        let layout = self.layout.with_traffic(traffic(&plan.terms, &self.connection_ports))?;
         if layout != self.layout {
             firewall.relayout(layout.clone())?;
             self.closed_ports = layout.traffic().block_ports.as_slice().into();
@@ -534,9 +578,7 @@ impl FirewallWorker {
 
     fn desired(&mut self, plan: &FirewallPlan, now: Timestamp) -> Desired {
         if plan.terms.mode == EnforcementMode::Watch {
-            self.provisional.clear();
-            self.pairs.clear();
-            self.rations.clear();
+            self.clear_provisional();
             return Desired { feeds: Some(Arc::default()), ..Desired::default() };
         }
         let narrow = plan
@@ -548,6 +590,7 @@ impl FirewallWorker {
             soft_blocked: plan.soft_blocked.clone(),
             narrow: narrow.collect(),
             pairs: self.pairs.desired(now),
+            at_systems: self.at_systems.desired(now),
             provisional: BTreeMap::new(),
             blocked_nets: plan.blocked_nets.clone(),
             denied: plan.denied.clone(),

@@ -39,7 +39,7 @@ impl<'a> Blocks<'a> {
         PartitionView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
-    fn drops(self, protection: &PartitionView<'_>, source: SocketAddr) -> bool {
+    fn drops(self, protection: &PartitionView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
         let (state, address) = (&self.host.state, source.ip());
         let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
         let here = LocalFacts {
@@ -48,14 +48,14 @@ impl<'a> Blocks<'a> {
             opened: self.host.opened(),
             ..api::ports::local_facts(self.views, self.host.identity.host, &named)
         };
-        protection.drops(source, &here)
+        protection.drops(source, system, &here)
     }
 
     /// The blocked addresses among those of a system's phones.
     fn blocked(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
         let protection = self.protection(system);
         BTreeSet::from_iter(
-            sources.filter(|source| self.drops(&protection, *source)).map(|source| source.ip()),
+            sources.filter(|source| self.drops(&protection, system, *source)).map(|source| source.ip()),
         )
         .len()
     }
@@ -179,7 +179,7 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
             user_agent: phone.user_agent.visible(),
             until: phone.until.into(),
             registered: now < phone.until,
-            blocked: blocks.drops(&protection, phone.address),
+            blocked: blocks.drops(&protection, &addresses, phone.address),
             unreachable: phone.is_unreachable,
             server: server.as_ref().map(|server| VpsName::new(server.id, &server.name)),
             system: system.to_string(),

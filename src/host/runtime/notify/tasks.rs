@@ -43,6 +43,7 @@ impl BackgroundTask for MailTask {
                 [
                     views.mail.due(&views.accounts, now),
                     views.mail.partition_summaries_due(&views.accounts, now),
+                    views.forgotten_lines_due(now),
                 ]
                 .concat()
             };

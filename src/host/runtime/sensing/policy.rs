@@ -9,15 +9,6 @@ use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode
 use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
 use sensors::{Card, Mode, Policy, SystemRules, VirtualServer};
 
-/// Names (RFC 1035).
-const DNS: u16 = 53;
-/// Files for phones (RFC 1350).
-const TFTP: u16 = 69;
-/// Pages and files for phones.
-const HTTP: u16 = 80;
-/// The same over TLS.
-const HTTPS: u16 = 443;
-
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
 pub(crate) fn policy_of(
     settings: &Settings,
@@ -112,13 +103,11 @@ fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {
     }
 }
 
-/// Ports that a block closes besides the cluster's SIP ports: SIP over connections, and what phones
-/// need for provisioning (DNS, TFTP and HTTP).
-pub(crate) fn ports_beside_sip(surroundings: &Surroundings) -> Vec<PortRange> {
+/// This host's ports of SIP over TCP, WebSocket and TLS, besides the cluster's SIP ports.
+pub(crate) fn connection_ports(surroundings: &Surroundings) -> Vec<PortRange> {
     let Policy { sip_tcp_ports, websocket_ports, tls_ports, .. } =
         policy_of(&Settings::default(), &[], &BTreeSet::new(), surroundings);
-    let provisioning = [DNS, TFTP, HTTP, HTTPS].map(|port| PortRange { first: port, last: port });
-    [sip_tcp_ports, websocket_ports, tls_ports, provisioning.to_vec()].concat()
+    [sip_tcp_ports, websocket_ports, tls_ports].concat()
 }
 
 const fn mode_of(mode: RuleMode) -> Mode {

@@ -15,17 +15,21 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
 use config::{Config, SensorConfig};
-use log_format::event::{AttackEvent, AttackObserved, Sanction, Scope, StandingSeen, StrikesCounted};
+use log_format::event::{
+    AttackEvent, AttackObserved, Feature, NoteKind, PhonesSpared, Sanction, Scope, StandingSeen,
+    StrikesCounted,
+};
 use node::wire::Warning;
 use node::{Input, Observation};
 use projections::decide::{Closed, Pair};
+use projections::plan::firewall::{AtSystem, Sparing};
 use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::guest_reports::GuestReport;
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
 use super::standing::{Exchange, News, Reader};
-use crate::runtime::firewall::commands::FirewallHandle;
+use crate::runtime::firewall::commands::{FirewallHandle, ProvisionalAtSystem};
 use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
 use crate::runtime::handle::HostHandle;
@@ -235,6 +239,12 @@ impl Relay {
             Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
             Report::Found(finding) => match *finding {
                 Finding::Attack(verdict) => self.act_on(verdict),
+                Finding::Note(note)
+                    if note.observed.kind == NoteKind::TooManyPhones
+                        && !self.has(Feature::MailsAboutPhones) =>
+                {
+                    tracing::warn!(system = %note.observed.victim, "the sensor's list of phones is full");
+                }
                 Finding::Note(note) => {
                     self.observe(Observation {
                         observed_at: note.at,
@@ -284,24 +294,22 @@ impl Relay {
     }
 
     /// Blocks the source here, then warns the other hosts, then informs the cluster.
-    fn act_on(&self, verdict: Verdict) {
+    fn act_on(&self, mut verdict: Verdict) {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
         state.measures.note_verdict(verdict.observed.rule, clocks.now());
         let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        // The time until a block counts only for live packets.
+        let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
         if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
             // A warning would block the whole address. The victim's host sees the attack itself.
             let pair = Pair { source, victim, closed: Closed::of(scope, sanction) };
             self.tools.actuator.provisional_pair(pair, Duration::from_secs(verdict.seconds));
+        } else if let Some(at) = AtSystem::of(source, victim, scope) {
+            self.block_at_system(at, &mut verdict, triggered_at);
         } else if Sanction::SoftBlock <= sanction {
-            // Other phones behind the same address must not be blocked.
-            let port = match scope {
-                Scope::AddressPort(port) => Some(port),
-                Scope::Address | Scope::Prefix(_) => None,
-            };
             let lasts = Duration::from_secs(verdict.seconds);
-            // The time until a block counts only for live packets.
-            let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
-            let warning = Warning { source: (source, port), sanction, lasts };
+            // Other phones behind the same address must not be blocked.
+            let warning = Warning { source: (source, scope.port()), sanction, lasts };
             self.tools.actuator.provisional(warning, triggered_at);
             self.tools.warnings.send(warning);
         }
@@ -310,11 +318,45 @@ impl Relay {
         self.observe(Observation { observed_at: verdict.at, fact });
     }
 
-    fn observe(&self, observation: Observation) {
-        if self.tools.host.inbox.offer(Input::Observe(observation)).is_err() {
+    /// Blocks a source from which phones work, at the victim only, and gives the log its phones. No
+    /// host is warned: it would block the source at all systems. Leaves in the verdict what the log
+    /// can hold of it.
+    fn block_at_system(&self, at: AtSystem, verdict: &mut Verdict, triggered_at: Option<Duration>) {
+        let attack = &mut verdict.observed;
+        let list = PhonesSpared::new(at.source, at.system, &verdict.spared)
+            .filter(|_| Sanction::SoftBlock <= attack.sanction);
+        if let Some(list) = &list {
+            let until = self.tools.host.clocks.now().wall.after(Duration::from_secs(verdict.seconds));
+            let sparing = Sparing { until, phones: list.addresses().collect() };
+            self.tools.actuator.provisional_at_system(ProvisionalAtSystem { at, sparing, triggered_at });
+        }
+        if !self.has(Feature::BlocksAtSystems) {
+            (attack.scope, attack.sanction) = match at.port {
+                Some(port) => (Scope::AddressPort(port), attack.sanction),
+                None => (Scope::Address, Sanction::Observe),
+            };
+        } else if at.port.is_none() {
+            let is_listed = list.is_some_and(|list| {
+                self.observe(Observation { observed_at: verdict.at, fact: AttackEvent::PhonesSpared(list) })
+            });
+            // The leader could take an earlier list, which may lack phones.
+            attack.sanction = if is_listed { attack.sanction } else { Sanction::Observe };
+        }
+    }
+
+    /// Whether the log's level has a feature; during a rolling upgrade it may not.
+    fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.tools.host.views().level())
+    }
+
+    /// Returns whether the node has taken the observation.
+    fn observe(&self, observation: Observation) -> bool {
+        let is_taken = self.tools.host.inbox.offer(Input::Observe(observation)).is_ok();
+        if !is_taken {
             let mut sums = self.tools.shared.counted();
             sums.dropped = sums.dropped.saturating_add(1);
         }
+        is_taken
     }
 
     /// Adds what is new to the host's counters, which go on when a process is replaced.

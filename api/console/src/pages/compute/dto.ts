@@ -46,6 +46,7 @@ export type HoldingAdopted = Schemas['HoldingAdopted'];
 export type PartitionAdded = Schemas['PartitionAdded'];
 export type PartitionAddress = Schemas['PartitionAddress'];
 export type PartitionBlock = Schemas['PartitionBlock'];
+export type ForgottenLine = Schemas['ForgottenLine'];
 export type PartitionCountries = Schemas['PartitionCountries'];
 export type PartitionListEntry = Schemas['PartitionListEntry'];
 export type BlockCause = Schemas['BlockCause'];

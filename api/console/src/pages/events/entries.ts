@@ -11,7 +11,14 @@ export type EntryEvent = Entry['events'][number];
 
 /** The kinds of events that a reader looks for together. */
 export const KINDS = {
-  attacks: ['AttackObserved', 'StrikesCounted', 'NoteObserved', 'StandingSeen', 'AttackRolledUp'],
+  attacks: [
+    'AttackObserved',
+    'StrikesCounted',
+    'NoteObserved',
+    'StandingSeen',
+    'PhonesSpared',
+    'AttackRolledUp',
+  ],
   blocks: ['AddressBlocked', 'AddressReleased', 'PartitionUnblocked', 'UnblockEnded'],
   lists: [
     'AddressDenied',

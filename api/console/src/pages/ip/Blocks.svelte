@@ -23,6 +23,9 @@
             {#if block.port !== null}<a class="nowrap" href={route.with({ port: block.port })}>
                 {words.ip.port(block.port)}
               </a>{/if}
+            {#if block.system !== undefined}<span class="dim small">
+                {words.blocks.atSystem(block.system, block.port === null)}
+              </span>{/if}
           </td>
           <td class="wide"><Why {block} /></td>
           <td><TimeLeft since={block.since} until={block.until} /></td>

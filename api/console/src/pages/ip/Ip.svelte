@@ -69,7 +69,8 @@
 
   // Few addresses have these parts.
   const hasBlocks = $derived(
-    it !== null && (it.blocks.length > 1 || it.blocks.some(({ port }) => port !== null)),
+    it !== null &&
+      (it.blocks.length > 1 || it.blocks.some(({ port, system }) => port !== null || system !== undefined)),
   );
   const blocks = new Later(() => import('./Blocks.svelte'));
   const notes = new Later(() => import('./Notes.svelte'));

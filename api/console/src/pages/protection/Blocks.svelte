@@ -41,7 +41,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each blocks.value.items as { address, port, country, cause, has_phones, outcome, until, can_unblock } (`${address} ${port}`)}
+        {#each blocks.value.items as { address, port, system, country, cause, has_phones, outcome, until, can_unblock } (`${address} ${port} ${system}`)}
           <tr>
             <th scope="row" class="first">
               <Address {address} strong />
@@ -51,6 +51,9 @@
             <td class="wide">{causeOf(cause)}</td>
             <td class="wide">
               {say.states[outcome] ?? say.blocked(port, until && shortTime(until, clock.now))}
+              {#if system !== undefined}<div class="dim small">
+                  {words.blocks.atSystem(system, port === null)}
+                </div>{/if}
             </td>
             <td class="act wide">
               {#if can_unblock && mayInOwn('sip.block')}<Act

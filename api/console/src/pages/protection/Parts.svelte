@@ -3,12 +3,14 @@
   import Attacks from './Attacks.svelte';
   import Blocks from './Blocks.svelte';
   import Countries from './Countries.svelte';
+  import Lines from './Lines.svelte';
   import List from './List.svelte';
 
   const { partition }: { partition: string } = $props();
 </script>
 
 <Blocks {partition} />
+<Lines {partition} />
 <Attacks {partition} per={10} />
 <List {partition} list="allow" />
 <List {partition} list="deny" />

@@ -131,6 +131,8 @@ export const common: typeof english = {
   blocks: {
     title: 'Aktive Sperren',
     port: (port) => `Port ${port}`,
+    atSystem: (system, isAroundPhones) =>
+      `nur bei ${system}${isAroundPhones ? ', außer ihren funktionierenden Telefonen' : ''}`,
     search: 'Suche',
     type: 'Art',
     allTypes: 'Alle Arten',

@@ -127,6 +127,8 @@ const NOTES: Record<string, (event: Told) => string> = {
     `${of('victim')} arbeitet mit ${of('source')} zusammen: ein Geschäftspartner.`,
   monitoring: ({ of }) =>
     `${of('source')} prüft nur regelmäßig, ob ${of('victim')} antwortet: eine Überwachung.`,
+  'too-many-phones': ({ of }) =>
+    `Die Telefonliste eines Sensors ist voll, und ${of('victim')} belegt das meiste davon. Falsche Passwörter aus den Büros dieser Anlage werden vorerst nur gemeldet.`,
   'certificate-refused': ({ of }) =>
     `${of('source')} lehnt das TLS-Zertifikat von ${of('victim')} ab, ${times(of('count'))}.`,
 };
@@ -200,12 +202,21 @@ export const events: Words['events'] = {
       NOTES[event.of('note')]?.(event) ??
       `Ein Sensor bemerkte etwas zwischen ${event.of('source')} und ${event.of('victim')}: ${event.of('note')}.`,
     StandingSeen: () => 'Ein Sensor meldete den Vertrauensstatus von Quellen.',
+    PhonesSpared: ({ of }) =>
+      `Eine Sperre von ${of('source')} bei ${of('system')} lässt die funktionierenden Telefone durch.`,
     StandingRemoved: (event) =>
       `${who(event)} entfernte den Vertrauensstatus von ${event.of('source')} bei allen Telefonanlagen.`,
     AddressBlocked: (event) => {
       const { of, rule } = event;
       const why = of('rule') === '' ? `durch ${of('by')}${note(event)}` : `wegen: ${rule(of('rule'))}`;
-      return `${of('source')} ist ${until(event)} gesperrt, ${why}.`;
+      const port = /^port-at-system:(\d+)$/.exec(of('scope'))?.[1];
+      if (port !== undefined)
+        return `Port ${port} von ${of('source')} ist ${until(event)} nur bei ${of('victim')} gesperrt, ${why}.`;
+      const where =
+        of('scope') === 'around-phones'
+          ? ` nur bei ${of('victim')} und außer den funktionierenden Telefonen`
+          : '';
+      return `${of('source')} ist ${until(event)}${where} gesperrt, ${why}.`;
     },
     AddressReleased: (event) =>
       event.of('cause') === 'expired'

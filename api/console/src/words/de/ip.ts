@@ -19,6 +19,12 @@ function whyFree({
     ? ' Andere Absender scheinen Pakete mit dieser Adresse zu fälschen.'
     : '';
   const ports = [...new Set(blocks.flatMap(({ port }) => port ?? []))];
+  const systems = blocks.flatMap(({ system, port }) =>
+    system === undefined
+      ? []
+      : [`${port === null ? '' : `Port ${port} `}${common.blocks.atSystem(system, port === null)}`],
+  );
+  if (systems.length > 0) return `Gesperrt: ${systems.join('; ')}.${forged}`;
   if (ports.length > 0)
     return `Gesperrt ${ports.length === 1 ? 'ist nur ihr Port' : 'sind nur ihre Ports'} ${ports.join(', ')}.${forged}`;
   if (last === undefined)
@@ -46,7 +52,9 @@ function reason(told: Explanation): string | null {
   if (block.rule === null)
     return block.by === null ? null : `Von ${visible(block.by)}${network} gesperrt${noted(block.note)}.`;
   const victim = block.victim === null ? '' : ` auf ${block.victim}`;
-  return `Gesperrt${network} wegen: ${common.rules[block.rule]}${victim}, ${count.format(block.count)}-mal gezählt.`;
+  const system =
+    block.system === undefined ? '' : ` (${common.blocks.atSystem(block.system, block.port === null)})`;
+  return `Gesperrt${network}${system} wegen: ${common.rules[block.rule]}${victim}, ${count.format(block.count)}-mal gezählt.`;
 }
 
 export const ip: Words['ip'] = {
@@ -77,6 +85,8 @@ export const ip: Words['ip'] = {
     not_protected: () => 'sie gehört weder einem Host, noch ist sie eine besondere Adresse',
     on_no_list: () => 'sie steht auf keiner der beiden Listen',
     no_port_block: () => 'keiner ihrer Ports ist gesperrt',
+    around_phones: () =>
+      'sie ist nur bei angegriffenen Anlagen gesperrt, außer ihren funktionierenden Telefonen',
     other_ports: (ports) =>
       ports === 1
         ? 'einer ihrer Ports ist gesperrt, die anderen nicht'
@@ -148,6 +158,7 @@ export const ip: Words['ip'] = {
     monitoring: 'Sie prüft nur, ob Telefonanlagen antworten',
     'target-under-attack': 'Viele Quellen greifen gemeinsam eine Telefonanlage an',
     'certificate-refused': 'Clients lehnen das Zertifikat des Servers ab',
+    'too-many-phones': 'Die Telefonliste eines Sensors ist voll, und diese Anlage belegt das meiste davon',
   },
 
   story: 'Was geschah',
@@ -163,6 +174,7 @@ export const ip: Words['ip'] = {
     AttackObserved: 'Angriff',
     StrikesCounted: 'Über alle Hosts gezählt',
     StandingSeen: 'Vertrauensstatus gemeldet',
+    PhonesSpared: 'Funktionierende Telefone ausgenommen',
     StandingRemoved: 'Vertrauensstatus entfernt',
     NoteObserved: 'Vermerkt',
     AddressBlocked: 'Gesperrt',

@@ -27,6 +27,15 @@ export const ownProtection: Words['ownProtection'] = {
     blocklist: 'Sie steht auf einer öffentlichen Sperrliste. Ihre Erlaubnisliste ließe sie durch.',
   },
 
+  lines: {
+    title: 'Vergessene Leitungen',
+    advice:
+      'Geräte versuchen diese Konten weiter mit einem Passwort, das abgelehnt wird. Tragen Sie das aktuelle Passwort ein, oder entfernen Sie die Leitung.',
+    account: 'Konto',
+    system: 'Telefonanlage',
+    seen: 'Zuletzt vermerkt',
+  },
+
   blocks: 'Gesperrte Adressen',
   noBlocks: 'Keine Ihrer Adressen ist gesperrt.',
   noBlocksMore:

@@ -131,6 +131,8 @@ export const common = {
   blocks: {
     title: 'Active blocks',
     port: (port: number) => `port ${port}`,
+    atSystem: (system: string, isAroundPhones: boolean) =>
+      `only at ${system}${isAroundPhones ? ', except its working phones' : ''}`,
     search: 'Search',
     type: 'Type',
     allTypes: 'All types',

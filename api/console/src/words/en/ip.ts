@@ -93,6 +93,7 @@ export const ip = {
     monitoring: 'It only checks whether telephone systems answer',
     'target-under-attack': 'Many sources attack one telephone system together',
     'certificate-refused': 'Clients refuse the certificate of the server',
+    'too-many-phones': 'A sensor’s list of phones is full, and this telephone system holds most of it',
   } satisfies Record<NoteKind, string>,
 
   story: 'What happened',
@@ -109,6 +110,7 @@ export const ip = {
     StrikesCounted: 'Counted over all hosts',
     NoteObserved: 'Noted',
     StandingSeen: 'Standing reported',
+    PhonesSpared: 'Working phones spared',
     StandingRemoved: 'Standing removed',
     AddressBlocked: 'Blocked',
     AddressReleased: 'Unblocked',

@@ -26,6 +26,15 @@ export const ownProtection = {
     blocklist: 'It is on a public blocklist. Your allowlist would let it in.',
   } as Record<string, string>,
 
+  lines: {
+    title: 'Forgotten lines',
+    advice:
+      'Equipment keeps trying these accounts with a password that is refused. Give it the present password, or remove the line.',
+    account: 'Account',
+    system: 'Telephone system',
+    seen: 'Last noted',
+  },
+
   blocks: 'Blocked addresses',
   noBlocks: 'No address of yours is blocked.',
   noBlocksMore:

@@ -96,7 +96,14 @@ impl Rules<'_> {
         let delisted =
             is_denied.then(|| PartitionDelisted { partition: partition.clone(), list, network }.into());
         let ports = self.model.addresses.blocks.port_blocks(source, now).map(|(_, block)| block.until);
-        let end = ports.chain(held.block.map(|block| block.until)).max().filter(|_| held.allowed.is_none());
+        let is_own = |system| self.model.owners().of(system) == Some(partition.as_str());
+        let at_systems = self.model.addresses.blocks.at_systems(source, now);
+        let at_own = at_systems.filter(|block| block.system.is_some_and(is_own)).map(|block| block.until);
+        let end = ports
+            .chain(at_own)
+            .chain(held.block.map(|block| block.until))
+            .max()
+            .filter(|_| held.allowed.is_none());
         let until = end.map(|end| end.max(now.after(SHORTEST_UNBLOCK)));
         let unblocked = until.map(|until| Event::from(PartitionUnblocked { partition, source, until }));
         Ok(delisted.into_iter().chain(unblocked).collect())

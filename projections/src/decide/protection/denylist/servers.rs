@@ -30,7 +30,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
             let (sanction, until) = port_terms(model, &offence, port, at);
-            dynamic_block(model, offence, (sanction, until, 0))
+            dynamic_block(model, Offence { scope: Scope::AddressPort(port), ..offence }, (sanction, until, 0))
         }
         (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use futures_util::future::join_all;
-use log_format::event::{Problem, Scope, SiteAllowlistSet};
+use log_format::event::{Problem, SiteAllowlistSet};
 use log_format::ids::PairingId;
 use projections::decide::ToldServer;
 use sha2::{Digest, Sha256};
@@ -53,11 +53,7 @@ impl SiteTask {
         let host = &self.engines.host;
         let views = host.views();
         let now = views.log_time(host.clocks.now().wall);
-        let rows = views
-            .denylist
-            .rows(now)
-            .filter(|row| !matches!(row.scope, Scope::AddressPort(_)))
-            .take(MAX_BLOCKS);
+        let rows = views.denylist.rows(now).filter(|row| row.scope.is_whole()).take(MAX_BLOCKS);
         let blocked = rows.map(|row| format!("{}\n", row.network())).collect();
         let allowed = views.denylist.allowed(now).map(|(network, _)| network).take(SiteAllowlistSet::MAX);
         SiteRequest::Lists { blocked, allowed: allowed.collect() }

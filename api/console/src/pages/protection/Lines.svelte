@@ -1,0 +1,45 @@
+<!-- The accounts that keep failing at a partition's systems; nothing if there are none. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import type { Page } from '../../lib/dto';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import Address from '../../components/Address.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { ForgottenLine } from '../compute/dto';
+  import Turn, { pageIn } from '../compute/Turn.svelte';
+
+  const { partition }: { partition: string } = $props();
+
+  const PER = 10;
+  const say = words.ownProtection.lines;
+  const lines = new Polled<Page<ForgottenLine>>(
+    () => `/partitions/${partition}/forgotten-lines?per=${PER}&page=${pageIn('lines')}`,
+  );
+  $effect(() => lines.follow());
+</script>
+
+{#if lines.value !== null && lines.value.total > 0}
+  <Section title={say.title} about={String(lines.value.total)}>
+    <p class="dim">{say.advice}</p>
+    <table class="rows" aria-label={say.title}>
+      <thead>
+        <tr>
+          <th>{say.account}</th><th>{words.ownProtection.address}</th><th>{say.system}</th><th>{say.seen}</th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each lines.value.items as { account, source, system, user_agent, at }, place (place)}
+          <tr>
+            <th scope="row" class="first mono">{account}</th>
+            <td class="wide"><Address address={source} /> <span class="dim small">{user_agent}</span></td>
+            <td class="mono">{system}</td>
+            <td>{shortTime(at, clock.now)}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    <Turn name="lines" total={lines.value.total} per={PER} />
+  </Section>
+{/if}

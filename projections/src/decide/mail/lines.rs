@@ -1,0 +1,65 @@
+//! Who gets the mails about forgotten lines, and how often.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{Addressees, Topic};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::state::Mail;
+use crate::decide::{Accounts, SYSTEM};
+
+/// The most mails of one partition within a day.
+const MAX_A_DAY: usize = 5;
+/// The shortest time between two of them. A sensor notes each line once in that time.
+const PAUSE: Duration = Duration::from_secs(3_600);
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// For each partition, when its mails of the last day were queued.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct LineMails(BTreeMap<String, Vec<Timestamp>>);
+
+impl LineMails {
+    pub(super) fn record(&mut self, partition: &str, at: Timestamp) {
+        self.0.values_mut().for_each(|times| times.retain(|mailed| at.since(*mailed) < DAY));
+        self.0.retain(|_, times| !times.is_empty());
+        self.0.entry(partition.to_owned()).or_default().push(at);
+    }
+
+    fn of(&self, partition: &str) -> &[Timestamp] {
+        self.0.get(partition).map_or(&[], Vec::as_slice)
+    }
+}
+
+impl Mail {
+    /// When the last mail about a partition's lines was queued.
+    pub(crate) fn lines_mailed_at(&self, partition: &str) -> Timestamp {
+        self.lines.of(partition).last().copied().unwrap_or_default()
+    }
+
+    /// Who gets a mail about forgotten lines: the partition's users who chose any mails, or else
+    /// the administrators. `None` if it is not due.
+    pub(crate) fn addressees_of_lines(
+        &self,
+        accounts: &Accounts,
+        topic: &Topic,
+        now: Timestamp,
+    ) -> Option<Addressees> {
+        let Topic::ForgottenLines { partition, since } = topic else { return None };
+        let last = self.lines_mailed_at(partition);
+        let today = self.lines.of(partition).iter().filter(|mailed| now.since(**mailed) < DAY).count();
+        let is_known = partition == SYSTEM || accounts.has_partition(partition);
+        if !(self.is_notifying()
+            && is_known
+            && last <= *since
+            && PAUSE <= now.since(last)
+            && today < MAX_A_DAY)
+        {
+            return None;
+        }
+        let own =
+            self.subscribers(accounts, partition, |choice| choice.each_attack || choice.daily_summary, now);
+        own.or_else(|| self.administrators(accounts))
+    }
+}

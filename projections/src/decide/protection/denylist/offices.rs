@@ -1,0 +1,72 @@
+//! The rules for a source from which phones or a trunk work. Its blocks hold at the attacked system
+//! only, go around its working phones, last as long as those of a port, and never become permanent.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{BlockReason, DenylistEvent, Feature, PhonesSpared, Sanction, Scope};
+use log_format::time::Timestamp;
+
+use super::{Due, Offence, dynamic_block};
+use crate::block_table::{SITE_PREFIX, network_of};
+use crate::decide::Model;
+use crate::decide::protection::escalation;
+
+/// How long after a list of spared phones a block may begin with it. A sensor sends the list just
+/// before the attack; an older one may lack phones.
+const LIST_IS_FRESH: Duration = Duration::from_secs(60);
+
+/// Narrows the offence of an address, so that its block cuts off no phone that the log knows of.
+/// Returns it with the list of phones that the log still needs for it; `None`: nothing may be
+/// blocked.
+pub(super) fn narrowed(
+    model: &Model,
+    offence: Offence,
+    address: IpAddr,
+    at: Timestamp,
+) -> Option<(Offence, Option<PhonesSpared>)> {
+    let BlockReason::Attack { victim, .. } = offence.reason else { return Some((offence, None)) };
+    if model.compute.sender_of(address).is_some() {
+        return Some((offence, None));
+    }
+    let standing = |scope| model.standing.within(network_of(address, scope), at);
+    let has_standing = |scope| standing(scope).next().is_some();
+    let (site, site_scope) = (PhonesSpared::source_of(address), Scope::Prefix(SITE_PREFIX));
+    let is_in_level = Feature::BlocksAtSystems.is_in(model.level());
+    let (source, scope) = match offence.scope {
+        Scope::PortAtSystem(_) | Scope::AroundPhones => (offence.source, offence.scope),
+        scope if !has_standing(scope) => (offence.source, scope),
+        Scope::Prefix(_) if !has_standing(site_scope) || !is_in_level => (site, site_scope),
+        scope if !is_in_level => (offence.source, scope),
+        Scope::AddressPort(port) => (address, Scope::PortAtSystem(port)),
+        Scope::Address | Scope::Prefix(_) => (site, Scope::AroundPhones),
+    };
+    let has_list = model.standing.spared_at(site, victim).is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
+    if scope != Scope::AroundPhones || has_list {
+        return Some((Offence { source, scope, ..offence }, None));
+    }
+    // An empty list must not replace that of a block in force.
+    let mut held = model.addresses.blocks.at_systems(address, at);
+    let may_have_phones = offence.scope == scope
+        || standing(scope).any(|pair| pair.system == victim)
+        || held.any(|held| (held.scope, held.system) == (scope, Some(victim)));
+    let nobody = PhonesSpared { source, system: victim, phones: Vec::new() };
+    (!may_have_phones).then_some((Offence { source, scope, ..offence }, Some(nobody)))
+}
+
+/// The block at the attacked system; `None` if one that is as severe is in force there.
+pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+    let BlockReason::Attack { victim, .. } = offence.reason else { return None };
+    let (source, scope) = (offence.source, offence.scope);
+    let (sanction, until) = match offence.due {
+        Due::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
+        Due::Block => {
+            let repetition = model.addresses.blocks_counted_at(source, victim, scope, at).saturating_add(1);
+            (Sanction::Block, escalation::port_block_until(repetition, at))
+        }
+    };
+    let mut held = model.addresses.blocks.at_systems(source, at);
+    let pays =
+        held.any(|held| (held.scope, held.system) == (scope, Some(victim)) && sanction <= held.sanction);
+    if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
+}

@@ -1,0 +1,56 @@
+//! The mail about forgotten lines.
+
+use log_format::time::Timestamp;
+
+use super::{RenderedMail, Writer, visible};
+use crate::decide::SYSTEM;
+use crate::read::{ForgottenLine, counted};
+
+/// The most lines that one mail names.
+const MAX_NAMED: usize = 100;
+
+impl Writer<'_> {
+    /// The mail about a partition's lines that were first noted between two times; `None` if their
+    /// notes are gone.
+    pub(super) fn forgotten_lines(
+        &self,
+        partition: &str,
+        since: Timestamp,
+        at: Timestamp,
+    ) -> Option<RenderedMail> {
+        let lines = Vec::from_iter(
+            self.views.first_lines_of_day(since, at).filter(|line| line.partition == partition),
+        );
+        let first = lines.first()?;
+        let accounts = counted(lines.len() as u64, "account");
+        let lead =
+            format!("Phones or other equipment keep trying {accounts} with a password that is refused.");
+        let (customer, link) = match partition {
+            SYSTEM => (String::new(), self.url(&format!("/ip/{}", first.source))),
+            _ => (visible(partition), self.url("/protection")),
+        };
+        let mail = self
+            .new_mail("Forgotten Lines", at, lead)
+            .with_subject_detail(&accounts)
+            .fact("Customer", customer);
+        let mail = lines
+            .iter()
+            .take(MAX_NAMED)
+            .fold(mail, |mail, line| mail.fact("Account", self.line_in_words(line)));
+        let left_out = lines.len().saturating_sub(MAX_NAMED);
+        let mail =
+            mail.fact("Not named here", if left_out == 0 { String::new() } else { left_out.to_string() });
+        let advice = "Give the equipment the account's present password, or remove the line from it. Phones that \
+            work from the same address are not blocked for this. An account is named once a day while it fails.";
+        Some(mail.note(advice).link("Open the console", link))
+    }
+
+    fn line_in_words(&self, line: &ForgottenLine<'_>) -> String {
+        let ForgottenLine { partition, account, source, system, user_agent, .. } = *line;
+        // The provider's name for a system is not for its customer.
+        let system = if partition == SYSTEM { self.system_label(system) } else { system.to_string() };
+        let agent =
+            if user_agent.is_empty() { String::new() } else { format!(" ({})", user_agent.visible()) };
+        format!("{} at {system}, from {source}{agent}", account.visible())
+    }
+}

@@ -1,0 +1,71 @@
+//! Blocks that hold at one telephone system: those of a source from which phones work.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use log_format::event::{AttackObserved, PhonesSpared, Sanction, Scope};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::block_table::network_of;
+use crate::decide::Model;
+
+/// What a source may not send to the SIP ports of one system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AtSystem {
+    /// The address. Without a port, an IPv6 address is the first of a /64 and stands for all of it.
+    pub source: IpAddr,
+    /// The telephone system.
+    pub system: IpAddr,
+    /// The one port that is dropped; `None`: all but those of the spared phones.
+    pub port: Option<u16>,
+}
+
+impl AtSystem {
+    /// The block with this scope; `None` if the scope holds at all systems.
+    pub fn of(source: IpAddr, system: IpAddr, scope: Scope) -> Option<Self> {
+        let (source, system, port) = (source.to_canonical(), system.to_canonical(), scope.port());
+        let source = if port.is_some() { source } else { PhonesSpared::source_of(source) };
+        scope.is_at_system().then_some(Self { source, system, port })
+    }
+}
+
+/// How long a block at a system holds, and whom it lets through.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sparing {
+    /// Its end.
+    pub until: Timestamp,
+    /// The working phones; none for the block of a port.
+    pub phones: Vec<SocketAddr>,
+}
+
+/// Blocks at systems.
+pub type SystemBlocks = BTreeMap<AtSystem, Sparing>;
+
+/// The blocks that have this address as their source. One around phones holds only while the log
+/// has their list.
+pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> SystemBlocks {
+    let mut planned = SystemBlocks::new();
+    for block in model.addresses.blocks.blocks(source).iter().filter(|block| block.is_live(now)) {
+        let Some(at) = block.system.and_then(|system| AtSystem::of(source, system, block.scope)) else {
+            continue;
+        };
+        let mut allowances = model.addresses.allowed.covering(source, now);
+        let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
+        let phones = if at.port.is_some() { Some(&[][..]) } else { model.standing.spared(source, at.system) };
+        if let Some(phones) = phones.filter(|_| !is_allowed) {
+            let until = planned.get(&at).map_or(block.until, |held| held.until.max(block.until));
+            planned.insert(at, Sparing { until, phones: phones.to_vec() });
+        }
+    }
+    planned
+}
+
+/// Whether a sensor has asked for a block at all systems that the leader has narrowed or refused,
+/// because phones work from the source.
+pub(super) fn is_overruled(attack: &AttackObserved, model: &Model, now: Timestamp) -> bool {
+    Sanction::SoftBlock <= attack.sanction
+        && !attack.scope.is_at_system()
+        && model.standing.within(network_of(attack.source, Scope::AroundPhones), now).next().is_some()
+        && !model.verdict(attack.source, now).drops()
+}

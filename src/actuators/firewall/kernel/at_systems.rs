@@ -1,0 +1,119 @@
+//! Blocks at one telephone system, and the phones that they let through. An exception is in the
+//! kernel before its block, and leaves it after that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::event::PhonesSpared;
+use log_format::time::Timestamp;
+use projections::plan::firewall::{AtSystem, SystemBlocks};
+
+use super::super::ranges::{Single, address};
+use super::super::sets::{Family, List, SetId};
+use super::super::transaction::{Edit, TransactionError, Want};
+use super::super::{Refusal, Refused};
+use super::{Batch, Intent, Kernel, Tally, timeout};
+
+/// How much longer an exception lasts than its block: more than a convergence tolerates at both.
+const OUTLASTS: Duration = Duration::from_secs(10);
+
+impl Kernel {
+    /// Sends edits to the kernel: new exceptions first, ended ones last. A source one of whose
+    /// exceptions has no room, now or in `refused`, loses its blocks around phones.
+    pub(super) fn settle_sparing(
+        &mut self,
+        edits: &[Edit],
+        refused: &[Refused],
+        now: Timestamp,
+    ) -> Result<Tally, TransactionError> {
+        let is_exception = |edit: &Edit| edit.set.list == List::SparedPhones;
+        let mut exposed = BTreeSet::from_iter(without_exception(refused));
+        if exposed.is_empty() && !edits.iter().any(is_exception) {
+            return self.settle(edits, now);
+        }
+        let (exceptions, mut rest): (Vec<Edit>, Vec<Edit>) = edits.iter().copied().partition(is_exception);
+        let (ended, new): (Vec<Edit>, Vec<Edit>) =
+            exceptions.into_iter().partition(|edit| edit.want == Want::Gone);
+        let first = self.settle(&new, now)?;
+        exposed.extend(without_exception(&first.full));
+        rest.retain(|edit| {
+            edit.set.list != List::AroundPhones
+                || edit.want == Want::Gone
+                || !exposed.contains(&address(edit.set.family, edit.range.first))
+        });
+        for source in exposed {
+            let (set, lowest) = (SetId::new(List::AroundPhones, Family::of(source)), Single::new(source, 0));
+            let held = self.mirror.between(set, lowest, Single { to: u128::MAX, ..lowest });
+            rest.extend(held.map(|single| Edit { set, range: single.into(), want: Want::Gone }));
+        }
+        rest.extend(ended);
+        let mut tally = self.settle(&rest, now)?;
+        tally.added = tally.added.saturating_add(first.added);
+        tally.renewed = tally.renewed.saturating_add(first.renewed);
+        tally.full.extend(first.full);
+        Ok(tally)
+    }
+}
+
+impl Batch {
+    /// Blocks a source at a system; a block that lasts no time is taken back.
+    pub(super) fn block_at_system(&mut self, at: AtSystem, lasts: Duration) {
+        self.intend(block(at), timeout(lasts));
+    }
+
+    /// Spares a phone from a block that lasts so long; `None`: no longer.
+    pub(super) fn spare(&mut self, phone: SocketAddr, system: IpAddr, lasts: Option<Duration>) {
+        self.intend(
+            exception(phone, system),
+            lasts.and_then(|lasts| timeout(lasts.saturating_add(OUTLASTS))),
+        );
+    }
+
+    fn intend(&mut self, element: Option<(SetId, Single)>, timeout: Option<Duration>) {
+        let intent = if timeout.is_some() { Intent::Held { timeout } } else { Intent::Absent };
+        self.wanted.extend(element.map(|(set, single)| ((set, single.into()), intent)));
+    }
+}
+
+/// The elements that one of these sets shall hold, and for how long.
+pub(super) fn wanted(
+    set: SetId,
+    blocks: &SystemBlocks,
+    now: Timestamp,
+) -> BTreeMap<Single, Option<Duration>> {
+    let mut wanted = BTreeMap::new();
+    for (at, sparing) in blocks {
+        let Some(lasts) = timeout(sparing.until.since(now)) else { continue };
+        let phones = sparing.phones.iter().filter(|_| set.list == List::SparedPhones);
+        let exceptions = phones.map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
+        for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
+            wanted.extend(element.filter(|(own, _)| *own == set).map(|(_, single)| (single, Some(lasts))));
+        }
+    }
+    wanted
+}
+
+/// The sources of the exceptions that have found no room.
+fn without_exception(refused: &[Refused]) -> impl Iterator<Item = IpAddr> {
+    let is_exception = |refused: &&Refused| {
+        refused.cause == Refusal::Full(SetId::new(List::SparedPhones, Family::of(refused.address)).name())
+    };
+    refused.iter().filter(is_exception).map(|refused| PhonesSpared::source_of(refused.address))
+}
+
+fn block(AtSystem { source, system, port }: AtSystem) -> Option<(SetId, Single)> {
+    let list = if port.is_some() { List::SystemPorts } else { List::AroundPhones };
+    element(list, SocketAddr::new(source, port.unwrap_or(0)), system)
+}
+
+fn exception(phone: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
+    element(List::SparedPhones, phone, system)
+}
+
+/// `None` if no packet can have both addresses.
+fn element(list: List, source: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
+    let (address, family) = (source.ip().to_canonical(), Family::of(system));
+    let single = Single::new(address, source.port()).to(system);
+    (family == Family::of(address)).then_some((SetId::new(list, family), single))
+}

@@ -1,0 +1,163 @@
+//! The blocks at single telephone systems: those of the log, and the provisional ones of this
+//! host's sensors. Where both exist, the kernel has the later end and the phones of both.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use actuators::firewall::Change;
+use log_format::event::PhonesSpared;
+use log_format::time::Timestamp;
+use projections::decide::MAX_SPARED;
+use projections::plan::firewall::{AtSystem, Sparing, SystemBlocks};
+
+use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
+
+/// The most provisional blocks at systems. Together they spare at most [`MAX_SPARED`] phones.
+const MAX_PROVISIONAL: usize = 4_096;
+
+/// The blocks at systems, each with its end and its phones.
+#[derive(Default)]
+pub(super) struct BlocksAtSystems {
+    decided: SystemBlocks,
+    provisional: SystemBlocks,
+}
+
+impl BlocksAtSystems {
+    /// Blocks a source at a system until the log has decided, and returns what that changes in the
+    /// kernel. Without room for all its phones, nothing is blocked.
+    pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
+        self.provisional.retain(|_, held| now < held.until);
+        let spared: usize = self.provisional.values().map(|held| held.phones.len()).sum();
+        if MAX_PROVISIONAL <= self.provisional.len() || MAX_SPARED < spared + sparing.phones.len() {
+            return Vec::new();
+        }
+        let until = sparing.until.min(now.after(LONGEST_VERDICT));
+        self.edit(at, now, |blocks| drop(blocks.provisional.insert(at, Sparing { until, ..sparing })))
+    }
+
+    /// Replaces the log's decisions about a source, and returns what that changes in the kernel.
+    pub(super) fn decide(&mut self, source: IpAddr, decided: &SystemBlocks, now: Timestamp) -> Vec<Change> {
+        let all = BTreeSet::from_iter(of_source(&self.decided, source).chain(decided.keys().copied()));
+        let changes = all.into_iter().flat_map(|at| {
+            self.edit(at, now, |blocks| match decided.get(&at) {
+                Some(sparing) => drop(blocks.decided.insert(at, sparing.clone())),
+                None => drop(blocks.decided.remove(&at)),
+            })
+        });
+        changes.collect()
+    }
+
+    /// Replaces all decisions of the log, before a convergence.
+    pub(super) fn decide_all(&mut self, decided: &BTreeMap<IpAddr, SystemBlocks>) {
+        self.decided = decided.values().flatten().map(|(at, sparing)| (*at, sparing.clone())).collect();
+    }
+
+    /// Ends the provisional blocks of an address, and returns what that changes in the kernel.
+    pub(super) fn lift(&mut self, address: IpAddr, now: Timestamp) -> Vec<Change> {
+        let around =
+            of_source(&self.provisional, PhonesSpared::source_of(address)).filter(|at| at.port.is_none());
+        let lifted = BTreeSet::from_iter(of_source(&self.provisional, address).chain(around));
+        let changes = lifted
+            .into_iter()
+            .flat_map(|at| self.edit(at, now, |blocks| drop(blocks.provisional.remove(&at))));
+        changes.collect()
+    }
+
+    /// Ends all provisional blocks.
+    pub(super) fn clear(&mut self) {
+        self.provisional.clear();
+    }
+
+    /// What the kernel should hold. This renews the provisional blocks.
+    pub(super) fn desired(&self, now: Timestamp) -> SystemBlocks {
+        let all = self.decided.keys().chain(self.provisional.keys());
+        all.filter_map(|at| Some((*at, self.wanted(*at, now)?))).collect()
+    }
+
+    fn wanted(&self, at: AtSystem, now: Timestamp) -> Option<Sparing> {
+        let is_live = |held: &&Sparing| now < held.until;
+        let [decided, provisional] =
+            [&self.decided, &self.provisional].map(|all| all.get(&at).filter(is_live));
+        let renewed = provisional.map(|held| held.until.min(now.after(RENEWED_FOR)));
+        let until = decided.map(|held| held.until).max(renewed)?;
+        let phones: BTreeSet<SocketAddr> =
+            decided.into_iter().chain(provisional).flat_map(|held| &held.phones).copied().collect();
+        Some(Sparing { until, phones: Vec::from_iter(phones) })
+    }
+
+    /// Changes one block, and returns the kernel's changes for that.
+    fn edit(&mut self, at: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
+        let before = self.wanted(at, now);
+        edit(self);
+        let after = self.wanted(at, now);
+        if before == after {
+            return Vec::new();
+        }
+        let (system, kept) = (at.system, after.as_ref().map_or(&[][..], |held| &held.phones));
+        let ended =
+            before.iter().flat_map(|held| &held.phones).filter(|phone| kept.binary_search(phone).is_err());
+        let mut changes = Vec::from_iter(ended.map(|&phone| Change::EndSparing { phone, system }));
+        match after.as_ref().map(|held| held.until.since(now)) {
+            Some(lasts) => {
+                changes.extend(kept.iter().map(|&phone| Change::Spare { phone, system, lasts }));
+                changes.push(Change::BlockAtSystem { at, lasts });
+            }
+            None => changes.push(Change::UnblockAtSystem(at)),
+        }
+        changes
+    }
+}
+
+fn of_source(blocks: &SystemBlocks, source: IpAddr) -> impl Iterator<Item = AtSystem> {
+    let lowest = AtSystem { source, system: Ipv4Addr::UNSPECIFIED.into(), port: None };
+    blocks.range(lowest..).map(|(at, _)| *at).take_while(move |at| at.source == source)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_seconds(1_000);
+    const LASTS: Duration = Duration::from_secs(300);
+    const AT: AtSystem = AtSystem {
+        source: IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
+        system: IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1)),
+        port: None,
+    };
+
+    fn sparing(ports: impl IntoIterator<Item = u16>) -> Sparing {
+        let phones = ports.into_iter().map(|port| SocketAddr::new(AT.source, port)).collect();
+        Sparing { until: NOW.after(LASTS), phones }
+    }
+
+    #[test]
+    fn the_phones_of_both_lists_are_spared_for_as_long_as_the_block_lasts() {
+        let mut blocks = BlocksAtSystems::default();
+        let (system, phone) = (AT.system, |port| SocketAddr::new(AT.source, port));
+        let spare = |port, lasts| Change::Spare { phone: phone(port), system, lasts };
+        let end = |port| Change::EndSparing { phone: phone(port), system };
+        let block = |lasts| Change::BlockAtSystem { at: AT, lasts };
+        assert_eq!(blocks.block(AT, sparing([1]), NOW), [spare(1, RENEWED_FOR), block(RENEWED_FOR)]);
+
+        let decided = SystemBlocks::from([(AT, sparing([2]))]);
+        assert_eq!(blocks.decide(AT.source, &decided, NOW), [spare(1, LASTS), spare(2, LASTS), block(LASTS)]);
+        assert_eq!(blocks.decide(AT.source, &decided, NOW), []);
+        assert_eq!(blocks.desired(NOW), SystemBlocks::from([(AT, sparing([1, 2]))]));
+        assert_eq!(blocks.lift(AT.source, NOW), [end(1), spare(2, LASTS), block(LASTS)]);
+        assert_eq!(
+            blocks.decide(AT.source, &SystemBlocks::new(), NOW),
+            [end(2), Change::UnblockAtSystem(AT)]
+        );
+        assert!(blocks.desired(NOW).is_empty());
+    }
+
+    #[test]
+    fn without_room_for_all_its_phones_nothing_is_blocked() {
+        let mut blocks = BlocksAtSystems::default();
+        assert!(!blocks.block(AT, sparing(1..=u16::MAX), NOW).is_empty());
+        let other = AtSystem { system: [10, 0, 0, 2].into(), ..AT };
+        assert_eq!(blocks.block(other, sparing([1, 2]), NOW), []);
+    }
+}
