@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests with real telephone systems that are too slow for CI: scripts/test-hosting.sh [ROW...]. Needs root.
-# The rows asterisk and kamailio search for holes in the protection, with the seed in SEED.
+# The rows asterisk and kamailio search for holes in the protection and for honest offices that it cuts off, with the seed in SEED.
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
@@ -53,6 +53,8 @@ row() {
             python3 -B tests/protection/search.py --palisade "$PALISADE_BINARY" --server "$1" --kind $kind \
                 --seed "${SEED:-1}" --cases 2000 || status=1
         done
+        python3 -B tests/protection/search.py --palisade "$PALISADE_BINARY" --server "$1" --kind offices \
+            --seed "${SEED:-1}" --cases 1000 --at-once 250 || status=1
         return $status
         ;;
     templates)

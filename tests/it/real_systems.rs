@@ -1,5 +1,5 @@
 //! Protection of a real Asterisk and a real Kamailio, by the programs in `tests/protection`. These
-//! are small shares of the searches; `make test-hosting` runs 2,000 cases of each.
+//! are small shares of the searches; `make test-hosting` runs thousands of cases.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
@@ -40,5 +40,14 @@ fn no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone() {
             let search = |kind| format!("search.py --server {server} --kind {kind} --seed 1 --cases 16");
             run(&[&search("guesses"), &search("forgeries")]);
         }
+    }
+}
+
+#[test]
+fn no_working_phone_of_an_honest_office_is_cut_off() {
+    if may_make_namespaces("no_working_phone_of_an_honest_office_is_cut_off") {
+        let search =
+            |server| format!("search.py --server {server} --kind offices --brief --seed 1 --cases 16");
+        run(&[&search("asterisk"), &search("kamailio")]);
     }
 }

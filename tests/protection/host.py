@@ -55,8 +55,8 @@ class Host:
             raise SetupError(f"palisade {' '.join(words)}: {said}")
         return said
 
-    async def blocks(self):
-        said = await self.command("blocks", "--format", "jsonl")
+    async def blocks(self, *options):
+        said = await self.command("blocks", *options, "--format", "jsonl")
         return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
 
     async def rationed(self):

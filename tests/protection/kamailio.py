@@ -16,6 +16,9 @@ class Kamailio(Server):
         super().__init__(lab, accounts, lab.folder / "kamailio.log")
         self.systems = {"own": SYSTEM, "shared": SECOND_SYSTEM}
 
+    def arguments(self, system):
+        return ["-l", f"udp:{system}:5060", "-l", f"tcp:{system}:5060"]
+
     async def start(self):
         rows = "".join(f"{name}:{sip.password_of(name)}\n" for name in self.accounts)
         for nonces, system in self.systems.items():
@@ -24,12 +27,12 @@ class Kamailio(Server):
             (folder / "subscriber").write_text(f"username(string) password(string)\n{rows}")
             self.lab.start(
                 self.name, "/usr/sbin/kamailio", "-f", Path(__file__).with_name("kamailio.cfg"),
-                "-l", f"udp:{system}:5060", "-l", f"tcp:{system}:5060", "-DD", "-E", "-m", "128", "-M", "8",
+                *self.arguments(system), "-DD", "-E", "-m", "128", "-M", "8",
                 "-w", folder, "-Y", folder, "-A", f'ACCOUNTS="text://{folder}"', "-A", f"{nonces.upper()}_NONCES")
         await self.await_start()
 
     def wrong_passwords(self, text):
-        return re.finditer(r"wrong password from (?P<source>[\d.]+)", text)
+        return re.finditer(r"wrong password from (?P<source>[\d.]+) for (?P<account>\S*)", text)
 
     async def send_options(self, system, address):
         with Line(JUDGE, system) as line:

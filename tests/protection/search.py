@@ -18,9 +18,11 @@ from forms import MOST_CASES, Case, Forms
 from guesses import Guesses
 from host import Host
 from kamailio import Kamailio
+from office_forms import SLOW
+from offices import Offices
 
 SERVERS = {"asterisk": Asterisk, "kamailio": Kamailio}
-KINDS = {"guesses": Guesses, "forgeries": Forgeries}
+KINDS = {"guesses": Guesses, "forgeries": Forgeries, "offices": Offices}
 
 
 def read_options():
@@ -34,6 +36,7 @@ def read_options():
     add("--case", type=int, metavar="K", help="run only this case of the seed")
     add("--form", action="append", metavar="WORDS", help="run this form instead, such as 'port=53 count=2'")
     add("--around", action="store_true", help="also run each form that differs from --form in one choice")
+    add("--brief", action="store_true", help="draw no office that takes a minute or more")
     add("--at-once", type=int, default=100, metavar="N", help="cases that run at the same time")
     add("--patience", type=float, default=15, metavar="SECONDS",
         help="how long a guesser at the end of his budget waits for the drop; with 0 speed counts")
@@ -42,7 +45,7 @@ def read_options():
     if not 0 < options.cases <= MOST_CASES or not 0 <= (options.case or 0) < MOST_CASES:
         parser.error(f"a run has 1 to {MOST_CASES} cases")
     kind = KINDS[options.kind]
-    forms = Forms(kind.choices, kind.useless[options.server])
+    forms = Forms(kind.choices, (*kind.useless[options.server], *(SLOW if options.brief else ())))
     try:
         return options, forms, choose_cases(options, forms)
     except ValueError as error:
@@ -62,6 +65,7 @@ def choose_cases(options, forms):
 def report(options, forms, cases, outcomes):
     """Prints the result, and returns the exit status."""
     command = [sys.argv[0], "--palisade", options.palisade, "--server", options.server, "--kind", options.kind]
+    command += ["--brief"] * options.brief
     for case, outcome in zip(cases, outcomes, strict=True):
         words = forms.words(case.form)
         if outcome.fault:
@@ -91,7 +95,11 @@ def report(options, forms, cases, outcomes):
 
 async def search(place, options, forms, cases):
     kind = KINDS[options.kind](cases, options)
-    host, server = Host(place, options.palisade), SERVERS[options.server](place, kind.accounts, kind.partners)
+    host = Host(place, options.palisade)
+    if isinstance(kind, Offices):
+        server = kind.make_server(place)
+    else:
+        server = SERVERS[options.server](place, kind.accounts, kind.partners)
 
     async def start_host():
         await host.start()

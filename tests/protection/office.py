@@ -1,0 +1,200 @@
+"""One honest office at one address, with the troubles that its form names."""
+
+import asyncio
+import dataclasses
+import time
+from collections import Counter
+from collections.abc import Awaitable, Callable
+
+from equipment import Phone, Port
+from forms import Case
+from lab import LONG, SECOND_SYSTEM, SYSTEM, SetupError
+from office_servers import own_system
+
+CALLERS, BASE = 3, 4
+# Seconds between two tries of a failing account, which makes at most six in any minute.
+RETRY = 10.5
+UNANSWERED = 8
+# A try that is answered so many seconds after its time is no longer evenly spaced.
+LATE = 3
+PHONES_A_SECOND = 15
+# The failing accounts of an address that may not cost a phone its port.
+STEADY_ACCOUNTS = 8
+REFUSALS = 12
+
+
+def accounts_needed(form: dict) -> int:
+    return int(form["phones"]) + CALLERS * (form["callers"] != "none") + int(form["dead"])
+
+
+def connections_needed(form: dict) -> int:
+    """At most, with one for a guesser."""
+    ports = {"own": int(form["phones"]), "bases": int(form["phones"]) // BASE + 1, "gateway": 1}[form["ports"]]
+    ports += CALLERS * (form["callers"] != "none")
+    of_phones = {"udp": 0, "mixed": ports // 2 + 1, "tcp": ports}[form["transport"]]
+    return of_phones + int(form["dead"]) * (form["dead-port"] == "tcp") + (form["guesser-transport"] == "tcp")
+
+
+def home_of(case: Case) -> str:
+    return SYSTEM if case.form["outage"] == "none" else own_system(case.number)
+
+
+async def in_turn(phones: list[Phone], work: Callable[[Phone], Awaitable]) -> list:
+    """Starts the work of each phone a moment after that of the last."""
+    async def start(place: int, phone: Phone) -> object:
+        await asyncio.sleep(place / PHONES_A_SECOND)
+        return await work(phone)
+
+    return await asyncio.gather(*(start(place, phone) for place, phone in enumerate(phones)))
+
+
+class Office:
+    def __init__(self, case: Case, address: str, accounts: list[str]) -> None:
+        self.case, self.form, self.address, self.home = case, case.form, address, home_of(case)
+        self.refusal = "403" if self.form["refusal"] == "403" else ""
+        self.ports: list[Port] = []
+        self.tasks: list[asyncio.Task] = []
+        self.is_late = False
+        names, count = iter(accounts), int(self.form["phones"])
+        registering = self.equip([next(names) for _ in range(count)],
+                                 {"own": 1, "bases": BASE, "gateway": count}[self.form["ports"]], True)
+        calling = self.equip([next(names) for _ in range(CALLERS * (self.form["callers"] != "none"))],
+                             CALLERS if self.form["callers"] == "one-port" else 1, False)
+        self.phones, self.registering = registering + calling, registering
+        changed = {"none": 0, "one": 1, "some": min(4, (count + 1) // 2), "all": count}[self.form["changed"]]
+        self.changed = registering[count - changed:]
+        self.unchanged = registering[:count - changed] + calling
+        self.dead = [self.dead_line(place, name) for place, name in enumerate(names)]
+
+    def close(self) -> None:
+        for task in self.tasks:
+            if not task.cancel():
+                task.result()
+        for port in self.ports:
+            port.close()
+
+    def system(self, which: str) -> str:
+        return self.home if which == "home" else SECOND_SYSTEM
+
+    def open(self, system: str, transport: str) -> Port:
+        self.ports.append(Port(self.address, system, transport))
+        return self.ports[-1]
+
+    def equip(self, accounts: list[str], on_each_port: int, registers: bool) -> list[Phone]:
+        phones = []
+        for start in range(0, len(accounts), on_each_port):
+            is_tcp = self.form["transport"] == "tcp" or (self.form["transport"] == "mixed" and len(self.ports) % 2 == 0)
+            port = self.open(self.home, "tcp" if is_tcp else "udp")
+            phones += [Phone(name, port, self.home, registers) for name in accounts[start:start + on_each_port]]
+        return phones
+
+    def dead_line(self, place: int, account: str) -> Phone:
+        system = self.system(self.form["dead-at"])
+        if self.form["dead-port"] == "phones":
+            # From the end, so that those who only call have some.
+            port = self.phones[-1 - place % len(self.phones)].port
+        else:
+            port = self.open(system, "tcp" if self.form["dead-port"] == "tcp" else "udp")
+        if self.form["dead-account"] == "removed":
+            account = f"9{self.case.number:05}{place}"
+        return Phone(account, port, system, password="old", trouble=self.refusal)
+
+    def reconnect(self, port: Port) -> None:
+        """Gives all accounts of a connection a new one, which comes from another port."""
+        new = self.open(port.system, "tcp")
+        for phone in (*self.phones, *self.dead):
+            if phone.port is port:
+                phone.port = new
+        # Later, when a handshake that was given up has let go of the socket.
+        port.loop.call_soon(port.close)
+
+    def judged(self) -> list[Phone]:
+        """The phones that nothing in this form may cut off."""
+        working = Counter(phone.port for phone in self.unchanged)
+        failing = [*self.changed, *self.dead]
+        at_fault = {phone.port for phone in failing} if STEADY_ACCOUNTS < len(failing) else set()
+        if self.form["guesser"] == "phones-port":
+            at_fault.add(self.phones[0].port)
+        return [phone for phone in self.phones if phone.port not in at_fault or 1 < working[phone.port]]
+
+    async def arrive(self, seconds: float) -> list[Phone]:
+        """Each phone tries until it works for the first time. Returns those that never did."""
+        end = time.monotonic() + seconds
+
+        async def arrives(phone: Phone) -> bool:
+            while (began := time.monotonic()) < end:
+                port = phone.port
+                if await (phone.register if phone.registers else phone.call)(UNANSWERED) == 200:
+                    worked.add(port)
+                    return True
+                # A busy Asterisk loses new connections now and then.
+                if port.transport == "tcp" and port is phone.port and port not in worked:
+                    self.reconnect(port)
+                await asyncio.sleep(began + RETRY - time.monotonic())
+            return False
+
+        worked: set[Port] = set()
+        end += len(self.phones) / PHONES_A_SECOND
+        results = await in_turn(self.phones, arrives)
+        return [phone for phone, works in zip(self.phones, results, strict=True) if not works]
+
+    async def retry(self, phone: Phone, delay: float, interval: float, end: float) -> None:
+        """Registers evenly until `end`, whatever the answer."""
+        due = time.monotonic() + delay
+        while due < end:
+            await asyncio.sleep(due - time.monotonic())
+            began = time.monotonic()
+            status = await phone.register(UNANSWERED)
+            if status == 200:
+                raise SetupError(f"a failing account of case {self.case.number} has registered")
+            if status and due + LATE < time.monotonic():
+                self.is_late = True
+            if self.form["dead-port"] == "tcp" and phone in self.dead:
+                self.reconnect(phone.port)
+            due = began + interval
+
+    def start_dead_lines(self) -> None:
+        """They go on until the office is closed."""
+        self.tasks += [asyncio.create_task(self.retry(line, place * 0.4, RETRY, float("inf")))
+                       for place, line in enumerate(self.dead)]
+
+    async def fail(self, phones: list[Phone], seconds: float, password: str | None, trouble: str) -> None:
+        """These phones keep trying in vain, and are then mended."""
+        end, interval = time.monotonic() + seconds, max(RETRY, len(phones) / 10)
+        await asyncio.gather(*(
+            self.retry(dataclasses.replace(phone, password=password, trouble=trouble),
+                       interval * place / len(phones), interval, end)
+            for place, phone in enumerate(phones)))
+
+    async def be_refused(self, method: str, status: str, most_phones: int) -> None:
+        """Phones from all over the office are refused again and again, each time after a right password."""
+        async def insist(phone: Phone) -> None:
+            for turn in range(REFUSALS):
+                to = f"00442079460{status}" if method == "INVITE" else f"7{turn:02}{status}"
+                got = await phone.ask(method, UNANSWERED, to)
+                if not got:
+                    return
+                if got != int(status):
+                    raise SetupError(f"the {method} of case {self.case.number} got {got}, not {status}")
+                await asyncio.sleep(0.5)
+
+        if status != "none" and self.unchanged:
+            last = len(self.unchanged) - 1
+            places = sorted({last * step // (most_phones - 1) for step in range(most_phones)})
+            await in_turn([self.unchanged[place] for place in places], insist)
+
+    async def cut_off(self) -> list[str]:
+        """What happened to each judged phone whose next registration or call fails, on the port that it has."""
+        async def trouble(phone: Phone) -> str:
+            for name, request in [("registration", phone.register)] * phone.registers + [("call", phone.call)]:
+                status = await request(LONG)
+                # On a slow machine a nonce may have run out. Silence gets no second try.
+                if status in (401, 407):
+                    status = await request(LONG)
+                if status != 200:
+                    port = phone.port
+                    got = status or ("a closed connection" if port.stream and port.stream.is_closing() else "no answer")
+                    return f"the {name} from {port.transport} port {port.source[1]} got {got}"
+            return ""
+
+        return list(filter(None, await in_turn(self.judged(), trouble)))
