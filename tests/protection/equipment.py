@@ -8,6 +8,9 @@ import sip
 from phones import offer
 from wire import PORTS, Line
 
+# The age in seconds up to which a connection counts as new.
+EARLY = 8
+
 
 class Port(Line):
     """A line that several accounts use at the same time; over UDP also for several systems."""
@@ -16,6 +19,13 @@ class Port(Line):
         super().__init__(address, system, transport)
         self.waiting: dict[tuple, asyncio.Future] = {}
         self.connecting = asyncio.Lock()
+        self.opened_at, self.ended_early = 0.0, False
+
+    def connection_made(self, _transport: asyncio.BaseTransport) -> None:
+        self.opened_at = self.loop.time()
+
+    def connection_lost(self, _error: Exception | None) -> None:
+        self.ended_early = self.loop.time() < self.opened_at + EARLY
 
     def take(self, data: bytes) -> None:
         said = sip.Received(data)

@@ -119,24 +119,30 @@ class Office:
 
     async def arrive(self, seconds: float) -> list[Phone]:
         """Each phone tries until it works for the first time. Returns those that never did."""
-        end = time.monotonic() + seconds
+        end = time.monotonic() + seconds + len(self.phones) / PHONES_A_SECOND
+        works_on: dict[Phone, Port] = {}
 
-        async def arrives(phone: Phone) -> bool:
+        async def arrives(phone: Phone) -> None:
             while (began := time.monotonic()) < end:
                 port = phone.port
                 if await (phone.register if phone.registers else phone.call)(UNANSWERED) == 200:
-                    worked.add(port)
-                    return True
-                # A busy Asterisk loses new connections now and then.
-                if port.transport == "tcp" and port is phone.port and port not in worked:
+                    works_on[phone] = port
+                    return
+                is_useless = port.ended_early or port not in works_on.values()
+                if port.transport == "tcp" and port is phone.port and is_useless:
                     self.reconnect(port)
                 await asyncio.sleep(began + RETRY - time.monotonic())
-            return False
 
-        worked: set[Port] = set()
-        end += len(self.phones) / PHONES_A_SECOND
-        results = await in_turn(self.phones, arrives)
-        return [phone for phone, works in zip(self.phones, results, strict=True) if not works]
+        waiting = self.phones
+        while waiting and time.monotonic() < end:
+            await in_turn(waiting, arrives)
+            # Asterisk mistakes some new connections for earlier ones that stayed idle. It may still
+            # answer on them, but closes them at their first pause.
+            await asyncio.sleep(0 if self.form["transport"] == "udp" else 1)
+            for port in {phone.port for phone in self.phones if phone.port.ended_early}:
+                self.reconnect(port)
+            waiting = [phone for phone in self.phones if works_on.get(phone) is not phone.port]
+        return waiting
 
     async def retry(self, phone: Phone, delay: float, interval: float, end: float) -> None:
         """Registers evenly until `end`, whatever the answer."""
