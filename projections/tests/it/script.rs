@@ -352,7 +352,7 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                     Scope::Address => String::new(),
                     Scope::AddressPort(port) => format!(" port {port}"),
                     Scope::Prefix(length) => format!("/{length}"),
-                    Scope::PortAtSystem(_) | Scope::AroundPhones => format!(" {scope}"),
+                    Scope::PortAtSystem(_) | Scope::AroundPhones => " at its victim".to_owned(),
                 },
                 fact.sanction.name(),
                 fact.strikes
