@@ -30,6 +30,9 @@ use log_format::ids::{
 };
 use log_format::time::Timestamp;
 
+/// The kinds of notes that the golden chapter has.
+const FIRST_NOTES: usize = 10;
+
 /// Events that came after the golden chapter, which holds [`events`] and is never written again.
 pub(crate) fn later_events() -> Vec<(String, Event)> {
     let (host, mode) = (HostId::new(3), EnforcementMode::Watch);
@@ -64,10 +67,22 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
     events.extend(standing().map(|event| (String::new(), event)));
     events.extend(about_phones());
+    events.extend(notes().skip(FIRST_NOTES));
     events
 }
 
-fn about_phones() -> [(String, Event); 4] {
+fn about_phones() -> [(String, Event); 6] {
+    let blocked = |scope| {
+        Event::from(AddressBlocked {
+            block: BlockId::new([0xb1; 16]),
+            source: v4(7),
+            scope,
+            sanction: Sanction::Block,
+            reason: attack_reason(),
+            until: at(300),
+            strikes: 0,
+        })
+    };
     let spared = |source, system| {
         let phones = [5060, 40_001].map(|port| std::net::SocketAddr::new(source, port));
         Event::from(PhonesSpared::new(source, system, &phones).expect("two phones"))
@@ -77,6 +92,8 @@ fn about_phones() -> [(String, Event); 4] {
         Event::from(MessagesQueued { topics: vec![topic], to })
     };
     [
+        ("-port-at-system", blocked(Scope::PortAtSystem(5071))),
+        ("-around-phones", blocked(Scope::AroundPhones)),
         ("", spared(v4(7), v4(18))),
         ("-network", spared(v6(9), v6(18))),
         ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
@@ -172,7 +189,7 @@ fn attacks() -> Vec<(String, Event)> {
     let deltas = Rule::ALL.into_iter().map(of_rule).collect();
     let counted = StrikesCounted { deltas };
     events.push(("-rules".to_owned(), Event::Attack(AttackEvent::StrikesCounted(counted))));
-    events.extend(notes());
+    events.extend(notes().take(FIRST_NOTES));
     events
 }
 
@@ -231,8 +248,6 @@ fn denylist() -> [(&'static str, DenylistEvent); 12] {
         ("", blocked(Scope::Address, Sanction::Block, attack_reason())),
         ("-manual", blocked(Scope::AddressPort(5071), Sanction::SoftBlock, manual(administrator()))),
         ("-system", blocked(Scope::Prefix(24), Sanction::Block, manual(Actor::System))),
-        ("-port-at-system", blocked(Scope::PortAtSystem(5071), Sanction::Block, attack_reason())),
-        ("-around-phones", blocked(Scope::AroundPhones, Sanction::Block, attack_reason())),
         ("", released(ReleaseCause::Expired)),
         ("-manual", released(ReleaseCause::Manual { by: administrator() })),
         ("", denied("203.0.113.7/32", threshold, None)),

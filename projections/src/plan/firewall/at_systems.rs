@@ -30,7 +30,7 @@ impl AtSystem {
     }
 }
 
-/// How long a block at a system holds, and whom it lets through.
+/// How long a block at a system holds, and the phones that it lets through.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sparing {
     /// Its end.
