@@ -422,6 +422,8 @@ impl FirewallChange {
                     if is_blockable {
                         self.note_blocked(*network, model, now);
                         self.note_at_systems(network.network(), model, now);
+                        // Sensors count by /64, and report each source only once.
+                        self.partitions.forgotten.insert(network.network());
                     }
                 }
             },
