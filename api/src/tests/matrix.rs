@@ -69,7 +69,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
 
 fn is_of_protection(route: &Route) -> bool {
     let part = route.path.strip_prefix("/partitions/{partition}/").and_then(|rest| rest.split('/').next());
-    part.is_some_and(|part| ["blocks", "ip", "lists", "countries"].contains(&part))
+    part.is_some_and(|part| ["blocks", "forgotten-lines", "ip", "lists", "countries"].contains(&part))
 }
 
 fn enters_a_server(route: &Route) -> bool {
