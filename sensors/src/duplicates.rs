@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Rule, StrikeDelta, StrikesCounted};
+use log_format::event::{Rule, Scope, StrikeDelta, StrikesCounted};
 use log_format::time::Timestamp;
 
 use crate::detect::Strength;
@@ -38,7 +38,10 @@ impl Duplicates {
         let hash = match finding {
             Finding::Attack(verdict) => {
                 let seen = &verdict.observed;
-                self.key.hash_one((seen.source, seen.rule, seen.scope, seen.evidence, seen.sanction))
+                // A drop at one system needs the address that the packets have at each device.
+                let is_at_system = matches!(seen.scope, Scope::PortAtSystem(_) | Scope::AroundPhones);
+                let system = is_at_system.then_some(seen.victim);
+                self.key.hash_one((seen.source, system, seen.rule, seen.scope, seen.evidence, seen.sanction))
             }
             Finding::Note(note) => {
                 let seen = &note.observed;

@@ -20,6 +20,7 @@ mod request;
 mod servers;
 mod service;
 mod setting;
+mod silence;
 mod standing;
 mod strike;
 mod tables;
@@ -77,11 +78,15 @@ use guest_reports::TlsClients;
 use neighbours::Neighbours;
 use servers::Suspicion;
 use setting::{Origin, Setting};
+use silence::Silence;
 use waiting::Waiting;
 
 /// Shortest payload that counts as an attempt at SIP. Shorter ones, such as "jaK", "hello" or
 /// zeros, keep a NAT binding open.
 const SHORTEST: usize = 32;
+/// How a balancer begins a connection that it passes on, in versions 1 and 2 of the PROXY protocol.
+/// Line ends in front are left out.
+const PROXY_PROTOCOL: [&[u8]; 2] = [b"PROXY ", b"\0"];
 /// Maximum number of sources that the statistics count exactly.
 const SOURCES_COUNTED: usize = 65_536;
 
@@ -131,6 +136,7 @@ pub struct Engine {
     /// Checks that wait until the grace time of a source is over, soonest first.
     checks: VecDeque<DelayedCheck>,
     waiting: Waiting,
+    silence: Silence,
     counted: HashSet<Subject, Key>,
     statistics: Statistics,
     has_suspect: bool,
@@ -169,6 +175,13 @@ struct Seen {
     leaves_guest: bool,
     /// The virtual server's card whose MAC address the frame has as its source.
     card: Option<CardId>,
+}
+
+impl Seen {
+    /// For a finding that no frame of its own shows.
+    const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
+        Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, card: None }
+    }
 }
 
 impl Sighting<'_, '_> {
@@ -230,6 +243,7 @@ impl Engine {
             blocked: BlockedSources::new(key),
             checks: VecDeque::new(),
             waiting: Waiting::default(),
+            silence: Silence::default(),
             counted: HashSet::with_hasher(key),
             statistics: Statistics::default(),
             has_suspect: false,
@@ -482,15 +496,7 @@ impl Engine {
         self.cover_report(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
-        let seen = Seen {
-            now,
-            at,
-            packet: self.statistics.packets,
-            is_tunnelled: false,
-            is_cut: true,
-            leaves_guest: false,
-            card: None,
-        };
+        let seen = Seen { is_cut: true, ..Seen::later(now, at, self.statistics.packets) };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }
 
@@ -506,6 +512,7 @@ impl Engine {
                 if self.service.is_on() {
                     self.follow_provisional(datagram, origin, seen);
                 }
+                self.note_provisional(datagram, seen);
                 return self.statistics.sip_messages += 1;
             }
             // Matched by reference because a message is large.
@@ -608,6 +615,9 @@ impl Engine {
         self.statistics.not_sip += 1;
         if self.is_exempt(path) {
             return;
+        }
+        if is_proven && PROXY_PROTOCOL.iter().any(|start| line.starts_with(start)) {
+            self.protected.balances(path);
         }
         let limit = self.setting.policy.limits.not_sip;
         let charge = |count| Charge {

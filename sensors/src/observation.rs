@@ -24,7 +24,7 @@ pub struct Verdict {
     pub seconds: u64,
     /// Source and victim are virtual servers, so the sanction applies to this pair only.
     pub is_between_servers: bool,
-    /// For a block around phones, the working phones of the source at the victim; else empty.
+    /// The working phones that a drop goes around.
     pub spared: Vec<SocketAddr>,
     /// Number of the triggering frame in its capture.
     pub packet: u64,

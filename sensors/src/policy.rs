@@ -190,7 +190,7 @@ pub struct Limits {
     /// Whether a source that asks the same few systems again, slowly, counts as monitoring and not
     /// as a scanner.
     pub spares_monitoring: bool,
-    /// Factor on the limits for wrong passwords, for each account that works from a source.
+    /// Factor on the limits for wrong passwords, for a source with standing.
     pub protected_factor: u32,
 }
 

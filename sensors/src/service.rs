@@ -23,7 +23,7 @@ mod tracker;
 mod trunks;
 mod wait;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::Text;
 use log_format::outcomes::{Outcome, Outcomes};
@@ -46,6 +46,17 @@ pub struct Phone {
     pub until: Timestamp,
     /// It is registered, but no longer answers the system, or its connection is closed.
     pub is_unreachable: bool,
+}
+
+/// What the protection needs to know of a registered phone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Registered {
+    /// The telephone system.
+    pub system: IpAddr,
+    /// Where its last REGISTER came from.
+    pub address: SocketAddr,
+    /// The user of its address of record.
+    pub account: Text,
 }
 
 /// A registration of a telephone system at a carrier.

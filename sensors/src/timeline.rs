@@ -43,6 +43,11 @@ impl Timeline {
         self.now
     }
 
+    /// What the frames' clock shows at a time of the engine since the last frame.
+    pub(crate) fn frame_time(&self, now: Timestamp) -> Timestamp {
+        self.shown.map_or(now, |shown| shown.after(now.since(self.now)))
+    }
+
     /// The engine's time between frames, when the frames' clock shows `at`.
     pub(crate) fn at(&self, at: Timestamp) -> Timestamp {
         self.shown.map_or(at, |shown| self.now.after(at.since(shown)))

@@ -24,6 +24,10 @@ const TIME_TO_LIVE: Duration = Duration::from_secs(32);
 const CALL_TIME_TO_LIVE: Duration = Duration::from_secs(200);
 /// A server repeats its response for 32 s (Timer J). Its timer may fire this much later.
 const LATE_TIMER: Duration = Duration::from_secs(2);
+/// A registration that is answered this late shows that a server is overloaded, for that long.
+const OVERLOADED: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
+/// Maximum number of expired attempts that wait to be counted. They are taken before the next frame.
+const MAX_EXPIRED: usize = 64;
 /// Maximum number of waiting requests: 4,000 a second for the whole time.
 const CAPACITY: usize = 131_072;
 /// Maximum number of waiting calls: 80 a second for the whole time.
@@ -51,11 +55,22 @@ pub(crate) enum Answered {
     Unknown,
 }
 
+/// A watched attempt without any response so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Unanswered {
+    pub(crate) path: Path,
+    pub(crate) attempt: Attempt,
+    pub(crate) since: Timestamp,
+}
+
 /// The requests that wait for a response.
 pub(crate) struct Transactions {
     key: Key,
     requests: Waiting,
     calls: Waiting,
+    /// The attempts that have expired without a response.
+    pub(crate) expired: Vec<Unanswered>,
+    overloaded_until: Timestamp,
 }
 
 /// Requests with the same time to live.
@@ -76,7 +91,18 @@ struct Transaction {
     /// The server has accepted a REGISTER with this branch. It takes any further one for a
     /// retransmission, whatever its account, and repeats its 200.
     is_registered: bool,
+    /// The attempt was counted as rejected, because its response is overdue.
+    is_counted: bool,
+    path: Path,
     attempt: Attempt,
+}
+
+impl Transaction {
+    fn unanswered(&self) -> Option<Unanswered> {
+        let Self { path, attempt, started: since, .. } = *self;
+        let is_open = attempt.is_watched && attempt.cover != Cover::Counted && !self.is_counted;
+        (is_open && !self.has_response).then_some(Unanswered { path, attempt, since })
+    }
 }
 
 impl Transactions {
@@ -85,25 +111,26 @@ impl Transactions {
             key,
             requests: Waiting::new(CAPACITY, TIME_TO_LIVE),
             calls: Waiting::new(CALL_CAPACITY, CALL_TIME_TO_LIVE),
+            expired: Vec::new(),
+            overloaded_until: Timestamp::ZERO,
         }
     }
 
-    /// Adds a request. Returns false for a retransmission, which changes nothing.
+    /// Adds a request and returns its key; `None` for a retransmission, which changes nothing.
     pub(crate) fn asked(
         &mut self,
         path: Path,
         request: Request<'_, '_>,
         mut attempt: Attempt,
         now: Timestamp,
-    ) -> bool {
+    ) -> Option<u64> {
         let (key, secret) = (self.transaction((path, attempt.kind), request), self.key);
-        let waiting = self.waiting(attempt.kind);
-        waiting.expire(now);
+        let waiting = self.expire(attempt.kind, now);
         if waiting.table.len() == 0 {
             waiting.kinds = 0;
         }
         waiting.kinds |= bit_of(attempt.kind);
-        let Some(known) = waiting.table.entry(key) else { return false };
+        let known = waiting.table.entry(key)?;
         let (mut pending, mut started, mut is_registered) = (1, now, false);
         if let Some(other) = known {
             let (before, is_waiting) = (other.attempt, 0 < other.pending);
@@ -112,15 +139,45 @@ impl Transactions {
             let is_repeated =
                 before.fingerprint == attempt.fingerprint && is_same_account && before.cover == attempt.cover;
             if is_repeated && (is_waiting || !is_registered) {
-                return false;
+                return None;
             }
             if (is_waiting || is_registered) && (!is_same_account || before.cover == Cover::SameBranch) {
                 attempt = attempt.beside(&before, secret);
             }
             pending = other.pending.saturating_add(1);
         }
-        *known = Some(Transaction { started, pending, has_response: false, is_registered, attempt });
-        true
+        let (has_response, is_counted) = (false, false);
+        *known =
+            Some(Transaction { started, pending, has_response, is_registered, is_counted, path, attempt });
+        Some(key)
+    }
+
+    fn get(&mut self, key: u64) -> Option<&mut Transaction> {
+        self.requests.table.get_mut(&key).or_else(|| self.calls.table.get_mut(&key))?.as_mut()
+    }
+
+    /// The attempt with this key, if it is watched and has had no response.
+    pub(crate) fn unanswered_attempt(&mut self, key: u64) -> Option<Unanswered> {
+        self.get(key)?.unanswered()
+    }
+
+    /// Notes that the attempt with this key counts as rejected. `is_replaced`: a later one has
+    /// taken over its transaction.
+    pub(crate) fn count(&mut self, key: u64, is_replaced: bool) {
+        let Some(transaction) = self.get(key) else { return };
+        transaction.pending = transaction.pending.saturating_sub(is_replaced.into());
+        transaction.is_counted = !is_replaced;
+    }
+
+    /// Notes a provisional response to a call, which servers send after their check.
+    pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
+        let key = self.transaction((path, AttackKind::Invite), response);
+        self.get(key).into_iter().for_each(|transaction| transaction.attempt.is_watched = false);
+    }
+
+    /// Whether some server has lately been slow to answer.
+    pub(crate) fn is_overloaded(&self, now: Timestamp) -> bool {
+        now < self.overloaded_until
     }
 
     /// Whether a request of this kind may be waiting.
@@ -137,23 +194,31 @@ impl Transactions {
         status: u16,
         now: Timestamp,
     ) -> Answered {
-        let waiting = self.waiting(kind);
-        waiting.expire(now);
-        if waiting.kinds & bit_of(kind) == 0 {
+        if self.expire(kind, now).kinds & bit_of(kind) == 0 {
             return Answered::Unknown;
         }
         let key = self.transaction((path, kind), request);
         let Some(Some(transaction)) = self.waiting(kind).table.get_mut(&key) else {
             return Answered::Unknown;
         };
-        let was_registered = transaction.is_registered;
+        let (was_registered, mut attempt) = (transaction.is_registered, transaction.attempt);
+        let is_late = kind == AttackKind::Register
+            && !transaction.has_response
+            && OVERLOADED.0 <= now.since(transaction.started);
+        if transaction.is_counted && attempt.cover == Cover::None {
+            attempt.cover = Cover::Counted;
+        }
         if kind == AttackKind::Register && (200..300).contains(&status) {
             (transaction.is_registered, transaction.started) = (true, now.after(LATE_TIMER));
         }
-        match transaction.pending {
+        let pending = transaction.pending;
+        if is_late {
+            self.overloaded_until = now.after(OVERLOADED.1);
+        }
+        match pending {
             0 if was_registered => Answered::Unknown,
             0 => Answered::Again,
-            _ => Answered::Attempt(transaction.attempt, key),
+            _ => Answered::Attempt(attempt, key),
         }
     }
 
@@ -192,6 +257,24 @@ impl Transactions {
         self.requests.expired + self.calls.expired
     }
 
+    /// The requests of a kind, less at most two that have expired. That is enough, since one is
+    /// added at a time.
+    fn expire(&mut self, kind: AttackKind, now: Timestamp) -> &mut Waiting {
+        let waiting = if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests };
+        for _ in 0..2 {
+            let Some((_, Some(oldest))) = waiting.table.oldest() else { break };
+            if now.since(oldest.started) < waiting.lasts {
+                break;
+            }
+            if !oldest.has_response {
+                waiting.expired += u64::from(oldest.pending);
+                self.expired.extend(oldest.unanswered().filter(|_| self.expired.len() < MAX_EXPIRED));
+            }
+            waiting.table.pop_oldest();
+        }
+        waiting
+    }
+
     const fn waiting(&mut self, kind: AttackKind) -> &mut Waiting {
         if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests }
     }
@@ -219,18 +302,6 @@ impl Transactions {
 impl Waiting {
     fn new(capacity: usize, lasts: Duration) -> Self {
         Self { table: Table::new(capacity, Hashed), lasts, expired: 0, kinds: 0 }
-    }
-
-    /// Removes at most two expired requests, which is enough since one is added at a time.
-    fn expire(&mut self, now: Timestamp) {
-        for _ in 0..2 {
-            let Some((_, Some(oldest))) = self.table.oldest() else { return };
-            if now.since(oldest.started) < self.lasts {
-                return;
-            }
-            self.expired += if oldest.has_response { 0 } else { u64::from(oldest.pending) };
-            self.table.pop_oldest();
-        }
     }
 }
 

@@ -9,9 +9,11 @@ from pathlib import Path
 
 from lab import LONG, SetupError, run, within
 
-DROPPING_SET = re.compile(r"set (?:blocked|provisional|soft|narrow|denied)4 \{(.*?)\n\t\}", re.DOTALL)
+DROPPING_SET = re.compile(r"set (?:blocked|provisional|soft|narrow|denied|system_ports|around_phones)4 \{(.*?)\n\t\}", re.DOTALL)
+SPARED_SET = re.compile(r"set spared_phones4 \{(.*?)\n\t\}", re.DOTALL)
 LOOK_AFTER = 0.2
-ELEMENT = re.compile(r"(\d+\.\d+\.\d+\.\d+)(?: \. (\d+))?")
+# An address, perhaps a system, perhaps a port.
+ELEMENT = re.compile(r"(\d+\.\d+\.\d+\.\d+)(?: \. \d+\.\d+\.\d+\.\d+)?(?: \. (\d+))?")
 
 
 class Host:
@@ -21,7 +23,7 @@ class Host:
             "--host", "pbx=127.0.0.1:7100", "--device", "eth0")
         self.configuration = lab.folder / "cluster/pbx/palisade.toml"
         self.process = None
-        self.dropped, self.next_look, self.looking = set(), 0, asyncio.Lock()
+        self.dropped, self.spared, self.next_look, self.looking = set(), set(), 0, asyncio.Lock()
 
     async def start(self):
         log = self.lab.folder / "palisade.log"
@@ -65,7 +67,7 @@ class Host:
         return sum(map(int, re.findall(r"packets (\d+)", said)))
 
     async def drops(self, address, port=None):
-        """Whether the kernel's sets name the address, or this port of it.
+        """Whether the kernel's sets name the address or this port of it, at any system.
 
         This only ends waits and judges nothing. Asking the server instead would give the sensor
         more packets to count, and could hide a hole.
@@ -76,9 +78,11 @@ class Host:
                 status, table = await self.lab.ask("nft", "-nn", "list", "table", "netdev", "palisade")
                 if not status:
                     self.dropped = set(ELEMENT.findall(" ".join(DROPPING_SET.findall(table))))
+                    self.spared = set(ELEMENT.findall(" ".join(SPARED_SET.findall(table))))
                 now = time.monotonic()
                 self.next_look = now + min(max(0.15, 4 * (now - began)), 1)
-        return (address, "") in self.dropped or (address, str(port)) in self.dropped
+        own = (address, str(port))
+        return own in self.dropped or ((address, "") in self.dropped and own not in self.spared)
 
 
 async def unless_dropped(drops, line, work, seconds, grace=0):

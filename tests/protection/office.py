@@ -105,7 +105,7 @@ class Office:
         for phone in (*self.phones, *self.dead):
             if phone.port is port:
                 phone.port = new
-        # Later, when a handshake that was given up has let go of the socket.
+        # Later, when a handshake that was given up has freed the socket.
         port.loop.call_soon(port.close)
 
     def judged(self) -> list[Phone]:

@@ -26,8 +26,6 @@ struct Account {
     /// Failed sources, each as its [`short`] hash.
     sources: [u32; SOURCES],
     count: u8,
-    /// The source that succeeded last.
-    user: u32,
     began: Timestamp,
     succeeded: Timestamp,
 }
@@ -62,7 +60,7 @@ impl Accounts {
     /// Notes a success. The source no longer counts as an attacker of this account.
     pub(crate) fn succeeded(&mut self, account: u64, source: Subject, now: Timestamp) {
         let Some(known) = self.table.entry(account) else { return };
-        (known.succeeded, known.user) = (now, short(source));
+        known.succeeded = now;
         let mut kept = Account { sources: [0; SOURCES], count: 0, ..*known };
         let others = known.sources.iter().take(usize::from(known.count));
         for (place, other) in kept.sources.iter_mut().zip(others.filter(|other| **other != short(source))) {
@@ -85,12 +83,6 @@ impl Accounts {
     pub(crate) fn is_in_use(&self, account: u64, now: Timestamp) -> bool {
         let known = self.table.get(&account);
         known.is_some_and(|known| known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE)
-    }
-
-    /// Whether this source was the last to succeed with it, so that it is an account of its phones.
-    pub(crate) fn is_of(&self, account: u64, source: Subject, now: Timestamp) -> bool {
-        self.is_in_use(account, now)
-            && self.table.get(&account).is_some_and(|known| known.user == short(source))
     }
 
     /// Fill level.
@@ -145,7 +137,5 @@ mod tests {
         accounts.succeeded(7, source(3), at);
         assert!(!accounts.is_under_attack(7, LIMIT, at));
         assert!(accounts.is_in_use(7, at));
-        accounts.rejected(7, source(4), LIMIT, at.after(LIMIT.within));
-        assert_eq!([3, 4].map(|number| accounts.is_of(7, source(number), at)), [true, false]);
     }
 }

@@ -34,6 +34,8 @@ pub(crate) struct Attempt {
     pub(crate) is_reused: bool,
     /// The victim challenged such a request of this sender before, so it checks the credentials.
     pub(crate) is_challenged: bool,
+    /// It counts as rejected unless the victim shows that it has got past the check.
+    pub(crate) is_watched: bool,
     /// What the sender has done to hide the response.
     pub(crate) cover: Cover,
     /// The digest user name, if the call goes to a foreign number.
@@ -45,8 +47,9 @@ pub(crate) struct Attempt {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cover {
     None,
-    /// Its Via is such that the response may not be found. It counts as rejected until it succeeds.
-    OddVia,
+    /// It counts as rejected until it succeeds: the response is overdue, or its Via is such that
+    /// the response may not be found.
+    Counted,
     /// A request for another account waits with the same branch, so a success may be that one's.
     SameBranch,
 }
@@ -186,6 +189,8 @@ pub(crate) enum Doubt {
     OtherRealm,
     /// The response may be about the called number, or about a nonce that was used up.
     Call,
+    /// The victim has answered with an error or not at all, so it may be out of order.
+    Unsaid,
 }
 
 /// Judges an attempt by its response. A plain challenge is never a strike, because every honest
@@ -209,6 +214,10 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
         401 | 407 => Doubt::None,
         403 | 404 | 604 if is_registration => Doubt::None,
         403 => Doubt::Call,
+        // These follow a right password: another registrar, or a longer interval.
+        300..=399 | 423 if is_registration => return Judgement::Neutral,
+        400.. if is_registration && attempt.is_watched => Doubt::Unsaid,
+        400 | 500..=599 | 603 if attempt.is_watched => Doubt::Unsaid,
         // What a server answers after its check. Other errors may come before it.
         200..=399 | 404 | 408 | 410 | 480 | 484..=489 | 503 | 600..=606 if !is_registration => {
             return Judgement::Passed;
@@ -242,6 +251,7 @@ mod tests {
             is_tunnelled: false,
             is_reused: false,
             is_challenged: true,
+            is_watched: false,
             cover: Cover::None,
             caller: AgentId::default(),
             agent: AgentId::default(),
@@ -286,6 +296,19 @@ mod tests {
         assert_eq!(with(Realms::of(1).and(2).and(1)), Strike(Proven, Doubt::None));
         assert_eq!(with(Realms::of(2).and(3).and(4)), Strike(Proven, Doubt::None));
         assert_eq!(judge(&call, Answer { status: 407, is_stale: true }, || 1), Neutral, "the server says so");
+    }
+
+    #[test]
+    fn an_error_counts_unless_it_follows_a_right_password() {
+        let watched = |kind, status| judged(Attempt { is_watched: true, ..attempt(kind, Echoed) }, status);
+        for status in [400, 500, 503, 603] {
+            assert_eq!(
+                [Register, Invite].map(|kind| watched(kind, status)),
+                [Strike(Proven, Doubt::Unsaid); 2]
+            );
+        }
+        assert_eq!([302, 423].map(|status| watched(Register, status)), [Neutral; 2]);
+        assert_eq!([404, 486].map(|status| watched(Invite, status)), [Passed; 2]);
     }
 
     #[test]

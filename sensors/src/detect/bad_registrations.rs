@@ -1,28 +1,18 @@
-//! Rules for rejected passwords: the budget of a source for a minute, an hour and a day.
+//! Counts rejected passwords by source, and weighs them against the [budgets](super::budgets).
 //!
-//! | source | budget | what is dropped then |
-//! |---|---|---|
-//! | a stranger, at all systems together | the limit | the address |
-//! | one port of a source with standing | the limit | the port, unless phones share it |
-//! | 1 to 4 working accounts, or a partner | limit x factor x accounts | the address |
-//! | 5 or more | limit x factor | nothing: the attack is reported |
-//!
-//! Unproven strikes never drop a source with standing, because anybody can forge them. A success
-//! clears the strikes of its own account only.
-//!
-//! The most common false positive is the stale phone, which has an old password. It tries one
-//! account from one port, slowly and evenly, and must not get its whole office blocked.
-//!
-//! Sources with a proven address have their own table, which forged addresses cannot fill.
+//! A success clears the strikes of its own account only. Sources with a proven address have their
+//! own table, which forged addresses cannot fill.
 
 use std::net::IpAddr;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
+use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, TOGETHER, Triggered, Weighing};
 use super::deltas::{Deltas, Rejection};
-pub(crate) use super::strikes::Strike;
-use super::strikes::{NAMES, Span, Striker, Sum};
+use super::meter::Sliding;
+use super::office::Port;
+use super::strikes::{Pace, Span, Strike, Striker};
 use super::{Doubt, Strength, Subject};
 use crate::keyed::Key;
 use crate::policy::{Policy, SystemRules};
@@ -35,12 +25,10 @@ const PROVEN_CAPACITY: usize = 16_384;
 const UNPROVEN_CAPACITY: usize = 8_192;
 /// Maximum number of pairs of a source with standing and its victim.
 const KNOWN_CAPACITY: usize = 4_096;
-/// Highest limit of the first rule.
-const MAX_LIMIT: u32 = 1_000;
-/// With this many working accounts, an address is never blocked for wrong passwords.
-pub(crate) const CROWD: u8 = 5;
-/// Phones that start together may wait for a success with this many times the limit.
-const TOGETHER: u32 = 3;
+/// Maximum number of IPv6 networks with proven strikes.
+const NETWORK_CAPACITY: usize = 16_384;
+/// The IPv6 networks that have a budget: their length, and the factor on a stranger's.
+const NETWORKS: [(u8, u32); 2] = [(56, 3), (48, 10)];
 /// Accounts that a report names, and the bytes of each.
 const NAMED: (usize, usize) = (8, 28);
 
@@ -49,7 +37,9 @@ pub(crate) struct BadRegistrations {
     limits: Limits,
     proven: Table<Subject, Striker>,
     unproven: Table<Subject, Striker>,
-    known: Table<(Subject, Subject), Known>,
+    /// By source and victim, and whether several accounts share the port.
+    known: Table<(Subject, Subject, bool), Known>,
+    networks: Table<(Subject, u8), [Sliding; 3]>,
     deltas: Deltas,
     /// The limit of the next strike's system, if it has its own.
     own_limit: Option<u32>,
@@ -65,55 +55,20 @@ struct Known {
     users: Vec<Text>,
 }
 
-#[derive(Clone, Copy)]
-struct Limits {
-    minute: u32,
-    hour: u32,
-    day: u32,
-    account_tries: u32,
-    factor: u32,
-}
-
-/// Facts about the source and the account besides the strikes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct SourceFacts {
-    /// The source has standing at this victim.
-    pub(crate) is_known: bool,
-    /// The accounts that work from there. A partner counts as one.
-    pub(crate) accounts: u8,
-    /// Closing the strike's port would cut off others: several accounts, or a partner's calls.
-    pub(crate) is_port_shared: bool,
-    /// Many sources are rejected with this account.
-    pub(crate) is_account_attacked: bool,
-    /// Some source succeeded with this account lately.
-    pub(crate) is_account_in_use: bool,
-    /// The strike came from a SIP port with the name of a trunk, and the victim serves nobody else:
-    /// the source may be one of our systems, and the victim its carrier.
-    pub(crate) may_be_ours: bool,
-}
-
-/// A rule that was triggered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Triggered {
-    pub(crate) rule: Rule,
-    pub(crate) evidence: Evidence,
-    /// Strikes within the rule's window.
-    pub(crate) count: u32,
-    pub(crate) scope: Scope,
-    /// The highest sanction: none where it would hit working phones.
-    pub(crate) most: Sanction,
-}
-
 /// Result of a strike.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Outcome {
     pub(crate) triggered: Option<Triggered>,
+    /// The ports of the other forgotten lines that have used up a stranger's budget.
+    pub(crate) other_ports: Vec<u16>,
+    /// The strike was not counted before, at the address to which it was translated.
+    pub(crate) is_new: bool,
     /// The strikes may be those of phones that start together. The verdict should wait for a
     /// success beside them.
     pub(crate) waits: bool,
     /// A source with standing has as many unproven strikes as a stranger may have.
     pub(crate) may_be_forged: bool,
-    /// The source looks like one phone with an old password.
+    /// The account is a forgotten line.
     pub(crate) is_stale: bool,
     /// Rejected passwords of the source within a day.
     pub(crate) failures: u32,
@@ -128,6 +83,7 @@ impl BadRegistrations {
             proven: Table::new(PROVEN_CAPACITY, key),
             unproven: Table::new(UNPROVEN_CAPACITY, key),
             known: Table::new(KNOWN_CAPACITY, key),
+            networks: Table::new(NETWORK_CAPACITY, key),
             deltas: Deltas::default(),
             own_limit: None,
             is_shared: true,
@@ -148,7 +104,7 @@ impl BadRegistrations {
         self.is_shared = self.own_limit.is_none() && !has_mode;
     }
 
-    /// Counts a strike of a source at a victim; `None` if it was counted before.
+    /// Counts a strike of a source at a victim.
     pub(crate) fn strike(
         &mut self,
         (source, victim): (IpAddr, IpAddr),
@@ -156,51 +112,74 @@ impl BadRegistrations {
         is_on: impl Fn(Rule) -> bool,
     ) -> Option<Outcome> {
         let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
-        let room = limits.minute.saturating_mul((limits.factor_for(facts.accounts) + 1).max(TOGETHER));
+        let room =
+            limits.minute.saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
         let striker = if facts.is_known {
-            &mut self.known_at(source, victim)?.striker
+            &mut self.known_at((source, victim), facts)?.striker
         } else {
             self.stranger(source, strike.strength)?
         };
-        let strike = striker.add(strike, (room as usize, facts.is_known))?;
+        let added = striker.add(strike, (room as usize, facts.is_known));
+        let (strike, is_new) = (added.unwrap_or(strike), added.is_some());
         striker.note_host(source);
-        let is_stale = striker.is_stale(facts.is_account_in_use);
-        let is_one_device = is_stale || (facts.may_be_ours && striker.is_like_trunk());
-        let weighing = Weighing { striker, strike, limits, facts, is_stale, is_one_device };
-        let triggered = weighing.weigh(is_on);
-        let outcome = Outcome {
+        let weighing = Weighing { striker, strike, limits, facts };
+        let (triggered, pace, recent) =
+            (weighing.weigh(&is_on), striker.pace(strike.account), striker.sum_of(|_| true));
+        let closes_lines =
+            !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
+        let ports = striker.lines(Span::Minute, strike.at).filter_map(|line| line.port).map(u16::from);
+        let mut outcome = Outcome {
             triggered,
+            other_ports: ports.filter(|port| closes_lines && *port != strike.port).collect(),
+            is_new,
             waits: triggered.is_some_and(|triggered| weighing.may_wait(triggered.rule)),
-            may_be_forged: facts.is_known && weighing.may_be_forged(),
-            is_stale,
-            failures: striker.failures(strike.at),
+            may_be_forged: facts.is_known && limits.minute <= recent.all() - recent.proven(),
+            is_stale: pace == Pace::Steady,
+            failures: striker.sum(ALL, Span::Day, strike.at).all(),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),
         };
-        // The leader's sum blocks the whole address, so it gets only strikes that could here.
-        if self.is_shared && !facts.is_known && !is_one_device && !outcome.waits {
-            let is_doubtful = strike.doubt != Doubt::None && !strike.is_repeated;
-            let strength = if is_doubtful { Strength::Weak } else { strike.strength };
+        // The leader's sum and the budgets of networks block whole addresses, so they get only
+        // strikes that could here.
+        if facts.is_known || !is_new || outcome.waits || weighing.are_lines(Span::Minute) {
+            return Some(outcome);
+        }
+        let is_doubtful =
+            strike.doubt == Doubt::Unsaid || (strike.doubt != Doubt::None && !strike.is_repeated);
+        let strength = if is_doubtful { Strength::Weak } else { strike.strength };
+        if self.is_shared {
             self.deltas.push(Rejection { source, message: strike.message, strength }, victim, strike.at);
+        }
+        if source.is_ipv6() && triggered.is_none() && strike.strength == Strength::Proven && !strike.is_step()
+        {
+            outcome.triggered = self.strike_networks(source, limits, strike.at).filter(|it| is_on(it.rule));
         }
         Some(outcome)
     }
 
-    /// Notes the user of a strike of a source with standing.
-    pub(crate) fn note_user(&mut self, source: IpAddr, victim: IpAddr, user: &[u8]) {
-        let Some(known) = self.known.get_mut(&(Subject::of(source), Subject::of(victim))) else { return };
-        let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
-        known.users.retain(|other| *other != user);
-        if NAMED.0 <= known.users.len() {
-            known.users.remove(0);
-        }
-        known.users.push(user);
+    /// Counts a strike for the networks around its source, up to the first whose budget is used up.
+    fn strike_networks(&mut self, source: IpAddr, limits: Limits, now: Timestamp) -> Option<Triggered> {
+        NETWORKS.into_iter().find_map(|(length, factor)| {
+            let sums = self.networks.entry((Subject::around(source, length), length))?;
+            let counts = sums.iter_mut().zip(limits.rules()).filter_map(|(sum, (rule, span, limit))| {
+                sum.add(1, span.length(), now);
+                Some((rule, sum.sum(span.length(), now)))
+                    .filter(|(_, count)| limit.saturating_mul(factor) <= *count)
+            });
+            let (rule, count) = counts.reduce(|first, _| first)?;
+            let (scope, most) = (Scope::Prefix(length), Sanction::Permanent);
+            Some(Triggered { rule, evidence: Evidence::Proven, count, scope, most })
+        })
     }
 
-    /// The last users that a source with standing has tried, as a list.
-    pub(crate) fn users(&self, source: IpAddr, victim: IpAddr) -> Text {
-        let known = self.known.get(&(Subject::of(source), Subject::of(victim)));
-        let users: Vec<&[u8]> = known.iter().flat_map(|known| &known.users).map(Text::as_bytes).collect();
-        Text::new(&users.join(&b", "[..]))
+    /// Notes the user of a strike of a source with standing. Returns the last users that it has
+    /// tried.
+    pub(crate) fn note_user(&mut self, ends: (IpAddr, IpAddr), facts: SourceFacts, user: &[u8]) -> &[Text] {
+        let Some(Known { users, .. }) = self.known_at(ends, facts) else { return &[] };
+        let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
+        users.retain(|other| *other != user);
+        users.extend((!user.is_empty()).then_some(user));
+        users.drain(..users.len().saturating_sub(NAMED.0));
+        users
     }
 
     /// Clears strikes as [`Striker::clear`] does. Returns whether there were any.
@@ -211,7 +190,7 @@ impl BadRegistrations {
         is_registered: bool,
     ) -> bool {
         let mut is_cleared = false;
-        let (subject, pair) = (Subject::of(source), (Subject::of(source), Subject::of(victim)));
+        let subject = Subject::of(source);
         for table in [&mut self.proven, &mut self.unproven] {
             let Some(striker) = table.get_mut(&subject) else { continue };
             is_cleared |= striker.clear(request, is_registered);
@@ -219,7 +198,8 @@ impl BadRegistrations {
                 table.remove(&subject);
             }
         }
-        if let Some(Known { striker, .. }) = self.known.get_mut(&pair) {
+        for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
+            let Some(Known { striker, .. }) = self.known.get_mut(&pair) else { continue };
             is_cleared |= striker.clear(request, is_registered);
             if striker.is_empty() {
                 self.known.remove(&pair);
@@ -233,9 +213,12 @@ impl BadRegistrations {
         let subject = Subject::of(address);
         self.proven.remove(&subject);
         self.unproven.remove(&subject);
-        let pairs: Vec<_> = self.known.keys().filter(|(source, _)| *source == subject).collect();
+        let pairs: Vec<_> = self.known.keys().filter(|(source, ..)| *source == subject).collect();
         for pair in pairs {
             self.known.remove(&pair);
+        }
+        for (length, _) in NETWORKS {
+            self.networks.remove(&(Subject::around(address, length), length));
         }
         self.deltas.forget(address);
     }
@@ -283,170 +266,14 @@ impl BadRegistrations {
 
     /// Returns the entry of a source with standing. A new one starts with the strikes that the
     /// source got as a stranger.
-    fn known_at(&mut self, source: IpAddr, victim: IpAddr) -> Option<&mut Known> {
-        let pair = (Subject::of(source), Subject::of(victim));
+    fn known_at(&mut self, (source, victim): (IpAddr, IpAddr), facts: SourceFacts) -> Option<&mut Known> {
+        let pair = (Subject::of(source), Subject::of(victim), facts.neighbours.port == Port::Shared);
         if self.known.get(&pair).is_none() {
             let striker = self.proven.get(&pair.0).cloned().unwrap_or_default();
             self.known.insert(pair, Known { striker, users: Vec::new() });
         }
         self.known.entry(pair)
     }
-}
-
-impl Limits {
-    fn of(policy: &Policy) -> Self {
-        Self {
-            minute: policy.bad_registrations_per_minute.clamp(1, MAX_LIMIT),
-            hour: policy.limits.slow.count.max(1),
-            day: policy.limits.very_slow.count.max(1),
-            account_tries: policy.limits.account_tries.clamp(1, MAX_LIMIT),
-            factor: policy.limits.protected_factor.clamp(1, MAX_LIMIT),
-        }
-    }
-
-    /// The factor on the limits of an address with so many working accounts.
-    fn factor_for(&self, accounts: u8) -> u32 {
-        match accounts {
-            0 => 1,
-            CROWD.. => self.factor,
-            accounts => self.factor * u32::from(accounts),
-        }
-    }
-}
-
-/// The strikes of a source after a new one, against its budget.
-struct Weighing<'a> {
-    striker: &'a Striker,
-    strike: Strike,
-    limits: Limits,
-    facts: SourceFacts,
-    is_stale: bool,
-    /// All strikes seem to come from one device with a wrong password.
-    is_one_device: bool,
-}
-
-impl Weighing<'_> {
-    /// The rule with the hardest consequence; of equal ones, the first.
-    fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
-        let Limits { minute, hour, day, .. } = self.limits;
-        // One account in use that fails all day long is a phone with an old password.
-        let is_guessing = self.striker.has_several_accounts() || !self.facts.is_account_in_use;
-        let rules = [
-            (Rule::BadRegistrations, Span::Minute, minute),
-            (Rule::SlowGuessing, Span::Hour, hour),
-            (Rule::VerySlowGuessing, Span::Day, day),
-        ];
-        let rules =
-            rules.into_iter().filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
-        if self.facts.is_known {
-            let cost = |triggered: &Triggered| match triggered.scope {
-                _ if triggered.most == Sanction::Observe => (0, triggered.evidence),
-                Scope::AddressPort(_) | Scope::PortAtSystem(_) => (1, triggered.evidence),
-                Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => (2, triggered.evidence),
-            };
-            return rules.filter_map(|rule| self.weigh_known(rule)).rev().max_by_key(cost);
-        }
-        let mut triggered = rules.filter_map(|rule| self.weigh_stranger(rule)).peekable();
-        let attacked = || is_on(Rule::AccountUnderAttack).then(|| self.weigh_attacked()).flatten();
-        triggered
-            .next_if(|first| first.rule == Rule::BadRegistrations)
-            .or_else(attacked)
-            .or_else(|| triggered.next())
-    }
-
-    fn weigh_stranger(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
-        let Self { striker, strike, .. } = *self;
-        let sum = if span == Span::Minute { striker.sum_of(|_| true) } else { striker.sum(span, strike.at) };
-        let of_port = self.is_one_device.then(|| striker.sum_at(strike.port, span, strike.at));
-        let of_port = of_port.filter(|of_port| sum.all() <= of_port.all());
-        let (is_port, sum) = (of_port.is_some(), of_port.unwrap_or(sum));
-        // Phones do not try one account after the other, so half as many accounts are enough.
-        let names = limit.div_ceil(2).clamp(2, NAMES as u32);
-        let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
-        Some(Triggered {
-            rule,
-            evidence: evidence(sum, limit)?,
-            count: sum.all(),
-            scope: if is_port { Scope::AddressPort(strike.port) } else { striker.whole() },
-            most: if self.is_stale && !is_port { Sanction::SoftBlock } else { Sanction::Permanent },
-        })
-    }
-
-    /// A stranger has few tries at an account that many others have failed with.
-    fn weigh_attacked(&self) -> Option<Triggered> {
-        let sum = self.striker.sum_of(|other| other.account == self.strike.account);
-        let limit = self.limits.account_tries.min(self.limits.minute);
-        let evidence = evidence(sum, limit).filter(|_| self.facts.is_account_attacked)?;
-        let (scope, most) = (self.striker.whole(), Sanction::Permanent);
-        Some(Triggered { rule: Rule::AccountUnderAttack, evidence, count: sum.all(), scope, most })
-    }
-
-    fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
-        let Self { striker, strike, limits, facts, .. } = *self;
-        let (all, of_port) = (striker.sum(span, strike.at), striker.sum_at(strike.port, span, strike.at));
-        let budget = limit.saturating_mul(limits.factor_for(facts.accounts));
-        let is_used_up = budget <= all.proven().max(of_port.proven());
-        let may_drop = is_used_up && facts.accounts < CROWD;
-        let is_port_due = limit <= of_port.proven();
-        let proven = |sum: Sum, scope, most| Triggered {
-            rule,
-            evidence: Evidence::Proven,
-            count: sum.proven(),
-            scope,
-            most,
-        };
-        if may_drop && of_port.proven() < all.proven() {
-            let most = if self.is_stale { Sanction::SoftBlock } else { Sanction::Permanent };
-            Some(proven(all, striker.whole(), most))
-        } else if may_drop || (is_port_due && !facts.is_port_shared) {
-            Some(proven(of_port, Scope::AddressPort(strike.port), Sanction::Permanent))
-        } else if is_used_up || is_port_due {
-            Some(proven(
-                if is_used_up && !is_port_due { all } else { of_port },
-                Scope::Address,
-                Sanction::Observe,
-            ))
-        } else {
-            let count = all.all().max(of_port.all());
-            let unproven = Triggered {
-                evidence: Evidence::Unproven,
-                count,
-                ..proven(all, Scope::Address, Sanction::Observe)
-            };
-            let forgeable = (all.all() - all.proven()).max(of_port.all() - of_port.proven());
-            let budget_of = |accounts| limit.saturating_mul(limits.factor_for(accounts));
-            // Proven and unproven guesses share the budget, or mixing them would double it.
-            let is_due =
-                budget_of(facts.accounts.min(1)) <= forgeable || budget_of(facts.accounts.max(1)) <= count;
-            is_due.then_some(unproven)
-        }
-    }
-
-    fn may_be_forged(&self) -> bool {
-        let sum = self.striker.sum_of(|_| true);
-        self.limits.minute <= sum.all() - sum.proven()
-    }
-
-    /// Whether the strikes may be those of phones that start together: the first of each of many
-    /// accounts. A stranger gets one password more than the limit that way.
-    fn may_wait(&self, rule: Rule) -> bool {
-        let (limit, strikes) = (self.limits.minute as usize, self.striker.recent());
-        let (all, steps) = (strikes.clone().count(), strikes.filter(|strike| strike.is_step()).count());
-        rule == Rule::BadRegistrations
-            && self.striker.are_first()
-            && (usize::from(CROWD)..limit * TOGETHER as usize).contains(&all)
-            && (self.facts.is_known || all - steps <= limit)
-    }
-}
-
-/// The evidence with which a stranger's strikes reach a limit. For proof, proven strikes must
-/// nearly reach it and be at least half of all. Otherwise a forger could convict an address with
-/// unproven or a few replayed ones. Tools often invent the nonce of their first guesses, so three
-/// strikes of ten may be unproven.
-fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
-    let is_proven =
-        limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;
-    (limit <= sum.all()).then_some(if is_proven { Evidence::Proven } else { Evidence::Unproven })
 }
 
 #[cfg(test)]

@@ -1,20 +1,21 @@
 use std::net::Ipv4Addr;
 
 use super::*;
+use crate::detect::protected::Neighbours;
 
 const SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
 const STRANGER: SourceFacts = SourceFacts {
     is_known: false,
-    accounts: 0,
-    is_port_shared: false,
+    is_only_caller: false,
+    neighbours: Neighbours { port: Port::Idle, accounts: 0, is_unsure: false },
     is_account_attacked: false,
-    is_account_in_use: false,
     may_be_ours: false,
 };
 
-const fn with(accounts: u8) -> SourceFacts {
-    SourceFacts { is_known: true, accounts, ..STRANGER }
+/// A source with standing, at a port with this use.
+const fn known(port: Port) -> SourceFacts {
+    SourceFacts { is_known: true, neighbours: Neighbours { port, ..STRANGER.neighbours }, ..STRANGER }
 }
 
 fn rule() -> BadRegistrations {
@@ -37,7 +38,7 @@ fn wrong(account: u64, milliseconds: u64) -> Strike {
         strength: Strength::Proven,
         doubt: Doubt::None,
         is_connected: false,
-        is_own: false,
+        is_in_use: false,
         is_repeated: false,
     }
 }
@@ -131,20 +132,21 @@ fn forged_sources_evict_no_proven_one() {
 }
 
 /// Plays 200 strikes with this gap in seconds. Returns the first that triggers a rule.
-fn slow(gap: u64, accounts: u64, facts: SourceFacts) -> Option<(u32, Rule, Scope)> {
+fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
     // Uneven, like the pauses of a tool.
     let strikes =
         (0..200).map(|number| wrong(number % accounts, number * gap * 1_000 + number % 2 * gap * 700));
-    verdicts(facts, strikes).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
+    let strikes = strikes.map(|strike| Strike { is_in_use, ..strike });
+    verdicts(STRANGER, strikes).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
 }
 
 #[test]
 fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
-    assert_eq!(slow(60, 2, STRANGER), Some((30, Rule::SlowGuessing, Scope::Address)));
-    assert_eq!(slow(60, 20, STRANGER), Some((15, Rule::SlowGuessing, Scope::Address)), "many accounts");
-    assert_eq!(slow(300, 2, STRANGER), Some((60, Rule::VerySlowGuessing, Scope::Address)));
-    assert_eq!(slow(300, 1, SourceFacts { is_account_in_use: true, ..STRANGER }), None, "one known account");
-    assert_eq!(slow(2_400, 2, STRANGER), None);
+    assert_eq!(slow(60, 1, false), Some((30, Rule::SlowGuessing, Scope::Address)));
+    assert_eq!(slow(60, 20, false), Some((15, Rule::SlowGuessing, Scope::Address)), "many accounts");
+    assert_eq!(slow(300, 1, false), Some((60, Rule::VerySlowGuessing, Scope::Address)));
+    assert_eq!(slow(300, 1, true), None, "one known account");
+    assert_eq!(slow(2_400, 3, false), None);
 }
 
 #[test]
@@ -153,19 +155,7 @@ fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
     assert_eq!(drops(STRANGER, strikes()), [(30, Some(Scope::AddressPort(5060)))]);
     let mut rule = rule();
     assert_eq!(strikes().position(|strike| outcome(&mut rule, strike, STRANGER).is_stale), Some(4));
-    assert_eq!(rule.drain(at(10_000_000)).len(), 4);
-}
-
-#[test]
-fn the_budget_grows_with_the_accounts_that_work_and_never_ends() {
-    for (accounts, expected) in [
-        (0, (10, Some(Scope::Address))),
-        (1, (50, Some(Scope::Address))),
-        (4, (200, Some(Scope::Address))),
-        (5, (50, None)),
-    ] {
-        assert_eq!(drops(with(accounts), from_new_ports(400)), [expected], "{accounts} accounts");
-    }
+    assert_eq!(rule.drain(at(10_000_000)).len(), 1);
 }
 
 #[test]
@@ -173,27 +163,40 @@ fn a_source_with_standing_loses_a_port_first_unless_phones_share_it() {
     let port = |port| Some(Scope::AddressPort(port));
     let ten_each = (0..50).map(|turn| Strike { port: 1 + turn / 10, ..wrong(1, turn.into()) });
     let expected = [(10, port(1)), (20, port(2)), (30, port(3)), (40, port(4)), (50, Some(Scope::Address))];
-    assert_eq!(drops(with(1), ten_each), expected);
-    let shared = |accounts| {
-        drops(SourceFacts { is_port_shared: true, ..with(accounts) }, (0..400).map(|turn| wrong(1, turn)))
+    assert_eq!(drops(known(Port::Idle), ten_each), expected);
+    let at_one = |port| drops(known(port), (0..400).map(|turn| wrong(1, turn)));
+    assert_eq!(at_one(Port::Phone), [(10, port(5060))]);
+    assert_eq!(at_one(Port::Trunk), [(10, None), (50, port(5060))]);
+    assert_eq!(at_one(Port::Shared), [(10, None)]);
+}
+
+#[test]
+fn the_networks_of_one_customer_share_larger_budgets() {
+    let first = |network: fn(u16) -> u16| {
+        let mut rule = rule();
+        (1..600).find_map(|turn| {
+            let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(turn), 0, 0, 0, 1).into();
+            let outcome = rule.strike((source, VICTIM), (wrong(1, turn.into()), STRANGER), |_| true);
+            outcome.unwrap().triggered.map(|triggered| (turn, triggered.scope))
+        })
     };
-    assert_eq!(shared(2), [(10, None), (100, port(5060))]);
-    assert_eq!(shared(5), [(10, None)]);
+    assert_eq!(first(|turn| turn / 3), Some((30, Scope::Prefix(56))));
+    assert_eq!(first(|turn| turn << 8), Some((100, Scope::Prefix(48))));
 }
 
 #[test]
 fn unproven_strikes_drop_no_source_with_standing_and_hide_no_proven_ones() {
     let forged = |strike| Strike { strength: Strength::Unproven, ..strike };
-    assert_eq!(drops(with(1), from_new_ports(400).map(forged)), [(50, None)]);
+    assert_eq!(drops(known(Port::Idle), from_new_ports(400).map(forged)), [(50, None)]);
     let mixed =
         from_new_ports(2_000).map(|strike| if strike.port % 20 == 19 { strike } else { forged(strike) });
-    assert_eq!(drops(with(1), mixed).last(), Some(&(1_000, Some(Scope::Address))));
+    assert_eq!(drops(known(Port::Idle), mixed).last(), Some(&(1_000, Some(Scope::Address))));
 }
 
 #[test]
 fn the_strikes_of_a_source_with_standing_never_reach_the_leader() {
     let mut rule = rule();
-    (0..40).for_each(|number| _ = outcome(&mut rule, wrong(number, number), with(1)));
+    (0..40).for_each(|number| _ = outcome(&mut rule, wrong(number, number), known(Port::Idle)));
     assert_eq!(rule.drain(at(10_000)), []);
 }
 
@@ -214,19 +217,7 @@ fn a_message_counts_once_before_and_after_its_destination_is_translated() {
     let mut rule = rule();
     let mut counted =
         |account| rule.strike((SOURCE, VICTIM), (Strike { account, ..wrong(1, 0) }, STRANGER), |_| true);
-    assert_eq!([1, 2, 3].map(|account| counted(account).is_some()), [true, false, true]);
-}
-
-#[test]
-fn phones_with_changed_passwords_are_blocked_one_by_one() {
-    let facts = SourceFacts { is_account_in_use: true, ..with(4) };
-    let strikes = (0..20 * 60).map(|number| {
-        let (phone, turn) = (number % 20, number / 20);
-        Strike { port: 40_000 + phone as u16, is_own: true, ..wrong(phone, turn * 60_000 + phone * 100) }
-    });
-    let dropped = drops(facts, strikes);
-    assert!(!dropped.is_empty());
-    assert!(dropped.iter().all(|(_, scope)| matches!(scope, Some(Scope::AddressPort(_)))), "{dropped:?}");
+    assert_eq!([1, 2, 3].map(|account| counted(account).unwrap().is_new), [true, false, true]);
 }
 
 #[test]
@@ -236,7 +227,7 @@ fn strangers_have_few_tries_at_an_account_under_attack() {
     let triggered = verdicts(SourceFacts { is_account_attacked: true, ..STRANGER }, strikes());
     let first = triggered.first().map(|(number, triggered)| (*number, triggered.rule, triggered.count));
     assert_eq!(first, Some((6, Rule::AccountUnderAttack, 5)));
-    assert_eq!(verdicts(SourceFacts { is_account_attacked: true, ..with(1) }, strikes()), []);
+    assert_eq!(verdicts(SourceFacts { is_account_attacked: true, ..known(Port::Idle) }, strikes()), []);
 }
 
 #[test]

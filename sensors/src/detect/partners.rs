@@ -33,7 +33,7 @@ const ANSWER: Duration = Duration::from_secs(200);
 const ASKED: usize = 4_096;
 /// Maximum number of partners. A system has a few carriers, and also asks each of its phones.
 const CAPACITY: usize = 16_384;
-/// Maximum number of networks in which a system registers.
+/// Maximum number of networks in which a system has a carrier.
 const NETWORKS: usize = 4_096;
 /// Requests held for each pair: a call may ring while the system sends OPTIONS.
 const REQUESTS: usize = 4;
@@ -60,7 +60,7 @@ struct Asked {
 pub(crate) struct Partners {
     key: Key,
     asked: Table<Pair, Asked>,
-    /// The networks of the registrars of each system, with the time of their last response.
+    /// The networks of the carriers of each system, with the time of their last response.
     networks: Table<(Subject, u64), Timestamp>,
     partners: Table<Pair, Partner>,
 }
@@ -92,7 +92,7 @@ impl Partners {
     pub(crate) fn answered(
         &mut self,
         (system, address): (IpAddr, IpAddr),
-        (branch, is_registrar): (u32, bool),
+        (branch, is_carrier): (u32, bool),
         now: Timestamp,
     ) -> bool {
         let pair = (Subject::of_system(system, self.key), Subject::of(address));
@@ -100,7 +100,7 @@ impl Partners {
         if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
         }
-        if is_registrar {
+        if is_carrier {
             self.networks.insert((Subject::of_system(system, self.key), Subject::network(address)), now);
         }
         let Some(partner) = self.partners.entry(pair) else { return false };
@@ -127,8 +127,8 @@ impl Partners {
         partner.is_some_and(|partner| now.since(partner.answered_at) < LASTS)
     }
 
-    /// Whether the system registers in the network of this address. A carrier's calls often come
-    /// from other machines than its registrar.
+    /// Whether the system has a carrier in the network of this address. Its calls often come from
+    /// other machines than the one that the system registers at or checks.
     pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
         let answered_at =
             self.networks.get(&(Subject::of_system(system, self.key), Subject::network(address)));

@@ -1,79 +1,116 @@
-//! Sources from which accounts work at a victim.
+//! The list of phones: which accounts and trunks work at which telephone system, from which address
+//! and port.
 //!
-//! Their budget of wrong passwords is higher, and forged packets in their name do not harm them.
-//! Both depend on how many different accounts work, never on how often one of them succeeds.
+//! The sensor adds what it sees. The host tells it the phones that were registered before it
+//! started, or on another host, and the log tells it which addresses have standing.
 
-use std::net::IpAddr;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use log_format::event::Standing;
+use log_format::event::{AttackKind, Standing};
 use log_format::time::Timestamp;
 
 use super::callers::Callers;
 use super::meter::seconds;
-use super::{Name, Subject};
+use super::office::{Kind, LASTS, Office, Port, Socket};
+use super::strikes::LINES;
+use super::{Attempt, CredentialState, Doubt, Name, Subject};
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
+use crate::transaction::Path;
 
-/// How long a success counts, in seconds.
-const LASTS: u32 = 24 * 3_600;
-/// Minimum seconds between two reports of the same source to the firewall.
-const REPORT_EVERY: u32 = 3_600;
-/// Seconds after which the cluster's log is told again of a standing that has not grown.
-const RECORD_EVERY: u32 = 12 * 3_600;
+/// Seconds between two reports of the same source to the firewall. Phones register again within
+/// that time.
+const HOUR: u32 = 3_600;
+/// Seconds after which the cluster's log is told again of a standing that has not grown, and after
+/// which old phones are removed.
+const RECORD_EVERY: u32 = 12 * HOUR;
 /// Maximum number of sources that wait to be reported. Further ones are reported at their next
 /// success.
 const MAX_UNREPORTED: usize = 4_096;
-/// Maximum number of pairs of source and victim.
+/// Maximum number of pairs of source and system, and the places for phones that each takes at
+/// least.
 const CAPACITY: usize = 65_536;
-/// Accounts held for each source.
-const ACCOUNTS: usize = Standing::MAX_ACCOUNTS as usize;
-/// Seconds in the unit of [`Account::at`].
-const QUARTER: u32 = 900;
+const PLACES: usize = 4;
+/// Maximum number of phones. What goes beyond seven eighths of it is removed when it is reached.
+const MAX_PHONES: usize = CAPACITY * PLACES;
+/// Maximum number of ports that a drop goes around.
+const MAX_SPARED: usize = 4_096;
+/// A system is to blame if it has refused so many phones since its last success, or half of all.
+const REFUSED: usize = 10;
 
-/// What a telephone system has accepted from one source. Most have one account, which shares a
-/// cache line with the rest.
-#[derive(Debug, Clone, Copy, Default)]
+/// What a telephone system has accepted from one source.
+#[derive(Default)]
 #[repr(C)]
 struct Successes {
-    /// The last one, in seconds, and its account.
+    /// The last one, in seconds, and a hash of its account and socket.
     at: u32,
-    account: u32,
+    last: u32,
+    /// When that phone was last looked up in `office`; 0 if the next success must be.
+    met_at: u32,
     reported_at: u32,
     /// Since when the log knows `recorded` accounts.
     recorded_at: u32,
     /// Until when the `restored` accounts count, which others have seen.
     restored_until: u32,
+    /// Until when the ports of those may be unknown: an hour after this sensor first sees the pair.
+    unsure_until: u32,
     recorded: u8,
     restored: u8,
     /// A port from which several accounts succeeded, as behind a border controller; 0 if none.
     shared_port: u16,
-    accounts: [Account; ACCOUNTS],
+    /// The host has told of its phones.
+    is_told: bool,
+    /// It passes on the connections of others, each from a new port.
+    is_balancer: bool,
+    office: Office,
 }
 
-/// An account that works.
-#[derive(Debug, Clone, Copy, Default)]
-struct Account {
-    user: u16,
-    owner: u16,
-    login: u16,
-    /// Port and time of its last success, in quarters of an hour that wrap. Port 0: a free entry.
-    port: u16,
-    at: u16,
+#[derive(Default)]
+struct System {
+    address: Option<IpAddr>,
+    phones: usize,
+    /// The phones that it has refused since its last success, and when that began.
+    refused: usize,
+    refuses_since: Timestamp,
+    /// Until when phones may be missing, because there was no room.
+    unsure_until: u32,
 }
 
-/// The phones that work behind an address, as seen from one of its ports.
+/// What is known of a port and of the phones beside it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Neighbours {
+    pub(crate) port: Port,
     /// Different accounts, at most [`Standing::MAX_ACCOUNTS`].
     pub(crate) accounts: u8,
-    /// Several of them work from this very port.
-    pub(crate) share_port: bool,
+    /// Phones may work at ports that seem idle.
+    pub(crate) is_unsure: bool,
+}
+
+/// Why a rejection is no guess.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Excuse {
+    /// The password was probably right.
+    NotThePassword,
+    /// The same, unless it is somebody else behind the same port.
+    Perhaps,
+    /// A phone's own account, or its second line, fails slowly.
+    Slow { is_steady: bool },
 }
 
 pub(crate) struct Protected {
     key: Key,
     table: Table<(Subject, Subject), Successes>,
+    systems: Table<Subject, System>,
+    /// Until when a source has phones or a trunk at any system; for IPv6 also its /56 and its /48.
+    networks: Table<(Subject, u8), u32>,
+    /// The places for phones that are taken, and when they were counted.
+    held: usize,
+    counted_at: u32,
+    /// The system whose phones have just made room, and all sources that ever did.
+    crowded: Option<IpAddr>,
+    removed: u64,
     unreported: Vec<IpAddr>,
     /// Pairs of source and victim whose standing the log should learn.
     unrecorded: Vec<(IpAddr, IpAddr)>,
@@ -86,42 +123,164 @@ impl Protected {
         Self {
             key,
             table: Table::new(CAPACITY, key),
+            systems: Table::new(CAPACITY, key),
+            networks: Table::new(3 * CAPACITY, key),
+            held: 0,
+            counted_at: 0,
+            crowded: None,
+            removed: 0,
             unreported: Vec::new(),
             unrecorded: Vec::new(),
             callers: Callers::new(key),
         }
     }
 
+    fn pair(&self, source: IpAddr, victim: IpAddr) -> (Subject, Subject) {
+        (Subject::of(source), Subject::of_system(victim, self.key))
+    }
+
     /// Starts to load the entry that the response to a source's credentials will need.
     #[inline]
     pub(crate) fn prefetch(&mut self, source: IpAddr, victim: IpAddr) {
-        self.table.prefetch(&pair(source, victim, self.key));
+        self.table.prefetch(&self.pair(source, victim));
     }
 
-    /// Notes a success of the source at the victim. Only one that cannot be forged goes into the
-    /// log. Returns whether it is the first one, or with another account than the last.
-    pub(crate) fn succeeded(
-        &mut self,
-        (source, port, is_proven): (IpAddr, u16, bool),
-        victim: IpAddr,
-        (account, name): (u64, Name),
-        now: Timestamp,
-    ) -> bool {
-        let Some(known) = self.table.entry(pair(source, victim, self.key)) else { return true };
-        let (account, now) = (account as u32, seconds(now));
-        let is_news = known.account != account || LASTS <= now.saturating_sub(known.at);
-        if REPORT_EVERY <= now.saturating_sub(known.reported_at) && self.unreported.len() < MAX_UNREPORTED {
-            self.unreported.push(source);
-            known.reported_at = now;
+    /// Notes a success. Only one that cannot be forged goes into the log. Returns whether it is the
+    /// first one, or that of another phone than the last.
+    pub(crate) fn succeeded(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+        let (Path { source, victim, .. }, now) = (path, seconds(now));
+        let (pair, socket) = (self.pair(source, victim), socket(source, attempt.source_port));
+        self.systems.get_mut(&pair.1).into_iter().for_each(|system| system.refused = 0);
+        let last = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
+            ^ u32::from(socket.1)
+            ^ u32::from(attempt.name.login) << 16;
+        if let Some(known) = self.table.get_mut(&pair)
+            && known.last == last
+            && now.saturating_sub(known.met_at) < HOUR
+        {
+            known.at = now;
+            return false;
         }
-        let is_changed = known.meet(name, port, now);
-        (known.at, known.account) = (now, account);
+        let kind = if attempt.is_proven { Kind::Connection } else { Kind::Datagram };
+        let is_new = self.meet((source, victim), socket, (attempt.name, kind), now);
+        let Some(known) = self.table.get_mut(&pair) else { return true };
+        let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
+        (known.at, known.last, known.met_at) = (now, last, if is_proven { now } else { 0 });
+        known.unsure_until = known.unsure_until.min(now + HOUR);
+        let is_shared = is_new && known.office.port(socket, now) == Port::Shared;
+        let is_first_shared = is_shared && std::mem::replace(&mut known.shared_port, socket.1) == 0;
         let is_due = RECORD_EVERY <= now.saturating_sub(known.recorded_at);
-        if (is_changed || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
-            (known.recorded, known.recorded_at) = (known.working(now), now);
-            self.unrecorded.push((source, victim));
+        if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
+            let accounts = known.office.accounts(now);
+            if is_due || known.recorded < accounts || (is_first_shared && known.recorded == accounts) {
+                (known.recorded, known.recorded_at) = (accounts, now);
+                self.unrecorded.push((source, victim));
+            }
         }
-        is_news
+        if HOUR <= now.saturating_sub(known.reported_at) {
+            known.reported_at = if self.unreported.len() < MAX_UNREPORTED { now } else { 0 };
+            self.report_address(source);
+            self.note_networks(source, now + HOUR + LASTS);
+        }
+        true
+    }
+
+    /// Lists a phone. Returns whether it is new.
+    fn meet(&mut self, ends: (IpAddr, IpAddr), socket: Socket, (name, kind): (Name, Kind), now: u32) -> bool {
+        let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
+        let (before, is_new, after) = (office.len(), office.meet(socket, name, kind, now), office.len());
+        self.held = (self.held + after.max(PLACES)).saturating_sub(before.max(PLACES));
+        if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
+            system.phones = (system.phones + after).saturating_sub(before);
+        }
+        is_new
+    }
+
+    /// The entry of a source at a system, new if need be.
+    fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: u32) -> Option<&mut Successes> {
+        if MAX_PHONES < self.held + PLACES || RECORD_EVERY <= now.saturating_sub(self.counted_at) {
+            self.make_room(now);
+        }
+        let pair = self.pair(source, victim);
+        if self.table.get_mut(&pair).is_none() {
+            self.held += PLACES;
+            self.systems.entry(pair.1)?.address = Some(victim);
+        }
+        self.table.entry(pair)
+    }
+
+    /// Removes old phones. If the list is still full, the system that holds most of it loses its
+    /// oldest sources.
+    #[cold]
+    fn make_room(&mut self, now: u32) {
+        let is_full = MAX_PHONES < self.held + PLACES;
+        let mut shares = BTreeMap::<Subject, (usize, usize)>::new();
+        for pair in Vec::from_iter(self.table.keys()) {
+            let Some(known) = self.table.get_mut(&pair) else { continue };
+            known.office.forget_old(now);
+            let (share, phones) = (shares.entry(pair.1).or_default(), known.office.len());
+            if phones == 0 && !known.has(now) {
+                self.table.remove(&pair);
+            } else {
+                *share = (share.0 + phones.max(PLACES), share.1 + phones);
+            }
+        }
+        for (system, (_, phones)) in &shares {
+            self.systems.get_mut(system).into_iter().for_each(|system| system.phones = *phones);
+        }
+        (self.held, self.counted_at) = (shares.values().map(|(places, _)| places).sum(), now);
+        let largest = shares.into_iter().max_by_key(|(_, share)| *share).map(|(system, _)| system);
+        let pairs = Vec::from_iter(self.table.keys().filter(|pair| is_full && Some(pair.1) == largest));
+        for pair in pairs {
+            if self.held <= MAX_PHONES / 8 * 7 {
+                break;
+            }
+            self.held -= self.table.remove(&pair).map_or(0, |known| known.office.len().max(PLACES));
+            self.removed += 1;
+            if let Some(system) = self.systems.get_mut(&pair.1) {
+                (self.crowded, system.unsure_until) = (system.address, now + HOUR);
+            }
+        }
+    }
+
+    /// The system whose phones have had to make room since the last call.
+    #[inline]
+    pub(crate) const fn take_crowded(&mut self) -> Option<IpAddr> {
+        self.crowded.take()
+    }
+
+    fn note_networks(&mut self, source: IpAddr, until: u32) {
+        for length in Subject::lengths(source) {
+            let held = self.networks.entry((Subject::around(source, *length), *length));
+            held.into_iter().for_each(|held| *held = until.max(*held));
+        }
+    }
+
+    /// Whether phones or a trunk work at any system from the network of this length around the
+    /// source. [`Subject::OWN`] is the source itself.
+    pub(crate) fn has_within(&self, source: IpAddr, length: u8, now: Timestamp) -> bool {
+        self.networks
+            .get(&(Subject::around(source, length), length))
+            .is_some_and(|until| seconds(now) < *until)
+    }
+
+    /// Lists the port of a trunk or a partner.
+    pub(crate) fn trunk_works(&mut self, (source, port): (IpAddr, u16), system: IpAddr, now: Timestamp) {
+        self.meet((source, system), socket(source, port), (Name::default(), Kind::Trunk), seconds(now));
+        self.note_networks(source, seconds(now) + LASTS);
+    }
+
+    /// Lists a phone that the host knows. That gives no standing, since it may need no password.
+    pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
+        let (source, name) = (phone.ip(), Name { user, owner: user, login: 0 });
+        self.meet((source, system), socket(source, phone.port()), (name, Kind::Told), seconds(now));
+        self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.is_told = true);
+    }
+
+    /// Notes that the source passes on the connections of others.
+    pub(crate) fn balances(&mut self, path: Path) {
+        let known = self.table.get_mut(&self.pair(path.source, path.victim));
+        known.into_iter().for_each(|known| known.is_balancer = true);
     }
 
     /// Reports an address with other business here like a source that registered.
@@ -142,15 +301,17 @@ impl Protected {
     /// Takes over a standing that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, standing: &Standing, lasts: Duration, now: Timestamp) {
         let Standing { source, system, accounts, shared_port, is_trunk } = *standing;
-        let until = now.after(lasts);
+        let (until, now) = (now.after(lasts), seconds(now));
         if is_trunk {
             self.callers.restore(source, system, until);
         }
-        let Some(known) = (0 < accounts).then(|| self.table.entry(pair(source, system, self.key))).flatten()
-        else {
-            return;
-        };
-        let now = seconds(now);
+        if is_trunk || 0 < accounts {
+            self.note_networks(source, seconds(until));
+        }
+        let Some(known) = (0 < accounts).then(|| self.enter((source, system), now)).flatten() else { return };
+        if known.office.accounts(now) < accounts {
+            (known.unsure_until, known.is_told) = (u32::MAX, false);
+        }
         if known.restored(now) <= accounts {
             (known.restored, known.restored_until) = (accounts, seconds(until));
             (known.recorded, known.recorded_at) = (accounts, seconds(until.before(Standing::LASTS)));
@@ -163,38 +324,101 @@ impl Protected {
     /// Forgets the standing of a source at all victims.
     pub(crate) fn withdraw(&mut self, source: IpAddr) {
         let subject = Subject::of(source);
-        let pairs: Vec<_> = self.table.keys().filter(|(known, _)| *known == subject).collect();
-        for pair in pairs {
+        for pair in Vec::from_iter(self.table.keys().filter(|(known, _)| *known == subject)) {
             self.table.remove(&pair);
         }
+        self.networks.remove(&(subject, Subject::OWN));
         self.callers.withdraw(subject);
     }
 
     /// The phones that work behind the source's address, as seen from one of its ports.
-    pub(crate) fn neighbours(
-        &self,
-        (source, port): (IpAddr, u16),
-        victim: IpAddr,
-        now: Timestamp,
-    ) -> Neighbours {
-        self.table.get(&pair(source, victim, self.key)).map_or(Neighbours::default(), |known| {
-            let accounts = known.working(seconds(now)).max(known.restored(seconds(now)));
-            Neighbours { accounts, share_port: 1 < accounts && known.shared_port == port }
-        })
+    pub(crate) fn neighbours(&self, path: Path, port: u16, now: Timestamp) -> Neighbours {
+        let (pair, now) = (self.pair(path.source, path.victim), seconds(now));
+        let is_crowded = self.systems.get(&pair.1).is_some_and(|system| now < system.unsure_until);
+        let Some(known) = self.table.get(&pair) else {
+            return Neighbours { is_unsure: is_crowded, ..Neighbours::default() };
+        };
+        let (listed, restored) = (known.office.accounts(now), known.restored(now));
+        let may_lack = !known.is_told && (listed < restored || restored == Standing::MAX_ACCOUNTS);
+        let (is_unsure, accounts) = (may_lack && now < known.unsure_until, listed.max(restored));
+        let is_shared =
+            1 < accounts && (known.is_balancer || (listed < restored && known.shared_port == port));
+        let port = if is_shared { Port::Shared } else { known.office.port(socket(path.source, port), now) };
+        Neighbours { port, accounts, is_unsure: is_unsure || is_crowded }
     }
 
-    /// Whether the account works from this port of the source.
-    pub(crate) fn works(
-        &self,
-        (source, port): (IpAddr, u16),
-        victim: IpAddr,
-        name: Name,
+    /// Whether a system has phones or trunks, and does not refuse them.
+    pub(crate) fn serves(&self, system: IpAddr) -> bool {
+        self.systems.get(&Subject::of_system(system, self.key)).is_some_and(|system| !system.is_to_blame())
+    }
+
+    /// Whether these credentials work from this port.
+    pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+        let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));
+        self.table
+            .get_mut(&pair)
+            .is_some_and(|known| known.office.own(socket, attempt.name, seconds(now)).is_some())
+    }
+
+    /// Notes a rejection at a port with this use. Returns why it is no guess, if it is none.
+    pub(crate) fn excuse(
+        &mut self,
+        (path, port): (Path, Port),
+        (attempt, doubt): (&Attempt, Doubt),
         now: Timestamp,
-    ) -> bool {
-        let is_it =
-            |known: &Account| (known.login, known.port) == (name.login, port) && known.works(seconds(now));
-        let known = self.table.get(&pair(source, victim, self.key));
-        name.login != 0 && known.is_some_and(|known| known.accounts.iter().any(is_it))
+    ) -> Option<Excuse> {
+        let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));
+        let Some(system) = self.systems.get_mut(&pair.1) else {
+            return (doubt == Doubt::Unsaid).then_some(Excuse::NotThePassword);
+        };
+        let mut known = self.table.get_mut(&pair);
+        let is_refusal =
+            attempt.kind == AttackKind::Register && attempt.credentials != CredentialState::Unknown;
+        let own = known.as_mut().and_then(|known| known.office.own(socket, attempt.name, seconds(now)));
+        if let Some(phone) = own.filter(|_| is_refusal) {
+            system.refuses_since = if system.refused == 0 { now } else { system.refuses_since };
+            system.refused += usize::from(phone.refused(system.refuses_since, now));
+        }
+        let mut has_worked =
+            || known.as_mut().is_some_and(|known| known.office.with_login(attempt.name).is_some());
+        if system.is_to_blame() && (doubt == Doubt::Unsaid || has_worked()) {
+            return Some(Excuse::NotThePassword);
+        }
+        let known = known?;
+        (known.met_at, known.unsure_until) = (0, known.unsure_until.min(seconds(now) + HOUR));
+        let is_steady = match (known.office.own(socket, attempt.name, seconds(now)), port) {
+            (Some(_), Port::Shared) if doubt != Doubt::None => return Some(Excuse::Perhaps),
+            (Some(_), _) if doubt != Doubt::None => return Some(Excuse::NotThePassword),
+            (_, Port::Shared) => None,
+            (Some(phone), _) => phone.failed(now),
+            // After a power cut an office comes from new ports, and may overload its system.
+            (None, Port::Idle) if doubt == Doubt::Unsaid => {
+                known.office.with_login(attempt.name)?.failed(now).map(|_| false)
+            }
+            (None, _) => known.office.second_line(socket, attempt.account as u32, now),
+        };
+        is_steady.map(|is_steady| Excuse::Slow { is_steady })
+    }
+
+    /// The source's working phones at the victim; `None` if they are too many for a drop to go
+    /// around them.
+    pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
+        let known = self.table.get(&self.pair(path.source, path.victim));
+        let sockets = known.map(|known| known.office.sockets(seconds(now))).unwrap_or_default();
+        (sockets.len() < MAX_SPARED - LINES).then(|| addresses(path.source, sockets))
+    }
+
+    /// As [`Office::close_phone`].
+    pub(crate) fn close_phone(&mut self, path: Path, port: u16, now: Timestamp) -> Vec<SocketAddr> {
+        let known = self.table.get_mut(&self.pair(path.source, path.victim));
+        let others = known.map(|known| known.office.close_phone(socket(path.source, port), seconds(now)));
+        addresses(path.source, others.unwrap_or_default())
+    }
+
+    /// Notes a closed port. Returns whether closing single ports no longer stops this source.
+    pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
+        let known = self.enter((path.source, path.victim), seconds(now));
+        known.is_some_and(|known| known.office.close(socket(path.source, port), LINES, seconds(now)))
     }
 
     /// Sources with a success since the last call, each about once an hour.
@@ -208,8 +432,8 @@ impl Protected {
         pairs.sort_unstable();
         pairs.dedup();
         let standing = |(source, system)| {
-            let known = self.table.get(&pair(source, system, self.key));
-            let accounts = known.map_or(0, |known| known.working(seconds(now)));
+            let known = self.table.get(&self.pair(source, system)).filter(|known| known.has(seconds(now)));
+            let accounts = known.map_or(0, |known| known.office.accounts(seconds(now)));
             let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && 1 < accounts);
             Standing {
                 source,
@@ -224,9 +448,7 @@ impl Protected {
 
     /// Whether an account works from the source.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let now = seconds(now);
-        let known = self.table.get(&pair(source, victim, self.key));
-        known.is_some_and(|known| now.saturating_sub(known.at) < LASTS || 0 < known.restored(now))
+        self.table.get(&self.pair(source, victim)).is_some_and(|known| known.has(seconds(now)))
     }
 
     /// Whether the source succeeded at the victim, or is a trunk whose calls it answers.
@@ -234,128 +456,40 @@ impl Protected {
         self.has(source, victim, now) || self.callers.has(source, victim, now)
     }
 
-    /// Fill level.
-    pub(crate) fn fill(&self) -> Fill {
-        self.table.fill()
+    /// Fill levels of the sources, and of the places for phones.
+    pub(crate) fn fill(&self) -> [Fill; 2] {
+        [self.table.fill(), Fill { held: self.held, capacity: MAX_PHONES }]
     }
 
     pub(crate) const fn lost(&self) -> u64 {
-        self.table.evicted() + self.callers.lost()
+        self.removed + self.callers.lost()
     }
 }
 
-fn pair(source: IpAddr, victim: IpAddr, key: Key) -> (Subject, Subject) {
-    (Subject::of(source), Subject::of_system(victim, key))
+impl System {
+    fn is_to_blame(&self) -> bool {
+        self.phones.div_ceil(2).clamp(2, REFUSED) <= self.refused
+    }
 }
 
 impl Successes {
-    /// Notes the success of an account. Returns whether the standing is more than the log knows.
-    ///
-    /// Accounts differ only if both of their names do: a server may check one and ignore the other.
-    #[inline]
-    fn meet(&mut self, name: Name, port: u16, now: u32) -> bool {
-        let (user, owner, at) = (name.user as u16, name.owner as u16, (now / QUARTER) as u16);
-        let is_same = |known: &Account| (known.user == user || known.owner == owner) && known.works(now);
-        match self.accounts.iter_mut().find(|known| is_same(known)) {
-            Some(known) if known.port == port => {
-                (known.login, known.at) = (name.login, at);
-                return false;
-            }
-            Some(known) => (known.login, known.port, known.at) = (name.login, port, at),
-            None => {
-                let oldest =
-                    self.accounts.iter_mut().rev().max_by_key(|known| (!known.works(now), known.age(now)));
-                oldest
-                    .into_iter()
-                    .for_each(|known| *known = Account { user, owner, login: name.login, port, at });
-            }
-        }
-        let beside = self.accounts.iter().filter(|known| known.port == port && known.works(now)).count();
-        let is_first_shared = 1 < beside && std::mem::replace(&mut self.shared_port, port) == 0;
-        let working = self.working(now);
-        self.recorded < working || (is_first_shared && self.recorded == working)
+    const fn has(&self, now: u32) -> bool {
+        now.saturating_sub(self.at) < LASTS || 0 < self.restored(now)
     }
 
-    fn working(&self, now: u32) -> u8 {
-        self.accounts.iter().map(|account| u8::from(account.works(now))).sum()
-    }
-
-    fn restored(&self, now: u32) -> u8 {
+    const fn restored(&self, now: u32) -> u8 {
         if now < self.restored_until { self.restored } else { 0 }
     }
 }
 
-impl Account {
-    fn age(self, now: u32) -> u32 {
-        u32::from(((now / QUARTER) as u16).wrapping_sub(self.at)) * QUARTER
-    }
+fn socket(source: IpAddr, port: u16) -> Socket {
+    (Subject::host(source).unwrap_or(0), port)
+}
 
-    fn works(self, now: u32) -> bool {
-        self.port != 0 && self.age(now) <= LASTS
-    }
+fn addresses(source: IpAddr, sockets: Vec<Socket>) -> Vec<SocketAddr> {
+    sockets.into_iter().map(|(host, port)| SocketAddr::new(Subject::with_host(source, host), port)).collect()
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const VICTIM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
-    const OFFICE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 7));
-
-    fn at(hours: u64) -> Timestamp {
-        Timestamp::from_seconds(1_000_000 + hours * 3_600)
-    }
-
-    fn succeed(protected: &mut Protected, port: u16, (user, owner): (u32, u32), hour: u64) {
-        let account = (u64::from(user * 100 + owner), Name { user, owner, login: 1 });
-        protected.succeeded((OFFICE, port, true), VICTIM, account, at(hour));
-    }
-
-    fn seen(protected: &Protected, port: u16, hour: u64) -> (u8, bool) {
-        let Neighbours { accounts, share_port } = protected.neighbours((OFFICE, port), VICTIM, at(hour));
-        (accounts, share_port)
-    }
-
-    #[test]
-    fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
-        let mut protected = Protected::new(Key::new([1; 16]));
-        for names in [(1, 1), (1, 2), (3, 1)] {
-            succeed(&mut protected, 20_000, names, 0);
-        }
-        assert_eq!(seen(&protected, 20_000, 0), (1, false), "one account under other names");
-        succeed(&mut protected, 20_001, (4, 4), 10);
-        assert_eq!(seen(&protected, 20_001, 10), (2, false));
-        succeed(&mut protected, 20_001, (5, 5), 10);
-        assert_eq!([20_000, 20_001].map(|port| seen(&protected, port, 10)), [(3, false), (3, true)]);
-        assert_eq!([25, 35].map(|hour| seen(&protected, 20_001, hour)), [(2, true), (0, false)]);
-    }
-
-    #[test]
-    fn a_standing_is_recorded_when_it_grows_and_twice_a_day() {
-        let mut protected = Protected::new(Key::new([1; 16]));
-        let recorded = (0..30).filter_map(|hour| {
-            let user = 1 + u32::from(hour == 3);
-            succeed(&mut protected, 5060, (user, user), hour);
-            protected.drain_standing(at(hour)).pop().map(|standing| (hour, standing.accounts))
-        });
-        assert_eq!(recorded.collect::<Vec<_>>(), [(0, 1), (3, 2), (15, 2), (27, 2)]);
-    }
-
-    #[test]
-    fn a_restored_standing_holds_until_its_end_and_is_not_recorded_again() {
-        let mut protected = Protected::new(Key::new([1; 16]));
-        let proxy = Standing {
-            source: OFFICE,
-            system: VICTIM,
-            accounts: 8,
-            shared_port: Some(5060),
-            is_trunk: false,
-        };
-        protected.restore(&proxy, Duration::from_secs(20 * 3_600), at(0));
-        succeed(&mut protected, 5060, (1, 1), 1);
-        assert_eq!(protected.drain_standing(at(1)), []);
-        assert_eq!([1, 21].map(|hour| seen(&protected, 5060, hour)), [(8, true), (1, false)]);
-        protected.withdraw(OFFICE);
-        assert!(!protected.knows(OFFICE, VICTIM, at(2)));
-    }
-}
+#[path = "protected_tests.rs"]
+mod tests;

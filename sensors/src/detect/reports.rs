@@ -5,6 +5,7 @@
 //! block has ended. Unproven reports have a rate limit over all sources. Otherwise a flood from
 //! forged addresses would fill the log.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use log_format::event::{Evidence, Rule, Scope};
@@ -59,26 +60,38 @@ pub(crate) enum Place {
     Whole,
     /// One port of the source.
     Port(u16),
+    /// A network around the source, of this length.
+    Network(u8),
+    /// One port of the source at one system; 0: all at which nothing works.
+    At(IpAddr, u16),
     /// An allowlisted source, which is not sanctioned. After the end of the allowance, the next
     /// verdict counts.
     Excused,
 }
 
 impl Place {
-    /// The place of a verdict with this scope.
-    pub(crate) const fn of(scope: Scope, is_excused: bool) -> Self {
+    /// The place of a verdict with this scope, about an attack on this system.
+    pub(crate) const fn of(scope: Scope, system: IpAddr, is_excused: bool) -> Self {
         match scope {
             _ if is_excused => Self::Excused,
-            Scope::AddressPort(port) | Scope::PortAtSystem(port) => Self::Port(port),
-            Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => Self::Whole,
+            Scope::AddressPort(port) => Self::Port(port),
+            Scope::Address | Scope::Prefix(Subject::OWN) => Self::Whole,
+            Scope::Prefix(length) => Self::Network(length),
+            Scope::PortAtSystem(port) => Self::At(system, port),
+            Scope::AroundPhones => Self::At(system, 0),
         }
     }
 
-    const fn number(self) -> u64 {
+    fn number(self) -> u64 {
         match self {
             Self::Whole => 0,
-            Self::Port(port) => port as u64,
+            Self::Port(port) => u64::from(port),
             Self::Excused => 1 << 16,
+            Self::Network(length) => 1 << 16 | u64::from(length),
+            Self::At(system, port) => {
+                let system = Subject::of(system).number() ^ Subject::host(system).unwrap_or(0);
+                (system ^ system >> 32) << 32 | 1 << 17 | u64::from(port)
+            }
         }
     }
 }

@@ -139,6 +139,8 @@ pub(crate) struct Source {
     found: u8,
     /// When something that may have been forged last counted against it, in seconds.
     forgeable_at: u32,
+    /// The transaction of its last credentials while they wait for their response; otherwise 0.
+    pub(crate) attempt: u64,
     /// The user agent of its first request.
     pub(crate) agent: AgentId,
     victims: [Victim; VICTIMS],

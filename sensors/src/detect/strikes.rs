@@ -11,25 +11,23 @@ use log_format::time::Timestamp;
 use super::meter::Sliding;
 use super::{Doubt, Strength, Subject};
 
-const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3_600);
-const DAY: Duration = Duration::from_secs(86_400);
 /// Initial room for strikes, enough for a mistyped password.
 const FEW_STRIKES: usize = 4;
-/// Accounts counted separately for each source. Further ones are counted together.
-const ACCOUNTS: usize = 5;
+/// Accounts of a source that are counted by themselves, and so may be forgotten lines. Further ones
+/// are counted together.
+pub(crate) const LINES: usize = 8;
 /// Different accounts of an hour that are told apart.
 pub(super) const NAMES: usize = 32;
 /// Number of addresses of an IPv6 /64 with strikes from which on the whole /64 is charged.
 const HOSTS: usize = 4;
-/// Most tries of a stale phone within a minute.
-const STALE_PER_MINUTE: usize = 6;
-/// Mean gap of a stale phone: 10 s for six tries a minute, less a little for network jitter.
-const STALE_GAP_MILLIS: u64 = 9_500;
+/// Mean gap of a forgotten line: 10 s for six tries a minute, less a little for network jitter.
+pub(super) const STEADY_GAP: Duration = Duration::from_millis(9_500);
+/// Most of its tries within a minute.
+const STEADY_PER_MINUTE: usize = 7;
+/// Tries that show how even they are.
+pub(super) const STEADY_TRIES: u32 = 5;
 /// Mean gap of a telephone system that registers again after each rejection.
-const TRUNK_GAP_MILLIS: u64 = 1_900;
-/// Gaps needed to judge how even they are.
-const STALE_GAPS: u32 = 4;
+const TRUNK_GAP: Duration = Duration::from_millis(1_900);
 /// Maximum number of gaps, and the longest of them. Their sum fits into 32 bits.
 const MOST_GAPS: u32 = 1_000;
 const LONGEST_GAP_MILLIS: u32 = 3_600_000;
@@ -40,9 +38,8 @@ const _: () = assert!(MOST_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX a
 pub(super) struct Striker {
     /// Strikes within the minute, oldest first.
     strikes: VecDeque<Strike>,
-    /// At most [`ACCOUNTS`]. The last one also counts further accounts, except those of the
-    /// source's own phones.
-    accounts: Vec<Account>,
+    /// At most [`LINES`], and one for all further accounts.
+    lines: Vec<Line>,
     /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
     names: Vec<u16>,
     named_at: Timestamp,
@@ -63,8 +60,8 @@ pub(crate) struct Strike {
     pub(crate) doubt: Doubt,
     /// It came over a connection. A phone may open a new one, from another port, for each try.
     pub(crate) is_connected: bool,
-    /// This source succeeded with the account before.
-    pub(crate) is_own: bool,
+    /// Some source succeeded with the account lately.
+    pub(crate) is_in_use: bool,
     /// The account had another strike within the minute; set when the strike is added.
     pub(crate) is_repeated: bool,
 }
@@ -80,6 +77,30 @@ pub(super) enum Span {
     Day,
 }
 
+impl Span {
+    pub(super) const fn length(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Minute => 60,
+            Self::Hour => 3_600,
+            Self::Day => 86_400,
+        })
+    }
+}
+
+/// How the tries of an account look, the most harmless last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Pace {
+    /// Fast, uneven, or from changing ports.
+    Guessing,
+    /// There was only one.
+    First,
+    /// Those of a forgotten line, as far as a few can show.
+    Slow,
+    /// Those of a forgotten line: one port or a connection for each try, a few a minute, and either
+    /// evenly spaced or with an account in use.
+    Steady,
+}
+
 /// A number of strikes, in halves.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Sum {
@@ -88,20 +109,17 @@ pub(super) struct Sum {
 }
 
 /// Strikes with one account over hours.
-#[derive(Debug, Clone, Copy, Default)]
-struct Account {
-    name: u32,
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Line {
+    /// `None`: all accounts that have no line of their own.
+    account: Option<u32>,
     /// The port of all strikes, if it is always the same.
-    port: Option<NonZeroU16>,
+    pub(super) port: Option<NonZeroU16>,
     /// All strikes came over connections.
     is_connected: bool,
-    is_own: bool,
-    /// It also counts further accounts.
-    has_others: bool,
-    hour: Sliding,
-    hour_proven: Sliding,
-    day: Sliding,
-    day_proven: Sliding,
+    pub(super) pace: Pace,
+    /// For the hour and the day: all halves, and the proven ones.
+    sums: [[Sliding; 2]; 2],
     last: Timestamp,
     gaps: Gaps,
 }
@@ -155,9 +173,11 @@ impl Striker {
             known.message = !known.message;
             return None;
         }
-        while self.strikes.front().is_some_and(|oldest| MINUTE <= strike.at.since(oldest.at)) {
-            self.strikes.pop_front();
-        }
+        while self
+            .strikes
+            .pop_front_if(|oldest| Span::Minute.length() <= strike.at.since(oldest.at))
+            .is_some()
+        {}
         while room <= self.strikes.len() {
             let is_spare = |known: &Strike| !keeps_proven || known.strength != Strength::Proven;
             self.strikes.remove(self.strikes.iter().position(is_spare).unwrap_or(0))?;
@@ -169,39 +189,55 @@ impl Striker {
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
         let step = |strike: &Strike| (strike.name, strike.doubt == Doubt::OtherRealm);
         strike.is_repeated = self.strikes.iter().any(|known| step(known) == step(&strike));
-        if let Some(account) = self.account_of(strike) {
-            account.add(strike);
-            strike.is_own = account.is_own_phone();
-        }
-        self.note_name(strike);
         self.strikes.push_back(strike);
+        let recent = self.strikes.iter().filter(|known| known.account == strike.account).count();
+        self.line_for(strike)?.add(strike, recent);
+        self.note_name(strike);
         Some(strike)
     }
 
-    /// Returns the account that a strike counts for, new if need be. Other accounts replace those
-    /// of the source's own phones.
-    fn account_of(&mut self, strike: Strike) -> Option<&mut Account> {
-        if let Some(place) = self.accounts.iter().position(|known| known.name == strike.account) {
-            return self.accounts.get_mut(place);
+    /// Returns the line that a strike counts for, new if need be. One that has been silent for an
+    /// hour makes room, and counts on with the further accounts.
+    fn line_for(&mut self, strike: Strike) -> Option<&mut Line> {
+        let mut account = Some(strike.account);
+        let named = self.lines.iter().filter(|line| line.account.is_some());
+        if LINES <= named.clone().count() && named.clone().all(|line| line.account != account) {
+            let is_silent = |line: &Line| line.account.is_some() && !line.is_within(Span::Hour, strike.at);
+            match self.lines.iter().position(is_silent).map(|place| self.lines.swap_remove(place)) {
+                Some(silent) => self
+                    .enter(None, strike)?
+                    .count([Sum::default(), silent.sum(Span::Day, strike.at)], strike.at),
+                None => account = None,
+            }
         }
-        if self.accounts.len() < ACCOUNTS {
-            self.accounts.reserve_exact(1);
-            self.accounts.push(Account::new(strike));
-        } else if strike.is_own {
-            return None;
-        } else if let Some(place) = self.accounts.iter().position(Account::is_own_phone) {
-            self.accounts.swap_remove(place);
-            self.accounts.push(Account::new(strike));
+        self.enter(account, strike)
+    }
+
+    fn enter(&mut self, account: Option<u32>, strike: Strike) -> Option<&mut Line> {
+        let place = self.lines.iter().position(|line| line.account == account).unwrap_or(self.lines.len());
+        if place == self.lines.len() {
+            self.lines.reserve_exact(1);
+            self.lines.push(Line::new(account, strike));
         }
-        self.accounts.last_mut()
+        self.lines.get_mut(place)
+    }
+
+    /// The place of the line that counts the strikes of an account.
+    fn place(lines: &[Line], account: u32) -> Option<usize> {
+        let find = |account| lines.iter().position(|line| line.account == account);
+        find(Some(account)).or_else(|| find(None))
+    }
+
+    pub(super) fn pace(&self, account: u32) -> Pace {
+        let line = Self::place(&self.lines, account).and_then(|place| self.lines.get(place));
+        line.map_or(Pace::Guessing, |line| line.pace)
     }
 
     fn note_name(&mut self, strike: Strike) {
-        if HOUR <= strike.at.since(self.named_at) {
+        if Span::Hour.length() <= strike.at.since(self.named_at) {
             (self.names, self.named_at) = (Vec::new(), strike.at);
         }
-        let is_new = self.names.len() < NAMES && !self.names.contains(&strike.name);
-        if is_new && !strike.is_step() && !strike.is_own {
+        if self.names.len() < NAMES && !self.names.contains(&strike.name) && !strike.is_step() {
             self.names.push(strike.name);
         }
     }
@@ -218,27 +254,21 @@ impl Striker {
     /// Clears the strikes of requests for these users after one of them got through; after a
     /// registration also all others of its account. Returns whether there were any.
     pub(super) fn clear(&mut self, (account, users): (u32, u32), is_registered: bool) -> bool {
-        let (before, accounts) = (self.strikes.len(), &mut self.accounts);
+        let (before, lines) = (self.strikes.len(), &mut self.lines);
         self.strikes.retain(|strike| {
             let is_of_account = strike.account == account;
             let is_cleared = (strike.users == users && (is_of_account || strike.doubt == Doubt::OtherRealm))
                 || (is_registered && is_of_account);
-            if is_cleared {
-                let place = accounts.iter().position(|known| known.name == strike.account);
-                let place = place.or(accounts.len().checked_sub(1).filter(|_| !strike.is_own));
-                place
-                    .and_then(|place| accounts.get_mut(place))
-                    .into_iter()
-                    .for_each(|of| of.take_back(strike));
-            }
+            let place = Self::place(lines, strike.account).filter(|_| is_cleared);
+            place.and_then(|place| lines.get_mut(place)).into_iter().for_each(|line| line.take_back(strike));
             !is_cleared
         });
-        self.accounts.retain(|known| !is_registered || known.name != account || known.has_others);
+        self.lines.retain(|line| !is_registered || line.account != Some(account));
         self.strikes.len() < before
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.strikes.is_empty() && self.accounts.is_empty()
+        self.strikes.is_empty() && self.lines.is_empty()
     }
 
     /// The strikes of the last minute.
@@ -246,10 +276,9 @@ impl Striker {
         self.strikes.iter()
     }
 
-    /// Whether each strike of the last minute is the first of its account, as when phones start
-    /// together.
-    pub(super) fn are_first(&self) -> bool {
-        self.strikes.iter().all(|strike| !strike.is_repeated)
+    /// The lines with a strike within this time.
+    pub(super) fn lines(&self, span: Span, now: Timestamp) -> impl Iterator<Item = &Line> + Clone {
+        self.lines.iter().filter(move |line| line.is_within(span, now))
     }
 
     /// The strikes of the last minute that `is_wanted`.
@@ -259,28 +288,15 @@ impl Striker {
         wanted.fold(Sum::default(), |sum, strike| sum.and(strike.weight(are_steps)))
     }
 
-    /// The strikes, without those of the source's own phones: after a change of all passwords,
-    /// each of them fails with its usual account from its own port.
-    pub(super) fn sum(&self, span: Span, now: Timestamp) -> Sum {
+    /// The strikes of lines up to this pace. With a port, those that are known to come from there.
+    pub(super) fn sum(&self, (port, pace): (Option<u16>, Pace), span: Span, now: Timestamp) -> Sum {
         if span == Span::Minute {
-            return self.sum_of(|strike| !strike.is_own);
+            let counts = |strike: &Strike| pace == Pace::Steady || self.pace(strike.account) <= pace;
+            return self.sum_of(|strike| port.is_none_or(|port| strike.port == port) && counts(strike));
         }
-        let others = self.accounts.iter().filter(|account| !account.is_own_phone());
-        others.fold(Sum::default(), |sum, account| sum.and(account.sum(span, now)))
-    }
-
-    /// The strikes that are known to have come from this port.
-    pub(super) fn sum_at(&self, port: u16, span: Span, now: Timestamp) -> Sum {
-        if span == Span::Minute {
-            return self.sum_of(|strike| strike.port == port);
-        }
-        let there = self.accounts.iter().filter(|account| account.port == NonZeroU16::new(port));
-        there.fold(Sum::default(), |sum, account| sum.and(account.sum(span, now)))
-    }
-
-    /// Rejected passwords within a day.
-    pub(super) fn failures(&self, now: Timestamp) -> u32 {
-        self.accounts.iter().fold(Sum::default(), |sum, account| sum.and(account.sum(Span::Day, now))).all()
+        let there =
+            self.lines.iter().filter(|line| port.is_none_or(|port| line.port == NonZeroU16::new(port)));
+        there.filter(|line| line.pace <= pace).fold(Sum::default(), |sum, line| sum.and(line.sum(span, now)))
     }
 
     /// Different accounts whose password was wrong within the hour.
@@ -289,77 +305,76 @@ impl Striker {
     }
 
     pub(super) fn has_several_accounts(&self) -> bool {
-        1 < self.accounts.len()
-    }
-
-    /// Whether this looks like a stale phone: one account, one port or a connection for each try,
-    /// slow, and either evenly spaced or with an account in use.
-    pub(super) fn is_stale(&self, is_account_in_use: bool) -> bool {
-        let [account] = self.accounts.as_slice() else { return false };
-        (account.port.is_some() || account.is_connected)
-            && self.strikes.len() <= STALE_PER_MINUTE
-            && account.gaps.are_over(STALE_GAP_MILLIS)
-            && (account.gaps.are_even() || is_account_in_use)
+        1 < self.lines.len()
     }
 
     /// Whether this looks like a telephone system with a wrong password for its trunk: one account
     /// and one port, evenly spaced, seconds apart.
     pub(super) fn is_like_trunk(&self) -> bool {
-        let [account] = self.accounts.as_slice() else { return false };
-        account.port.is_some() && account.gaps.are_over(TRUNK_GAP_MILLIS) && account.gaps.are_even()
+        let [Line { port, gaps, .. }] = self.lines.as_slice() else { return false };
+        port.is_some() && STEADY_TRIES <= gaps.count + 1 && gaps.are_over(TRUNK_GAP) && gaps.are_even()
     }
 
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
     pub(super) fn whole(&self) -> Scope {
-        if HOSTS <= self.hosts.len() { Scope::Prefix(64) } else { Scope::Address }
+        if HOSTS <= self.hosts.len() { Scope::Prefix(Subject::OWN) } else { Scope::Address }
     }
 }
 
-impl Account {
-    fn new(strike: Strike) -> Self {
-        let Strike { account: name, port, is_connected, is_own, .. } = strike;
-        Self { name, port: NonZeroU16::new(port), is_connected, is_own, ..Self::default() }
+impl Line {
+    fn new(account: Option<u32>, strike: Strike) -> Self {
+        let (port, is_connected) = (NonZeroU16::new(strike.port), strike.is_connected);
+        let (sums, gaps) = Default::default();
+        Self { account, port, is_connected, pace: Pace::Guessing, sums, last: Timestamp::ZERO, gaps }
     }
 
-    /// Whether the account belongs to a phone of this source: it succeeded here before and uses one
-    /// port.
-    const fn is_own_phone(&self) -> bool {
-        self.is_own && self.port.is_some() && !self.has_others
+    fn is_within(&self, span: Span, now: Timestamp) -> bool {
+        now.since(self.last) < span.length()
     }
 
-    fn add(&mut self, strike: Strike) {
-        let Sum { halves, proven_halves } = strike.weight(true);
-        for (sliding, halves, span) in self.counters(halves, proven_halves) {
-            sliding.add(halves, span, strike.at);
-        }
-        self.has_others |= self.name != strike.account;
+    /// Adds a strike, with which the account has had `recent` within the minute.
+    fn add(&mut self, strike: Strike, recent: usize) {
+        self.count([strike.weight(true); 2], strike.at);
         self.port = self.port.filter(|port| port.get() == strike.port);
         self.is_connected &= strike.is_connected;
         if self.last != Timestamp::ZERO {
             self.gaps.add(strike.at.since(self.last));
         }
         self.last = strike.at;
+        let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
+        self.pace = match self.gaps.count + 1 {
+            _ if !is_one_device || STEADY_PER_MINUTE < recent || !self.gaps.are_over(STEADY_GAP) => {
+                Pace::Guessing
+            }
+            1 => Pace::First,
+            ..STEADY_TRIES => Pace::Slow,
+            _ if strike.is_in_use || self.gaps.are_even() => Pace::Steady,
+            _ => Pace::Guessing,
+        };
+    }
+
+    /// Adds to the sums of the hour and of the day.
+    fn count(&mut self, sums: [Sum; 2], at: Timestamp) {
+        for (([all, proven], sum), span) in self.sums.iter_mut().zip(sums).zip([Span::Hour, Span::Day]) {
+            all.add(u16::try_from(sum.halves).unwrap_or(u16::MAX), span.length(), at);
+            proven.add(u16::try_from(sum.proven_halves).unwrap_or(u16::MAX), span.length(), at);
+        }
     }
 
     fn take_back(&mut self, strike: &Strike) {
         let Sum { halves, proven_halves } = strike.weight(true);
-        for (sliding, halves, _) in self.counters(halves, proven_halves) {
-            sliding.take_back(halves);
+        for [all, proven] in &mut self.sums {
+            all.take_back(halves as u16);
+            proven.take_back(proven_halves as u16);
         }
     }
 
-    fn counters(&mut self, halves: u32, proven: u32) -> [(&mut Sliding, u16, Duration); 4] {
-        let (halves, proven) = (halves as u16, proven as u16);
-        let Self { hour, hour_proven, day, day_proven, .. } = self;
-        [(hour, halves, HOUR), (hour_proven, proven, HOUR), (day, halves, DAY), (day_proven, proven, DAY)]
-    }
-
+    /// The sum of the hour, or of the day.
     fn sum(&self, span: Span, now: Timestamp) -> Sum {
-        let (all, proven, within) = match span {
-            Span::Minute | Span::Hour => (self.hour, self.hour_proven, HOUR),
-            Span::Day => (self.day, self.day_proven, DAY),
-        };
-        Sum { halves: all.sum(within, now), proven_halves: proven.sum(within, now) }
+        let [hour, day] = self.sums;
+        let [halves, proven_halves] =
+            if span == Span::Day { day } else { hour }.map(|it| it.sum(span.length(), now));
+        Sum { halves, proven_halves }
     }
 }
 
@@ -375,9 +390,9 @@ impl Gaps {
         self.squares += u64::from(millis) * u64::from(millis);
     }
 
-    /// Whether there are enough gaps to judge, and their mean is at least this long.
-    const fn are_over(&self, millis: u64) -> bool {
-        STALE_GAPS <= self.count && millis * self.count as u64 <= self.sum as u64
+    /// Whether their mean is at least this long.
+    fn are_over(&self, gap: Duration) -> bool {
+        gap * self.count <= Duration::from_millis(self.sum.into())
     }
 
     /// Whether the coefficient of variation is below 0.35.

@@ -9,6 +9,9 @@ use crate::keyed::{Key, Purpose};
 pub(crate) struct Subject(u64);
 
 impl Subject {
+    /// The length of the network that is one subject.
+    pub(crate) const OWN: u8 = 64;
+
     /// The subject of a canonical address.
     #[inline]
     pub(crate) fn of(address: IpAddr) -> Self {
@@ -34,6 +37,22 @@ impl Subject {
     /// The network around an address that one operator has: its /24, or its /48.
     pub(crate) fn network(address: IpAddr) -> u64 {
         Self::of(address).0 & if address.is_ipv4() { !0xff } else { !0xffff }
+    }
+
+    /// The lengths of the networks around an address that may be blocked.
+    pub(crate) const fn lengths(address: IpAddr) -> &'static [u8] {
+        if address.is_ipv4() { &[Self::OWN] } else { &[Self::OWN, 56, 48] }
+    }
+
+    /// The first subject of the network of such a length.
+    pub(crate) fn around(address: IpAddr, length: u8) -> Self {
+        Self(Self::of(address).0 & u64::MAX << (Self::OWN - length))
+    }
+
+    /// The address of the same subject with this lower half.
+    pub(crate) fn with_host(address: IpAddr, host: u64) -> IpAddr {
+        let bits = u128::from(Self::of(address).0) << 64 | u128::from(host);
+        if address.is_ipv4() { address } else { Ipv6Addr::from_bits(bits).into() }
     }
 
     /// The lower half of an IPv6 address.

@@ -167,6 +167,11 @@ impl Visibility {
         self.known(victim).is_some_and(|known| known.answered != Timestamp::ZERO)
     }
 
+    /// Whether the victim has responded after this time.
+    pub(crate) fn has_answered_since(&self, victim: IpAddr, since: Timestamp) -> bool {
+        self.known(victim).is_some_and(|known| since < known.answered)
+    }
+
     /// Notes that the victim answered a REGISTER with credentials. It is a registrar, whose own
     /// requests are no attacks. Outside addresses do not get here unless one of our systems
     /// registers with them.

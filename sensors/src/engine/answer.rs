@@ -5,6 +5,7 @@ use sip::{Branch, Message};
 
 use super::charge::Charge;
 use super::request::is_within_rate;
+use super::strike::Rejected;
 use super::{Engine, Sighting, kind_of};
 use crate::detect::agents::AgentId;
 use crate::detect::line;
@@ -90,6 +91,9 @@ impl Engine {
                     judgement = Judgement::Neutral;
                 }
                 self.transactions.settle(kind, key, judgement);
+                if let Some(source) = self.sources.get(path.source).filter(|source| source.attempt == key) {
+                    source.attempt = 0;
+                }
                 self.judged(sighting, &attempt, judgement, findings);
                 if attempt.is_invented() {
                     self.answer_to_question(sighting, kind, answer, findings);
@@ -170,7 +174,7 @@ impl Engine {
         let is_registration = attempt.kind == AttackKind::Register;
         match judgement {
             Judgement::Neutral => {}
-            Judgement::Strike(..) if attempt.cover == Cover::OddVia => {}
+            Judgement::Strike(..) if attempt.cover == Cover::Counted => {}
             Judgement::Success | Judgement::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
             Judgement::Passed => {
                 self.bad_registrations.clear(pair, request, false);
@@ -178,13 +182,9 @@ impl Engine {
             Judgement::Success => {
                 let had_failed = self.bad_registrations.clear(pair, request, is_registration);
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
-                let source = (path.source, attempt.source_port, attempt.is_proven || !is_unknown);
-                // A call may have got through without a check, so all callers are one account.
-                let name = if is_registration { attempt.name } else { Name { owner: 0, ..attempt.name } };
-                let is_news =
-                    self.protected.succeeded(source, path.victim, (attempt.account, name), seen.now);
-                if is_news || had_failed {
+                if self.protected.succeeded(path, attempt, seen.now) || had_failed {
                     self.accounts.succeeded(attempt.account, Subject::of(path.source), seen.now);
+                    self.note_crowded(sighting, findings);
                 }
                 let victim = self.sources.victim_hash(path.victim);
                 self.sources.succeed(path.source, victim);
@@ -198,8 +198,7 @@ impl Engine {
                 }
             }
             Judgement::Strike(strength, doubt) => {
-                let sighting = Sighting { is_proven: attempt.is_proven, ..*sighting };
-                self.strike(&sighting, attempt, (strength, doubt), findings);
+                self.strike(&Rejected::of(sighting, attempt), (strength, doubt), findings);
             }
         }
     }
@@ -456,6 +455,7 @@ impl Engine {
             is_tunnelled: seen.is_tunnelled,
             is_reused: false,
             is_challenged: false,
+            is_watched: false,
             cover: Cover::None,
             caller: AgentId::default(),
             agent: AgentId::default(),

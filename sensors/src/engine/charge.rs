@@ -5,15 +5,17 @@
 //!        ─ rule observes? ─> note
 //!        ─ allowlisted? ─> verdict without a sanction
 //!        ─ unproven, and the address has business here? ─> note
+//!        ─ phones work from the address? ─> at this system only, and around them
 //!        ─ reported already? ─> nothing
 //!        ─ otherwise ─> verdict, capped by its evidence
 //! ```
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{
     AttackKind, AttackObserved, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text,
 };
+use log_format::time::Timestamp;
 
 use super::standing::Consequence;
 use super::{Engine, Seen, Sighting};
@@ -161,9 +163,13 @@ impl Engine {
             Consequence::Nothing => return,
         }
         self.corroborate(path.source, &mut charge);
+        let spared = self.narrow(path, &mut charge, seen);
         let (sanction, seconds) = self.sanction_for(path, &charge);
-        let place = Place::of(charge.scope, sanction == Sanction::Observe);
-        let subject = Subject::of(path.source);
+        let place = Place::of(charge.scope, path.victim, sanction == Sanction::Observe);
+        let subject = Subject::around(
+            path.source,
+            if let Place::Network(length) = place { length } else { Subject::OWN },
+        );
         let evidence = (charge.evidence, seconds);
         let Some(seconds) = self.reports.verdict((subject, place), charge.rule, evidence, seen.now) else {
             return;
@@ -172,9 +178,57 @@ impl Engine {
         if let Some(source) = self.sources.enter(path.source, seen.now) {
             source.is_charged = true;
         }
-        let verdict = self.verdict((path, source_port), charge, (sanction, seconds), seen);
+        let wider = self.port_closed(path, &charge, seen);
+        let verdict =
+            Verdict { spared, ..self.verdict((path, source_port), charge, (sanction, seconds), seen) };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
+        if let Some(wider) = wider {
+            self.convict((path, source_port), wider, seen, findings);
+        }
+    }
+
+    /// The scope that a drop may have. One at an address with phones holds at the victim only.
+    pub(super) fn scope_for(&self, path: Path, (scope, most): (Scope, Sanction), seen: Seen) -> Scope {
+        let drops = Sanction::SoftBlock <= most && !self.is_excused(path) && !self.is_between_servers;
+        // A system's report may name an address that no packet on the wire has.
+        let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
+        match scope {
+            _ if !drops || !has_address || !self.has_phones(path, seen.now) => scope,
+            Scope::AddressPort(port) | Scope::PortAtSystem(port) => Scope::PortAtSystem(port),
+            Scope::Address | Scope::Prefix(_) | Scope::AroundPhones => Scope::AroundPhones,
+        }
+    }
+
+    /// Gives a charge that scope. Returns the phones that its drop goes around.
+    fn narrow(&self, path: Path, charge: &mut Charge, seen: Seen) -> Vec<SocketAddr> {
+        charge.scope = self.scope_for(path, (charge.scope, charge.most), seen);
+        if charge.scope != Scope::AroundPhones {
+            return Vec::new();
+        }
+        let is_unsure = self.has_business(path, seen) && self.neighbours((path, 0), seen).is_unsure;
+        let Some(mut spared) = self.protected.spared(path, seen.now).filter(|_| !is_unsure) else {
+            (charge.scope, charge.most, charge.is_over_budget) = (Scope::Address, Sanction::Observe, true);
+            return Vec::new();
+        };
+        spared.extend(self.trunk_ports(path, seen).map(|port| SocketAddr::new(path.source, port)));
+        spared.sort_unstable();
+        spared.dedup();
+        spared
+    }
+
+    /// Notes a verdict. If it closes one port too many, returns the charge against all ports at
+    /// which nothing works.
+    fn port_closed(&mut self, path: Path, charge: &Charge, seen: Seen) -> Option<Charge> {
+        let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = charge.scope else { return None };
+        if charge.evidence == Evidence::Unproven || !self.has_business(path, seen) {
+            return None;
+        }
+        // The counts of the other rules are those of the address, and must not hit its next port.
+        self.sources.forget(path.source);
+        self.prefix_walk.forget(path.source, seen.now);
+        let wider = Charge { scope: Scope::Address, is_over_budget: true, ..charge.clone() };
+        self.protected.close(path, port, seen.now).then_some(wider)
     }
 
     pub(super) fn verdict(
@@ -223,7 +277,10 @@ impl Engine {
     ) {
         let is_of_victim = matches!(
             kind,
-            NoteKind::VictimSilent | NoteKind::TargetUnderAttack | NoteKind::CertificateRefused
+            NoteKind::VictimSilent
+                | NoteKind::TargetUnderAttack
+                | NoteKind::CertificateRefused
+                | NoteKind::TooManyPhones
         );
         let subject = Subject::of(if is_of_victim { path.victim } else { path.source });
         if !self.reports.note(subject, about, kind as u8, seen.now) {
@@ -252,6 +309,13 @@ impl Engine {
     /// source may be forged.
     pub(super) fn has_business(&self, path: Path, seen: Seen) -> bool {
         self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
+    }
+
+    /// Whether phones or a trunk work from the source, at this system or another.
+    pub(super) fn has_phones(&self, path: Path, now: Timestamp) -> bool {
+        let is_listed = self.protected.has_within(path.source, Subject::OWN, now)
+            || self.setting.is_any_partner(path.source);
+        is_listed || self.protected.knows(path.source, path.victim, now) || self.is_partner(path, now)
     }
 
     /// Whether offences on this path are reported but never sanctioned.

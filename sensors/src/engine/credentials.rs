@@ -7,6 +7,7 @@ use sip::{Credentials, Message};
 use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
 use super::request::Parties;
+use super::strike::Rejected;
 use super::{Engine, Sighting};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Sent;
@@ -31,7 +32,9 @@ impl Engine {
         self.protected.prefetch(path.source, path.victim);
         let Callee { user, victim, port: _ } = self.callee(sighting, parties.asked);
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
+        let mut previous = 0;
         if let Some(source) = self.sources.get(path.source) {
+            previous = source.attempt;
             // Invented credentials do not count as business. They can be recognised only where
             // responses are seen.
             let has_business = !is_heard || attempt.credentials != CredentialState::Unknown;
@@ -56,35 +59,39 @@ impl Engine {
                 self.schedule_check(sighting, attempt.kind);
             }
         }
-        if self.await_response(sighting, &attempt, findings)
-            && attempt.kind == AttackKind::Register
-            && !is_heard
-        {
+        let attempt = Attempt { is_watched: is_heard && self.watches(sighting, &attempt), ..attempt };
+        let unanswered = (previous != 0).then(|| self.transactions.unanswered_attempt(previous)).flatten();
+        let Some(key) = self.await_response(sighting, &attempt, findings) else { return };
+        self.sources.get(path.source).into_iter().for_each(|source| source.attempt = key);
+        if let Some(unanswered) = unanswered {
+            self.goes_on((sighting, &attempt), (unanswered, previous, previous == key), findings);
+        }
+        if attempt.kind == AttackKind::Register && !is_heard {
             self.request_only(sighting, &attempt, findings);
         }
     }
 
-    /// Keeps an attempt for its response. Returns false for a retransmission.
+    /// Keeps an attempt for its response, and returns its key; `None` for a retransmission.
     #[inline]
     pub(super) fn await_response(
         &mut self,
         sighting: &Sighting<'_, '_>,
         attempt: &Attempt,
         findings: &mut Vec<Finding>,
-    ) -> bool {
+    ) -> Option<u64> {
         let Sighting { message, path, seen, .. } = *sighting;
         let branch = message.checked_branch();
-        let attempt = &Attempt { cover: if branch.is_odd { Cover::OddVia } else { Cover::None }, ..*attempt };
-        let is_new = self.transactions.asked(path, (message, branch.value), *attempt, seen.now);
+        let attempt =
+            &Attempt { cover: if branch.is_odd { Cover::Counted } else { Cover::None }, ..*attempt };
+        let key = self.transactions.asked(path, (message, branch.value), *attempt, seen.now)?;
         // Where no success is seen, nothing could take the strike back. An ACK has no response.
-        if is_new
-            && branch.is_odd
+        if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.strike(sighting, attempt, (attempt.strength(), Doubt::None), findings);
+            self.strike(&Rejected::of(sighting, attempt), (attempt.strength(), Doubt::None), findings);
         }
-        is_new
+        Some(key)
     }
 
     /// Credentials for a victim whose responses are not seen.
@@ -94,7 +101,9 @@ impl Engine {
         match self.one_way.sent(path.source, attempt.account, attempt.nonce.into(), seen.now) {
             Sent::Once => return,
             Sent::Again => {}
-            Sent::Rejected => self.strike(sighting, attempt, (Strength::Weak, Doubt::None), findings),
+            Sent::Rejected => {
+                self.strike(&Rejected::of(sighting, attempt), (Strength::Weak, Doubt::None), findings)
+            }
         }
         let limit = self.setting.policy.limits.volume;
         let source = self.sources.enter(path.source, seen.now);
@@ -180,6 +189,7 @@ impl Engine {
             is_reused,
             is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
                 && self.challenged.has(self.challenge_of(message, path, kind)),
+            is_watched: false,
             cover: Cover::None,
             caller: if kind == AttackKind::Invite && is_foreign(parties.asked) {
                 self.callers.id(credentials.username)

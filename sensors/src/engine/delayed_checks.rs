@@ -74,6 +74,9 @@ impl Engine {
         if self.waiting.has_due(now) {
             self.run_waiting(now, now, findings);
         }
+        if self.silence.has_due(now) || !self.transactions.expired.is_empty() {
+            self.count_overdue(now, findings);
+        }
         while self.checks.front().is_some_and(|check| check.due <= now) {
             let Some(check) = self.checks.pop_front() else { return };
             let [users, victims] = self.unsuccessful_requests(check.path, now);
@@ -102,8 +105,7 @@ impl Engine {
     ) {
         let DelayedCheck { due: _, path, source_port, attack, is_proven, agent, account, line, at, packet } =
             check;
-        let seen =
-            Seen { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, card: None };
+        let seen = Seen::later(now, at, packet);
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
         }

@@ -8,6 +8,7 @@ use log_format::time::Timestamp;
 use super::Engine;
 use crate::detect::deltas::Rejection;
 use crate::policy::Mode;
+use crate::service::Registered;
 use crate::statistics::Statistics;
 use crate::transaction::Path;
 
@@ -40,14 +41,12 @@ impl Engine {
     }
 
     /// New strikes since the last call that count towards the sum of all hosts. That sum blocks a
-    /// whole address, so those of a source that has gained standing meanwhile are left out.
+    /// whole address, so those of a source with standing at any system are left out.
     pub fn drain_strikes(&mut self, at: Timestamp) -> Vec<Rejection> {
         let now = self.timeline.at(at);
         let counts = |engine: &Self, source, victim| {
             let path = Path { source, victim, victim_port: 0 };
-            !engine.is_excused(path)
-                && !engine.protected.knows(source, victim, now)
-                && !engine.is_partner(path, now)
+            !engine.is_excused(path) && !engine.has_phones(path, now)
         };
         let strikes = self.bad_registrations.drain(now).into_iter();
         strikes
@@ -68,6 +67,14 @@ impl Engine {
     pub fn restore_standing(&mut self, standing: &Standing, at: Timestamp, until: Timestamp) {
         self.protected.restore(standing, until.since(at), self.timeline.at(at));
         self.restore_neighbours_standing(standing, at, until);
+    }
+
+    /// Takes over phones that the host knows to be registered, so that no drop hits them.
+    pub fn restore_phones(&mut self, phones: &[Registered], at: Timestamp) {
+        let now = self.timeline.at(at);
+        for Registered { system, address, account } in phones {
+            self.protected.restore_phone(*address, *system, self.name(account.as_bytes()), now);
+        }
     }
 
     /// Forgets the working accounts and answered calls of a source.

@@ -219,6 +219,7 @@ impl Engine {
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
             self.protected.report_trunk(path.source, path.victim);
+            self.protected.trunk_works((path.source, sighting.source_port), path.victim, seen.now);
         }
         if !is_within {
             let charge = Charge::new(Rule::RequestRate, kind, sighting.is_proven, limits.requests.burst);
@@ -295,6 +296,9 @@ impl Engine {
         if is_trunk {
             self.protected.report_trunk(path.source, path.victim);
         }
+        if origin == TagOrigin::Answered && self.protected.callers.has(path.source, path.victim, seen.now) {
+            self.protected.trunk_works((path.source, sighting.source_port), path.victim, seen.now);
+        }
         self.judge_requests(sighting, AttackKind::Invite, findings);
         let sighting = &Sighting { is_proven: true, ..*sighting };
         self.check_prefix_walk(sighting, (asked, false), findings);
@@ -367,9 +371,7 @@ impl Engine {
         match finding {
             None => {}
             // Registered phones identify an office whose phones all start at once.
-            Some(TftpFinding::Proven { count })
-                if !self.protected.has(path.source, path.victim, seen.now) =>
-            {
+            Some(TftpFinding::Proven { count }) if !self.has_phones(path, seen.now) => {
                 self.charge((path, port), charge(true, count), seen, findings);
             }
             Some(TftpFinding::TooMany | TftpFinding::Proven { .. }) => {

@@ -47,7 +47,7 @@ pub(super) struct Setting {
     never: Vec<IpAddr>,
     /// Sorted.
     canaries: Vec<Box<[u8]>>,
-    /// Sorted.
+    /// Each with its system, sorted.
     partners: Vec<(IpAddr, IpAddr)>,
     /// Sorted.
     pub(super) guests: Vec<[u8; 6]>,
@@ -62,7 +62,9 @@ impl Setting {
         let mut canaries: Vec<Box<[u8]>> =
             policy.canary_users.iter().map(|user| user.as_bytes().into()).collect();
         canaries.sort_unstable();
-        let (mut partners, mut guests) = (policy.partners.clone(), policy.guests.clone());
+        let mut partners =
+            Vec::from_iter(policy.partners.iter().map(|(system, partner)| (*partner, *system)));
+        let mut guests = policy.guests.clone();
         partners.sort_unstable();
         guests.sort_unstable();
         let tcp: Vec<PortRange> =
@@ -109,7 +111,12 @@ impl Setting {
 
     /// Whether the cluster's log lists this address as a business partner of the system.
     pub(super) fn is_partner(&self, system: IpAddr, address: IpAddr) -> bool {
-        self.partners.binary_search(&(system, address)).is_ok()
+        self.partners.binary_search(&(address, system)).is_ok()
+    }
+
+    /// The same for any system.
+    pub(super) fn is_any_partner(&self, address: IpAddr) -> bool {
+        self.partners.binary_search_by_key(&address, |(partner, _)| *partner).is_ok()
     }
 
     /// Whether the victim's address or the user is a decoy.

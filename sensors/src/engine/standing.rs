@@ -10,7 +10,9 @@ use sip::Message;
 
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
-use crate::detect::bad_registrations::CROWD;
+use crate::detect::office::Port;
+use crate::detect::protected::Neighbours;
+use crate::detect::strikes::LINES;
 use crate::detect::{Subject, walks};
 use crate::keyed::Purpose;
 use crate::observation::{Finding, Note};
@@ -55,13 +57,40 @@ impl Engine {
         if is_unproven && may_hurt && self.targets.is_flooded(path.victim, seen.now) {
             return Consequence::Nothing;
         }
-        let neighbours = self.protected.neighbours((path.source, source_port), path.victim, seen.now);
-        if may_hurt && neighbours.share_port {
-            Consequence::Note(NoteKind::RuleObserved)
-        } else if may_hurt && 1 < neighbours.accounts && charge.scope == Scope::Address {
-            Consequence::Verdict(Scope::AddressPort(source_port))
-        } else {
+        if !may_hurt || !self.has_business(path, seen) {
             Consequence::Verdict(charge.scope)
+        } else if self.neighbours((path, source_port), seen).port == Port::Shared {
+            Consequence::Note(NoteKind::RuleObserved)
+        } else {
+            Consequence::Verdict(Scope::AddressPort(source_port))
+        }
+    }
+
+    /// What works at a port of the source, and beside it.
+    pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: Seen) -> Neighbours {
+        let neighbours = self.protected.neighbours(path, port, seen.now);
+        let is_trunk = neighbours.port == Port::Idle
+            && self.setting.sip.has(port)
+            && self.trunk_ports(path, seen).any(|it| it == port);
+        if is_trunk { Neighbours { port: Port::Trunk, ..neighbours } } else { neighbours }
+    }
+
+    /// The ports from which a trunk may work before it is seen there: the first few for SIP.
+    pub(super) fn trunk_ports(&self, path: Path, seen: Seen) -> impl Iterator<Item = u16> {
+        let is_trunk =
+            self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
+        let ports = self.setting.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
+        ports.take(if is_trunk { LINES } else { 0 })
+    }
+
+    /// Says so if the list of phones was full.
+    pub(super) fn note_crowded(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
+        if let Some(victim) = self.protected.take_crowded() {
+            let (place, charge) = (
+                (Path { victim, ..sighting.path }, 0),
+                Charge::new(Rule::Volume, AttackKind::Register, false, 1),
+            );
+            self.note(place, (NoteKind::TooManyPhones, 0), (&charge, sighting.seen), findings);
         }
     }
 
@@ -103,7 +132,7 @@ impl Engine {
             && !self.setting.policy.no_partners.contains(&address)
     }
 
-    /// Whether the charge is about calls from the network in which the victim registers.
+    /// Whether the charge is about calls from the network of one of the victim's carriers.
     fn is_carriers_call(&self, path: Path, charge: &Charge, now: Timestamp) -> bool {
         charge.attack == AttackKind::Invite
             && matches!(charge.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
@@ -138,7 +167,10 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let Sighting { message, path, seen, .. } = *sighting;
-        let request = (self.branch(message), kind == AttackKind::Register);
+        // A system also checks its phones.
+        let is_checked =
+            kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
+        let request = (self.branch(message), kind == AttackKind::Register || is_checked);
         if !seen.is_tunnelled && self.partners.answered((path.source, path.victim), request, seen.now) {
             self.report_partner(sighting, findings);
         }
@@ -168,12 +200,11 @@ impl Engine {
         let Some(walked) = self.walks.refused((path.source, source_port), path.victim, user, seen.now) else {
             return;
         };
-        let neighbours = self.protected.neighbours((path.source, source_port), path.victim, seen.now);
         let mut charge = Charge::new(Rule::Enumeration, kind, is_proven, walks::USERS);
-        let is_crowd = CROWD <= neighbours.accounts;
-        if walked.keeps_port && !(is_crowd && neighbours.share_port) {
+        let is_shared = self.neighbours((path, source_port), seen).port == Port::Shared;
+        if walked.keeps_port && !is_shared {
             charge.scope = Scope::AddressPort(source_port);
-        } else if is_crowd || (!is_proven && has_business) {
+        } else if is_shared || (!is_proven && has_business) {
             charge.most = Sanction::Observe;
         }
         let charge = Charge { is_over_budget: true, ..charge.quoting(sighting) };
@@ -198,6 +229,7 @@ impl Engine {
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
+        self.protected.trunk_works((path.victim, path.victim_port), path.source, seen.now);
         self.partners.reported(path.source, path.victim, seen.now);
         if !self.reports.note(
             Subject::of(path.victim),

@@ -1,11 +1,18 @@
 //! Rejected passwords: against which budget they count, and what follows when it is used up.
 
-use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction};
+use std::net::SocketAddr;
+
+use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope, Text};
+use sip::Message;
 
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
-use crate::detect::bad_registrations::{Outcome, SourceFacts, Strike, Triggered};
+use crate::detect::bad_registrations::Outcome;
+use crate::detect::budgets::{SourceFacts, Triggered};
+use crate::detect::office::Port;
+use crate::detect::protected::Excuse;
 use crate::detect::reports::Place;
+use crate::detect::strikes::Strike;
 use crate::detect::targets::Level;
 use crate::detect::{Attempt, Doubt, Strength, Subject, line};
 use crate::keyed::Purpose;
@@ -18,185 +25,220 @@ const TRIES_OF_OWNERS: u32 = 4;
 /// The longest name of an extension. Carriers name their accounts by a whole number, or the like.
 const EXTENSION: usize = 6;
 
+/// An attempt that no success has followed.
+#[derive(Clone, Copy)]
+pub(super) struct Rejected<'a, 'b> {
+    pub(super) path: Path,
+    pub(super) seen: Seen,
+    pub(super) attempt: &'a Attempt,
+    /// The response, or else a request with the same account.
+    pub(super) message: Option<&'a Message<'b>>,
+}
+
+impl<'a, 'b> Rejected<'a, 'b> {
+    pub(super) const fn of(sighting: &Sighting<'a, 'b>, attempt: &'a Attempt) -> Self {
+        Self { path: sighting.path, seen: sighting.seen, attempt, message: Some(sighting.message) }
+    }
+
+    const fn place(&self) -> (Path, u16) {
+        (self.path, self.attempt.source_port)
+    }
+
+    /// The address whose password was tried: To in a REGISTER, From in any other request.
+    fn owner(&self) -> sip::Uri<'b> {
+        let is_registration = self.attempt.kind == AttackKind::Register;
+        let owner =
+            self.message.and_then(|message| if is_registration { message.to() } else { message.from() });
+        owner.map(|owner| owner.parts()).unwrap_or_default()
+    }
+}
+
 impl Engine {
-    /// Counts a rejected password. The message is the response, or the request if none is seen.
+    /// Counts a rejected password, unless it has an excuse.
     #[inline(never)]
     pub(super) fn strike(
         &mut self,
-        sighting: &Sighting<'_, '_>,
-        attempt: &Attempt,
-        (strength, doubt): (Strength, Doubt),
+        rejected: &Rejected<'_, '_>,
+        (mut strength, doubt): (Strength, Doubt),
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
-        let (subject, place) = (Subject::of(path.source), (path, attempt.source_port));
-        let mut facts = self.facts(sighting, attempt);
-        // A phone has no need to guess its own password. Behind a proxy, others may guess it.
-        let is_working = doubt != Doubt::None
-            && self.protected.works((path.source, attempt.source_port), path.victim, attempt.name, seen.now);
-        if is_working && !facts.is_port_shared {
-            return;
+        let Rejected { path, seen, attempt, message } = *rejected;
+        let mut facts = self.facts(rejected);
+        match self.protected.excuse((path, facts.neighbours.port), (attempt, doubt), seen.now) {
+            Some(Excuse::Slow { is_steady: true }) => return self.note_line(rejected, findings),
+            Some(Excuse::NotThePassword | Excuse::Slow { is_steady: false }) => return,
+            Some(Excuse::Perhaps) => strength = Strength::Weak,
+            // It may be a refused call of a phone that is missing from the list.
+            None if facts.is_known && facts.neighbours.is_unsure && doubt != Doubt::None => {
+                strength = Strength::Weak
+            }
+            None => {}
         }
-        let strength = if is_working { Strength::Weak } else { strength };
         let is_certain = strength == Strength::Proven && matches!(doubt, Doubt::None | Doubt::Call);
         let sources = self.setting.policy.limits.account_sources;
-        if is_certain && self.accounts.rejected(attempt.account, subject, sources, seen.now) {
-            let charge = self.charge_of(attempt, Rule::AccountUnderAttack, sighting);
-            self.note(place, (NoteKind::AccountUnderAttack, attempt.account), (&charge, seen), findings);
+        if is_certain && self.accounts.rejected(attempt.account, Subject::of(path.source), sources, seen.now)
+        {
+            let charge = self.charge_of(rejected, Rule::AccountUnderAttack);
+            self.note(
+                rejected.place(),
+                (NoteKind::AccountUnderAttack, attempt.account),
+                (&charge, seen),
+                findings,
+            );
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
         let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
-        let request = request.bytes(message.branch().unwrap_or_default());
+        let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
         let strike = Strike {
             at: seen.now,
             account: attempt.account as u32,
             users: attempt.users,
-            message: request.number(message.cseq().map_or(0, |cseq| cseq.number)).finish() as u32,
+            message: request.number(message.and_then(Message::cseq).map_or(0, |cseq| cseq.number)).finish()
+                as u32,
             name: attempt.name.user as u16,
             port: attempt.source_port,
             strength,
             doubt,
             is_connected: attempt.is_proven,
-            is_own: self.accounts.is_of(attempt.account, subject, seen.now),
+            is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
             is_repeated: false,
         };
-        let policy = &self.setting.policy;
+        let (policy, ends) = (&self.setting.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.aim_at(policy.systems.get(&path.victim));
-        let Some(outcome) = self.bad_registrations.strike((path.source, path.victim), (strike, facts), is_on)
-        else {
-            return;
-        };
-        self.statistics.strikes += 1;
+        let Some(outcome) = self.bad_registrations.strike(ends, (strike, facts), is_on) else { return };
+        self.statistics.strikes += u64::from(outcome.is_new);
         self.has_suspect |= outcome.is_near;
         if facts.is_known {
-            self.bad_registrations.note_user(path.source, path.victim, owner_of(sighting, attempt).user);
+            self.bad_registrations.note_user(ends, facts, rejected.owner().user);
         }
-        let is_strangers = is_certain && !facts.is_known && !strike.is_own;
-        self.act_on(sighting, (attempt, facts), (outcome, is_strangers), findings);
-    }
-
-    /// Reports what a strike has led to. `is_strangers`: it counts for distributed guessing.
-    fn act_on(
-        &mut self,
-        sighting: &Sighting<'_, '_>,
-        (attempt, facts): (&Attempt, SourceFacts),
-        (outcome, is_strangers): (Outcome, bool),
-        findings: &mut Vec<Finding>,
-    ) {
-        let Sighting { path, seen, .. } = *sighting;
-        let place = (path, attempt.source_port);
         if outcome.is_stale {
-            let charge = self.charge_of(attempt, Rule::SlowGuessing, sighting);
-            self.note(place, (NoteKind::StaleCredential, attempt.account), (&charge, seen), findings);
+            self.note_line(rejected, findings);
         }
         if outcome.may_be_forged {
-            let charge = self.charge_of(attempt, Rule::BadRegistrations, sighting);
-            self.note(place, (NoteKind::SpoofSuspected, charge.rule as u64), (&charge, seen), findings);
+            let charge = self.charge_of(rejected, Rule::BadRegistrations);
+            self.note(
+                rejected.place(),
+                (NoteKind::SpoofSuspected, charge.rule as u64),
+                (&charge, seen),
+                findings,
+            );
         }
+        if let Some(triggered) = outcome.triggered {
+            self.act_on(rejected, facts, (triggered, &outcome), findings);
+        } else if is_certain && !facts.is_known && outcome.is_new {
+            self.strangers_failed(rejected, (outcome.failures, strike.is_in_use), findings);
+        }
+    }
+
+    /// Reports a forgotten line by its account.
+    fn note_line(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
+        if rejected.message.is_some() {
+            let charge = self.charge_of(rejected, Rule::SlowGuessing);
+            let about = (NoteKind::StaleCredential, rejected.attempt.account);
+            self.note(rejected.place(), about, (&charge, rejected.seen), findings);
+        }
+    }
+
+    /// Charges a source whose budget is used up.
+    fn act_on(
+        &mut self,
+        rejected: &Rejected<'_, '_>,
+        facts: SourceFacts,
+        (triggered, outcome): (Triggered, &Outcome),
+        findings: &mut Vec<Finding>,
+    ) {
+        let (Rejected { path, seen, .. }, place) = (*rejected, rejected.place());
+        let Triggered { rule, evidence, count, mut scope, most } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
             && outcome.failures < self.setting.policy.limits.very_slow.count;
-        match outcome.triggered {
-            Some(triggered) if is_in_flood && triggered.evidence == Evidence::Unproven => {}
-            Some(triggered) if !self.is_news(path, triggered, seen) => {}
-            Some(triggered) => {
-                let charge = self.charge_for(triggered, attempt, sighting);
-                if outcome.waits {
-                    self.await_success(place, (charge, facts.accounts), seen, findings);
-                } else {
-                    let seen = self.stop_waiting(path, seen);
-                    self.charge(place, charge, seen, findings);
-                }
-            }
-            None if is_strangers => {
-                self.strangers_failed(
-                    sighting,
-                    (attempt, facts.is_account_in_use),
-                    outcome.failures,
-                    findings,
-                );
-            }
-            None => {}
+        if let Scope::Prefix(length @ ..Subject::OWN) = scope
+            && self.protected.has_within(path.source, length, seen.now)
+        {
+            // A network with phones stays open, but its strangers have only one try.
+            scope = if 1 < outcome.failures { Scope::Prefix(Subject::OWN) } else { return };
+        }
+        // Further guesses of a reported attack must not cost a quotation.
+        let is_excused = most == Sanction::Observe || self.is_excused(path);
+        let about = Place::of(self.scope_for(path, (scope, most), seen), path.victim, is_excused);
+        let is_news = self.reports.is_news((Subject::of(path.source), about), rule, evidence, seen.now);
+        if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
+            return;
+        }
+        let mut charge =
+            Charge { evidence, count, scope, most, is_over_budget: true, ..self.charge_of(rejected, rule) };
+        if most == Sanction::Observe {
+            let users = self.bad_registrations.note_user((path.source, path.victim), facts, &[]);
+            charge.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
+        }
+        if outcome.waits {
+            return self.await_success(place, (charge, facts.neighbours.accounts), seen, findings);
+        }
+        let seen = self.stop_waiting(path, seen);
+        let mut others =
+            Vec::from_iter(outcome.other_ports.iter().map(|port| SocketAddr::new(path.source, *port)));
+        if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(place.1) {
+            others.extend(self.protected.close_phone(path, place.1, seen.now));
+        }
+        self.charge(place, charge.clone(), seen, findings);
+        for other in others {
+            let charge = Charge {
+                scope: Scope::AddressPort(other.port()),
+                account: Text::default(),
+                ..charge.clone()
+            };
+            self.charge((Path { source: other.ip(), ..path }, other.port()), charge, seen, findings);
         }
     }
 
-    /// The standing of an attempt's source, and what is known of its account.
-    fn facts(&self, sighting: &Sighting<'_, '_>, attempt: &Attempt) -> SourceFacts {
-        let Sighting { path, seen, .. } = *sighting;
-        let neighbours = self.protected.neighbours((path.source, attempt.source_port), path.victim, seen.now);
-        let is_partner = self.is_partner(path, seen.now);
+    /// The standing of an attempt's source.
+    fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
+        let Rejected { path, seen, attempt, .. } = *rejected;
+        let (is_known, neighbours) = (self.has_business(path, seen), self.neighbours(rejected.place(), seen));
         SourceFacts {
-            is_known: is_partner || self.protected.knows(path.source, path.victim, seen.now),
-            accounts: neighbours.accounts.max(is_partner.into()),
-            is_port_shared: neighbours.share_port || is_partner,
+            is_known,
+            is_only_caller: is_known
+                && !self.protected.has(path.source, path.victim, seen.now)
+                && !self.is_partner(path, seen.now),
+            neighbours,
             is_account_attacked: false,
-            is_account_in_use: self.accounts.is_in_use(attempt.account, seen.now),
             may_be_ours: self.setting.sip.has(attempt.source_port)
-                && EXTENSION < owner_of(sighting, attempt).user.len()
+                && EXTENSION < rejected.owner().user.len()
                 && self.visibility.has_one_client(path.victim)
                 && !self.setting.is_protected(path.victim),
         }
     }
 
-    /// Whether a verdict may be new. Further guesses of a reported attack must not cost a
-    /// quotation.
-    fn is_news(&self, path: Path, triggered: Triggered, seen: Seen) -> bool {
-        let Triggered { rule, evidence, scope, most, count: _ } = triggered;
-        let place = Place::of(scope, most == Sanction::Observe || self.is_excused(path));
-        self.reports.is_news((Subject::of(path.source), place), rule, evidence, seen.now)
-    }
-
-    fn charge_for(&self, triggered: Triggered, attempt: &Attempt, sighting: &Sighting<'_, '_>) -> Charge {
-        let Triggered { rule, evidence, count, scope, most } = triggered;
-        let mut charge = self.charge_of(attempt, rule, sighting);
-        if most == Sanction::Observe {
-            charge.account = self.bad_registrations.users(sighting.path.source, sighting.path.victim);
-        }
-        Charge { evidence, count, scope, most, is_over_budget: true, ..charge }
-    }
-
     /// An unknown source was rejected. If more of them fail than usual, each has only one try.
     fn strangers_failed(
         &mut self,
-        sighting: &Sighting<'_, '_>,
-        (attempt, is_in_use): (&Attempt, bool),
-        failures: u32,
+        rejected: &Rejected<'_, '_>,
+        (failures, is_in_use): (u32, bool),
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let Rejected { path, seen, .. } = *rejected;
         let limit = self.setting.policy.limits.strangers;
         let Level::Raised { sources, is_news } =
             self.targets.failed(path.source, path.victim, limit, seen.now)
         else {
             return;
         };
-        let place = (path, attempt.source_port);
+        let charge = Charge { count: sources, ..self.charge_of(rejected, Rule::DistributedGuessing) };
         if is_news {
-            let charge = self.charge_of(attempt, Rule::DistributedGuessing, sighting);
-            self.alarm(place, &Charge { count: sources, ..charge }, seen, findings);
+            self.alarm(rejected.place(), &charge, seen, findings);
         }
-        let tries = if is_in_use { TRIES_OF_OWNERS } else { 1 };
-        if tries < failures && self.setting.policy.is_on_for(Rule::DistributedGuessing, path.victim) {
-            let charge = self.charge_of(attempt, Rule::DistributedGuessing, sighting);
-            let charge = Charge { evidence: Evidence::Proven, count: sources, ..charge };
-            self.charge(place, charge, seen, findings);
+        if if is_in_use { TRIES_OF_OWNERS } else { 1 } < failures {
+            self.charge(rejected.place(), Charge { evidence: Evidence::Proven, ..charge }, seen, findings);
         }
     }
 
-    /// A charge for an earlier attempt.
-    fn charge_of(&self, attempt: &Attempt, rule: Rule, sighting: &Sighting<'_, '_>) -> Charge {
+    fn charge_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Charge {
         Charge {
-            agent: self.agents.name(attempt.agent),
-            account: line::account(owner_of(sighting, attempt)),
-            ..Charge::new(rule, attempt.kind, false, 1).quoting(sighting)
+            agent: self.agents.name(rejected.attempt.agent),
+            account: line::account(rejected.owner()),
+            line: rejected.message.map(line::first_line).unwrap_or_default(),
+            ..Charge::new(rule, rejected.attempt.kind, false, 1)
         }
     }
-}
-
-/// The address whose password was tried: To in a REGISTER, From in any other request.
-fn owner_of<'b>(sighting: &Sighting<'_, 'b>, attempt: &Attempt) -> sip::Uri<'b> {
-    let owner =
-        if attempt.kind == AttackKind::Register { sighting.message.to() } else { sighting.message.from() };
-    owner.map(|owner| owner.parts()).unwrap_or_default()
 }

@@ -13,6 +13,7 @@ impl Engine {
         let [one_way_accounts, one_way_calls] = self.one_way.fill();
         let [blocked, verdicts] = self.blocked.fill();
         let [targets, networks] = self.targets.fill();
+        let [protected, phones] = self.protected.fill();
         vec![
             ("sources", self.sources.fill()),
             ("transactions", self.transactions.fill()),
@@ -23,7 +24,8 @@ impl Engine {
             ("strikes-with-standing", known),
             ("strikes-unreported", deltas),
             ("accounts", self.accounts.fill()),
-            ("protected", self.protected.fill()),
+            ("protected", protected),
+            ("phones", phones),
             ("callers", self.protected.callers.fill()),
             ("partners", self.partners.fill()),
             ("targets", targets),

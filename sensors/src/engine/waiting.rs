@@ -108,7 +108,7 @@ impl Engine {
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(waiter) = self.waiting.for_success.pop_front_if(|waiter| waiter.due <= due) {
             let Waiter { place: (path, port), charge, seen, accounts, due: _ } = waiter;
-            if self.protected.neighbours((path.source, port), path.victim, now).accounts <= accounts {
+            if self.protected.neighbours(path, port, now).accounts <= accounts {
                 self.charge(
                     (path, port),
                     charge,

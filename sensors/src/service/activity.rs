@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use log_format::event::Text;
 use serde::{Deserialize, Serialize};
 
+use super::Registered;
 use super::ids::Id;
 
 /// What one address of a telephone system has done since the sensor's last report.
@@ -42,6 +43,15 @@ impl Activity {
             has_lost: false,
             has_lost_signs: false,
         }
+    }
+
+    /// The phones that have registered.
+    pub fn registered(&self) -> impl Iterator<Item = Registered> {
+        self.facts.iter().filter_map(|fact| {
+            let Fact::Registration(registration) = fact else { return None };
+            let Grant { address, account, .. } = registration.granted.as_ref()?;
+            Some(Registered { system: self.system, address: *address, account: account.clone() })
+        })
     }
 
     /// The number of facts that may add a phone, a call or a trunk.

@@ -17,7 +17,7 @@ use super::activity::Activity;
 use super::calls::Tally;
 use super::reader::MAX_MEMBERS;
 use super::system::System;
-use super::{Phone, Summary, count, ids};
+use super::{Phone, Registered, Summary, count, ids};
 use crate::Coverage;
 
 /// The most phones and legs of calls of all systems together.
@@ -59,6 +59,9 @@ pub struct Tracker {
     /// The partition of each server. It is not saved, since the host tells it again.
     #[serde(skip)]
     partitions: BTreeMap<VpsId, String>,
+    /// How often phones have come from another host.
+    #[serde(skip)]
+    imports: u64,
 }
 
 impl Tracker {
@@ -211,6 +214,20 @@ impl Tracker {
     /// The registered and lapsed phones of the system with these addresses.
     pub fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
         self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).collect()
+    }
+
+    /// The registered phones of all systems, unless no phone has come from another host since the
+    /// call that set `known`. Sensors see the others themselves.
+    pub fn registered(&self, known: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
+        if known.replace(self.imports) == Some(self.imports) {
+            return Vec::new();
+        }
+        let phones =
+            self.systems.iter().flat_map(|(address, it)| it.phones.iter(now).map(|phone| (*address, phone)));
+        let registered = phones.filter(|(_, phone)| now < phone.until);
+        registered
+            .map(|(system, Phone { address, account, .. })| Registered { system, address, account })
+            .collect()
     }
 
     /// The service of the system with these addresses.

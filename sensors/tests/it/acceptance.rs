@@ -31,7 +31,7 @@ fn case_1_of_a_hundred_phones_behind_one_address_only_the_stale_one_is_blocked()
     }
     assert!(!wire.verdicts.is_empty(), "the stale phone goes on for twenty minutes");
     for verdict in &wire.verdicts {
-        assert_eq!(verdict.observed.scope, Scope::AddressPort(stale.at.port()), "{verdict:?}");
+        assert_eq!(verdict.observed.scope, Scope::PortAtSystem(stale.at.port()), "{verdict:?}");
         assert_eq!(verdict.observed.sanction, Sanction::Block);
         assert_eq!(verdict.seconds, 300);
     }
@@ -61,7 +61,9 @@ fn case_1b_a_fast_stale_phone_is_blocked_alone_too() {
     }
     assert!(!wire.verdicts.is_empty());
     assert!(
-        wire.verdicts.iter().all(|verdict| verdict.observed.scope == Scope::AddressPort(phones[0].at.port()))
+        wire.verdicts
+            .iter()
+            .all(|verdict| verdict.observed.scope == Scope::PortAtSystem(phones[0].at.port()))
     );
 }
 

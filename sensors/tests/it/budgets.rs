@@ -13,7 +13,9 @@ type Guess = fn(&mut Wire, u16);
 
 /// The guesses until the whole address is dropped; 200 at most.
 fn guesses(wire: &mut Wire, guess: impl Fn(&mut Wire, u16)) -> u16 {
-    let is_stopped = |wire: &Wire| dropped(wire).iter().any(|(scope, _)| *scope == Scope::Address);
+    let is_stopped = |wire: &Wire| {
+        dropped(wire).iter().any(|(scope, _)| matches!(scope, Scope::Address | Scope::AroundPhones))
+    };
     let mut numbers = 1..200;
     let stopped = numbers.find(|number| {
         guess(wire, *number);
@@ -65,6 +67,50 @@ fn a_stranger_has_ten_guesses_in_every_form() {
     for (name, form) in forms {
         assert_eq!(guesses(&mut line(), form), 10, "{name}");
     }
+}
+
+#[test]
+fn a_stranger_has_ten_guesses_whatever_the_system_says_to_them() {
+    for (method, status) in ["REGISTER", "INVITE", "SUBSCRIBE"]
+        .into_iter()
+        .flat_map(|method| [400, 500, 503, 603].map(|status| (method, status)))
+    {
+        assert_eq!(
+            guesses(&mut line(), |wire, _| ask(method, 7_000, 31).attempt(wire, status)),
+            10,
+            "{method} {status}"
+        );
+    }
+}
+
+#[test]
+fn a_guess_without_a_response_counts_when_he_goes_on() {
+    let unanswered = |method, accounts: u16, millis| {
+        guesses(&mut line(), |wire, number| {
+            ask(method, 7_000, 31 + number % accounts)
+                .challenged(wire)
+                .request(wire, 900_000 + u64::from(number));
+            wire.idle(Duration::from_millis(millis));
+        })
+    };
+    assert_eq!(["REGISTER", "INVITE", "OPTIONS"].map(|method| unanswered(method, 1, 0)), [11; 3]);
+    assert_eq!(unanswered("REGISTER", 100, 100), 12);
+    assert_eq!(unanswered("REGISTER", 100, 40), 33, "these wait for a second");
+    assert_eq!(unanswered("REGISTER", 100, 40_000), 16, "these count when they expire");
+}
+
+#[test]
+fn calls_that_the_system_has_tried_are_no_guesses() {
+    let count = guesses(&mut line(), |wire, number| {
+        let (call, branch) = (ask("INVITE", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
+        call.request(wire, branch);
+        wire.send(call.to, call.from, &call.text("SIP/2.0 100 Trying", branch, ("", &[])));
+        if number % 2 == 0 {
+            call.respond(wire, branch, 503);
+        }
+        wire.idle(Duration::from_secs(1));
+    });
+    assert_eq!(count, 200);
 }
 
 #[test]
@@ -132,7 +178,7 @@ fn a_success_that_the_server_repeats_for_a_guess_clears_none() {
 fn his_working_account_excuses_no_guess_with_the_same_branch() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
-    for number in 0..10 {
+    for number in 0..12 {
         let wire = &mut wire;
         let guess = Ask { realm: "other", ..ask("REGISTER", 7_000, 31) };
         let nonce = guess.gets(wire, 401);
@@ -144,7 +190,7 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
         guess.respond(wire, branch, 401);
         own.respond(wire, branch, 200);
     }
-    assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), Some(Scope::AddressPort(7_000)));
+    assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), Some(Scope::PortAtSystem(7_000)));
 }
 
 #[test]
@@ -210,7 +256,7 @@ fn a_registered_source_that_walks_the_users_loses_its_port() {
     (0..60).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
     assert_eq!(dropped(&wire), []);
     (60..200).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
-    assert_eq!(dropped(&wire), [(Scope::AddressPort(7_000), Sanction::SoftBlock)]);
+    assert_eq!(dropped(&wire), [(Scope::PortAtSystem(7_000), Sanction::SoftBlock)]);
 }
 
 #[test]

@@ -36,6 +36,7 @@ mod long_messages;
 #[path = "../../../tests/not_run.rs"]
 mod not_run;
 #[cfg(test)]
+mod offices;
 mod pipe;
 #[cfg(test)]
 mod pjsip;

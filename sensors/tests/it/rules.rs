@@ -109,7 +109,7 @@ fn strikes_below_the_limit_are_sent_to_the_cluster_too() {
 }
 
 #[test]
-fn challenges_stale_nonces_and_silence_are_no_strikes() {
+fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_strikes() {
     let mut wire = wire();
     guess(&mut wire, 50, Registrar::FindsNonceStale);
     wire.wait(Duration::from_secs(30));
@@ -238,7 +238,7 @@ fn a_guessed_password_does_not_clear_the_guesses_at_other_accounts() {
     for number in 0..9 {
         wire.try_to_register(&phone(ATTACKER, 5060, &format!("victim{number}")), "wrong", Registrar::Checks);
     }
-    wire.try_to_register(&phone(ATTACKER, 5060, "own"), PASSWORD, Registrar::Checks);
+    wire.try_to_register(&phone(ATTACKER, 5062, "own"), PASSWORD, Registrar::Checks);
     assert_eq!(wire.verdicts, []);
     wire.try_to_register(&phone(ATTACKER, 5060, "victim9"), "wrong", Registrar::Checks);
     wire.idle(Duration::from_secs(3));

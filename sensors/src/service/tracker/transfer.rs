@@ -40,7 +40,7 @@ impl Tracker {
                 former.lose(heard_at, now);
             }
             own.merge(former, room, now);
-            self.has_changed = true;
+            (self.has_changed, self.imports) = (true, self.imports + 1);
         }
     }
 }

@@ -46,7 +46,7 @@ const RATIONED: Duration = Duration::from_secs(30);
 const START_EVERY: Duration = Duration::from_secs(5);
 /// How often a new policy is looked for.
 const POLICY_EVERY: Duration = Duration::from_millis(250);
-/// Tables of a sensor that are shown; it has 38.
+/// Tables of a sensor that are shown; it has 39.
 const MAX_TABLES: usize = 64;
 /// A device's counters of frames that it had no room for.
 const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
@@ -187,7 +187,8 @@ impl Relay {
         let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
         let mut news = || {
             let mut news = reader.read(&host.views().standing, host.clocks.now().wall);
-            news.standings.extend(lock(&together.exchange).hear(sensor));
+            news.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
+            lock(&together.exchange).hear(sensor, &mut news);
             news
         };
         let settings = Settings {
@@ -275,7 +276,10 @@ impl Relay {
                 flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
             }
             Report::Counts(counts) => self.count(counts),
-            Report::Service(activities) => shared.service.tracker().hear(activities, now),
+            Report::Service(activities) => {
+                lock(&self.together.exchange).tell_phones(self.number, &activities);
+                shared.service.tracker().hear(activities, now);
+            }
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
             Report::Panicked { count, message: panic } => {
                 tracing::error!(

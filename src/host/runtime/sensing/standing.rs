@@ -1,5 +1,6 @@
-//! Keeps the sensors of this host informed of the phones and trunks that work: from the log, which
-//! outlasts a restart and knows what other hosts have seen, and at once from each other.
+//! Keeps the sensors of this host informed of the phones and trunks that work: from the log and
+//! the tracker, which outlast a restart and know what other hosts have seen, and at once from each
+//! other.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,10 +10,13 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::decide::Standings;
 use sensors::Engine;
+use sensors::service::{Activity, Registered, Tracker};
 use serde::{Deserialize, Serialize};
 
 /// Standings that wait for one sensor at most. It gets further ones through the log.
 const MAX_WAITING: usize = 4_096;
+/// The same for phones. It gets further ones when they register again.
+const MAX_WAITING_PHONES: usize = 32_768;
 
 /// What a sensor has not heard yet.
 #[derive(Default, Serialize, Deserialize)]
@@ -21,25 +25,28 @@ pub(super) struct News {
     pub(super) removed: Vec<IpAddr>,
     /// Each with its end.
     pub(super) standings: Vec<(Standing, Timestamp)>,
+    pub(super) phones: Vec<Registered>,
 }
 
 impl News {
     pub(super) const fn is_empty(&self) -> bool {
-        self.removed.is_empty() && self.standings.is_empty()
+        self.removed.is_empty() && self.standings.is_empty() && self.phones.is_empty()
     }
 
     pub(super) fn apply(&self, engine: &mut Engine, now: Timestamp) {
         self.removed.iter().for_each(|source| engine.withdraw_standing(*source));
         self.standings.iter().for_each(|(standing, until)| engine.restore_standing(standing, now, *until));
+        engine.restore_phones(&self.phones, now);
     }
 }
 
-/// How far a sensor has read the log's standings.
+/// How far a sensor has read the log's standings and the tracker's phones.
 #[derive(Default)]
 pub(super) struct Reader {
     revision: Option<LogIndex>,
     /// The end of the newest standing, and the time of the newest removal.
     newest: (Timestamp, Timestamp),
+    imports: Option<u64>,
 }
 
 impl Reader {
@@ -65,24 +72,42 @@ impl Reader {
         }
         news
     }
+
+    /// The phones that the sensor cannot have seen register.
+    pub(super) fn read_phones(&mut self, tracker: &Tracker, now: Timestamp) -> Vec<Registered> {
+        tracker.registered(&mut self.imports, now)
+    }
 }
 
-/// The standings that each sensor of this host, by its number, is to hear from the others. This
-/// also works without a majority.
+/// What each sensor of this host, by its number, is to hear from the others. This also works
+/// without a majority.
 #[derive(Default)]
-pub(super) struct Exchange(BTreeMap<usize, Vec<(Standing, Timestamp)>>);
+pub(super) struct Exchange(BTreeMap<usize, News>);
 
 impl Exchange {
+    fn others(&mut self, sensor: usize) -> impl Iterator<Item = &mut News> {
+        self.0.iter_mut().filter(move |(other, _)| **other != sensor).map(|(_, waiting)| waiting)
+    }
+
     pub(super) fn tell(&mut self, sensor: usize, standings: &[Standing], now: Timestamp) {
-        for (_, waiting) in self.0.iter_mut().filter(|(other, _)| **other != sensor) {
+        for News { standings: waiting, .. } in self.others(sensor) {
             let room = MAX_WAITING.saturating_sub(waiting.len());
             waiting
                 .extend(standings.iter().take(room).map(|standing| (*standing, now.after(Standing::LASTS))));
         }
     }
 
-    /// What the others have seen since this sensor's last call.
-    pub(super) fn hear(&mut self, sensor: usize) -> Vec<(Standing, Timestamp)> {
-        std::mem::take(self.0.entry(sensor).or_default())
+    pub(super) fn tell_phones(&mut self, sensor: usize, activities: &[Activity]) {
+        for News { phones, .. } in self.others(sensor) {
+            let room = MAX_WAITING_PHONES.saturating_sub(phones.len());
+            phones.extend(activities.iter().flat_map(Activity::registered).take(room));
+        }
+    }
+
+    /// Adds what the others have seen since this sensor's last call.
+    pub(super) fn hear(&mut self, sensor: usize, news: &mut News) {
+        let News { standings, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
+        news.standings.extend(standings);
+        news.phones.extend(phones);
     }
 }

@@ -1,0 +1,215 @@
+//! The budgets of wrong passwords for a minute, an hour and a day, and what follows when one is
+//! used up.
+//!
+//! | source | budget | what is dropped then |
+//! |---|---|---|
+//! | a stranger, at all systems together | the limit | the address; of forgotten lines, their ports |
+//! | one port of a source with standing | the limit | the port |
+//! | all its ports | limit x factor | the port; after a minute's, all at which nothing works |
+//! | a port that several accounts share | the limit | nothing: the attack is reported |
+//!
+//! Unproven strikes never drop a source with standing, because anybody can forge them.
+
+use log_format::event::{Evidence, Rule, Sanction, Scope};
+
+use super::office::Port;
+use super::protected::Neighbours;
+use super::strikes::{NAMES, Pace, Span, Strike, Striker, Sum};
+use super::{Doubt, Strength};
+use crate::policy::Policy;
+
+/// Highest limit of the first rule.
+pub(super) const MAX_LIMIT: u32 = 1_000;
+/// So many first failures of different accounts may be those of phones that start together.
+const CROWD: usize = 5;
+/// Such phones may wait for a success with this many times the limit.
+pub(super) const TOGETHER: u32 = 3;
+/// The strikes of every port and line.
+pub(super) const ALL: (Option<u16>, Pace) = (None, Pace::Steady);
+
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) minute: u32,
+    pub(super) hour: u32,
+    pub(super) day: u32,
+    pub(super) account_tries: u32,
+    /// On the limits of a source with standing.
+    pub(super) factor: u32,
+}
+
+impl Limits {
+    pub(super) fn of(policy: &Policy) -> Self {
+        Self {
+            minute: policy.bad_registrations_per_minute.clamp(1, MAX_LIMIT),
+            hour: policy.limits.slow.count.max(1),
+            day: policy.limits.very_slow.count.max(1),
+            account_tries: policy.limits.account_tries.clamp(1, MAX_LIMIT),
+            factor: policy.limits.protected_factor.clamp(1, MAX_LIMIT),
+        }
+    }
+
+    pub(super) const fn rules(self) -> [(Rule, Span, u32); 3] {
+        [
+            (Rule::BadRegistrations, Span::Minute, self.minute),
+            (Rule::SlowGuessing, Span::Hour, self.hour),
+            (Rule::VerySlowGuessing, Span::Day, self.day),
+        ]
+    }
+}
+
+/// Facts about the source and the account besides the strikes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct SourceFacts {
+    /// The source has standing at this victim.
+    pub(crate) is_known: bool,
+    /// That comes from answered calls alone, which anybody can make. It raises no budget.
+    pub(crate) is_only_caller: bool,
+    pub(crate) neighbours: Neighbours,
+    /// Many sources are rejected with this account.
+    pub(crate) is_account_attacked: bool,
+    /// The strike came from a SIP port with the name of a trunk, and the victim serves nobody else:
+    /// the source may be one of our systems, and the victim its carrier.
+    pub(crate) may_be_ours: bool,
+}
+
+/// A rule that was triggered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Triggered {
+    pub(crate) rule: Rule,
+    pub(crate) evidence: Evidence,
+    /// Strikes within the rule's window.
+    pub(crate) count: u32,
+    pub(crate) scope: Scope,
+    /// The highest sanction: none where it would hit working phones.
+    pub(crate) most: Sanction,
+}
+
+/// The strikes of a source after a new one, against its budget.
+pub(super) struct Weighing<'a> {
+    pub(super) striker: &'a Striker,
+    pub(super) strike: Strike,
+    pub(super) limits: Limits,
+    pub(super) facts: SourceFacts,
+}
+
+impl Weighing<'_> {
+    /// The rule with the hardest consequence; of equal ones, the first.
+    pub(super) fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
+        // One account in use that fails all day long is a phone with an old password.
+        let is_guessing = self.striker.has_several_accounts() || !self.strike.is_in_use;
+        let rules = self.limits.rules().into_iter();
+        let rules = rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
+        if self.facts.is_known {
+            let cost = |it: &Triggered| (it.most, !matches!(it.scope, Scope::AddressPort(_)), it.evidence);
+            return rules.filter_map(|rule| self.weigh_known(rule)).rev().max_by_key(cost);
+        }
+        let mut triggered = rules.filter_map(|rule| self.weigh_stranger(rule)).peekable();
+        let attacked = || is_on(Rule::AccountUnderAttack).then(|| self.weigh_attacked()).flatten();
+        triggered
+            .next_if(|first| first.rule == Rule::BadRegistrations)
+            .or_else(attacked)
+            .or_else(|| triggered.next())
+    }
+
+    /// Whether all strikes within this time seem to come from a few devices with old passwords.
+    pub(super) fn are_lines(&self, span: Span) -> bool {
+        let paces = self.striker.lines(span, self.strike.at).map(|line| line.pace);
+        (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
+            || (self.facts.may_be_ours && self.striker.is_like_trunk())
+    }
+
+    fn weigh_stranger(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
+        let Self { striker, strike, .. } = *self;
+        let sum = striker.sum(ALL, span, strike.at);
+        // Phones do not try one account after the other, so half as many accounts are enough.
+        let names = limit.div_ceil(2).clamp(2, NAMES as u32);
+        let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
+        let (evidence, count) = (evidence(sum, limit)?, sum.all());
+        let (scope, most) = match self.are_lines(span) {
+            true if strike.is_step() => return None,
+            true if striker.lines(span, strike.at).all(|line| line.port.is_some()) => {
+                (Scope::AddressPort(strike.port), Sanction::Permanent)
+            }
+            true => (striker.whole(), Sanction::SoftBlock),
+            false if span == Span::Minute && strike.doubt == Doubt::Unsaid => {
+                (striker.whole(), Sanction::SoftBlock)
+            }
+            false => (striker.whole(), Sanction::Permanent),
+        };
+        Some(Triggered { rule, evidence, count, scope, most })
+    }
+
+    /// A stranger has few tries at an account that many others have failed with.
+    fn weigh_attacked(&self) -> Option<Triggered> {
+        let sum = self.striker.sum_of(|other| other.account == self.strike.account);
+        let limit = self.limits.account_tries.min(self.limits.minute);
+        let evidence = evidence(sum, limit).filter(|_| self.facts.is_account_attacked)?;
+        let (scope, most) = (self.striker.whole(), Sanction::Permanent);
+        Some(Triggered { rule: Rule::AccountUnderAttack, evidence, count: sum.all(), scope, most })
+    }
+
+    fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
+        let Self { striker, strike, limits, facts } = *self;
+        let (Neighbours { port, is_unsure, .. }, is_minute) = (facts.neighbours, span == Span::Minute);
+        // Forgotten lines count for the shared budget of a minute, and at ports where nothing works.
+        let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, strike.at);
+        let is_idle = port == Port::Idle && (is_minute || !is_unsure);
+        let counted = if is_idle { Pace::Steady } else { Pace::Guessing };
+        let of_port = striker.sum((Some(strike.port), counted), span, strike.at);
+        let budget = if facts.is_only_caller { limit } else { limit.saturating_mul(limits.factor) };
+        let pace = striker.pace(strike.account);
+        let is_guess = pace == Pace::Guessing || (pace != Pace::Steady && is_idle);
+        let is_used_up = is_guess && budget <= all.proven();
+        let is_port_due = limit <= of_port.proven();
+        let proven = |sum: Sum, scope, most| Triggered {
+            rule,
+            evidence: Evidence::Proven,
+            count: sum.proven(),
+            scope,
+            most,
+        };
+        if strike.strength != Strength::Proven || !(is_used_up || is_port_due) {
+            // Proven and unproven guesses share the budget, or mixing them would double it.
+            let report = Triggered {
+                evidence: Evidence::Unproven,
+                count: all.all(),
+                ..proven(all, Scope::Address, Sanction::Observe)
+            };
+            return (is_guess && budget <= all.all()).then_some(report);
+        }
+        let sum = if is_port_due && !is_used_up { of_port } else { all };
+        Some(match port {
+            Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
+            Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
+            Port::Idle if is_used_up && is_minute && !is_unsure => {
+                proven(all, striker.whole(), Sanction::Permanent)
+            }
+            Port::Idle if is_unsure && !is_port_due => proven(all, Scope::Address, Sanction::Observe),
+            Port::Idle | Port::Phone | Port::Trunk => {
+                proven(sum, Scope::AddressPort(strike.port), Sanction::Permanent)
+            }
+        })
+    }
+
+    /// Whether the strikes may be those of phones that start together: the first of each of many
+    /// accounts. A stranger gets one password more than the limit that way.
+    pub(super) fn may_wait(&self, rule: Rule) -> bool {
+        let (limit, strikes) = (self.limits.minute as usize, self.striker.recent());
+        let (all, steps) =
+            (strikes.clone().count(), strikes.clone().filter(|strike| strike.is_step()).count());
+        rule == Rule::BadRegistrations
+            && strikes.clone().all(|strike| !strike.is_repeated)
+            && (CROWD..limit * TOGETHER as usize).contains(&all)
+            && (self.facts.is_known || all - steps <= limit)
+    }
+}
+
+/// The evidence with which a stranger's strikes reach a limit. For proof, proven strikes must
+/// nearly reach it and be at least half of all. Otherwise a forger could convict an address with
+/// unproven or a few replayed ones. Tools often invent the nonce of their first guesses, so three
+/// strikes of ten may be unproven.
+fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
+    let is_proven =
+        limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;
+    (limit <= sum.all()).then_some(if is_proven { Evidence::Proven } else { Evidence::Unproven })
+}

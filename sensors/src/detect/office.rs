@@ -1,0 +1,281 @@
+//! The phones and trunks that work from one address at one telephone system, each with its port.
+
+use log_format::event::Standing;
+use log_format::time::Timestamp;
+
+use super::Name;
+use super::meter::{Meter, Rate, seconds};
+use super::strikes::{STEADY_GAP, STEADY_TRIES};
+
+/// Seconds for which a success counts.
+pub(super) const LASTS: u32 = 24 * 3_600;
+/// Seconds for which a phone that keeps failing is remembered after its last success.
+const FAILS_FOR: u32 = 30 * LASTS;
+/// Seconds after which a silent second line, or a closed port, is forgotten.
+const HOUR: u32 = 3_600;
+/// Ports held for one account. A further one replaces the oldest.
+const PORTS_OF_ACCOUNT: usize = 16;
+/// The pace of a forgotten line. Some phones try twice each time.
+const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
+
+/// The lower half of an IPv6 address, or 0, and a port.
+pub(super) type Socket = (u64, u16);
+
+/// What works at a port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Port {
+    #[default]
+    Idle,
+    /// One account.
+    Phone,
+    /// A trunk without an account.
+    Trunk,
+    /// Several accounts, as behind a proxy.
+    Shared,
+}
+
+/// How a phone has come to be listed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Datagram,
+    Connection,
+    /// The host has told of it, with its user only.
+    Told,
+    Trunk,
+}
+
+pub(super) struct Phone {
+    host: u64,
+    port: u16,
+    kind: Kind,
+    name: Name,
+    /// Its last success, in seconds.
+    at: u32,
+    failures: Option<Box<Failures>>,
+}
+
+#[derive(Default)]
+struct Failures {
+    own: Tries,
+    /// Another account that fails at the same port, and its hash.
+    second: Tries,
+    second_account: u32,
+    /// When its registration was last refused, and when its port was closed.
+    refused_at: Timestamp,
+    closed_at: u32,
+}
+
+#[derive(Default)]
+struct Tries {
+    meter: Meter,
+    count: u32,
+    at: u32,
+}
+
+impl Tries {
+    /// Counts a try. Returns whether the line is steady by now; `None` if it is too fast.
+    fn take(&mut self, now: Timestamp) -> Option<bool> {
+        self.at = seconds(now);
+        self.count = if self.meter.take(SLOW, now) { self.count.saturating_add(1) } else { 0 };
+        (0 < self.count).then_some(STEADY_TRIES <= self.count)
+    }
+}
+
+impl Phone {
+    const fn socket(&self) -> Socket {
+        (self.host, self.port)
+    }
+
+    const fn works(&self, now: u32) -> bool {
+        now.saturating_sub(self.at) < LASTS
+    }
+
+    fn is_kept(&self, now: u32) -> bool {
+        let fails = self.failures.as_ref().is_some_and(|it| now.saturating_sub(it.own.at) < LASTS);
+        self.works(now) || (fails && now.saturating_sub(self.at) < FAILS_FOR)
+    }
+
+    /// Accounts differ only if both of their names do: a server may check one and ignore the other.
+    const fn has_account(&self, name: Name) -> bool {
+        self.name.user == name.user || self.name.owner == name.owner
+    }
+
+    /// Whether these are its own credentials.
+    fn has_login(&self, name: Name) -> bool {
+        let is_told = self.kind == Kind::Told && (name.user, name.owner) == (self.name.user, self.name.user);
+        name.login != 0 && (is_told || (name.user, name.login) == (self.name.user, self.name.login))
+    }
+
+    /// Notes a refused registration. Returns whether it is the first since that time.
+    pub(super) fn refused(&mut self, since: Timestamp, now: Timestamp) -> bool {
+        std::mem::replace(&mut self.failures.get_or_insert_default().refused_at, now) < since
+    }
+
+    /// Counts a failure of its own account, as [`Tries::take`] does.
+    pub(super) fn failed(&mut self, now: Timestamp) -> Option<bool> {
+        self.failures.get_or_insert_default().own.take(now)
+    }
+}
+
+/// Sorted by socket and user.
+#[derive(Default)]
+pub(super) struct Office {
+    phones: Vec<Phone>,
+    /// The ports that were closed since `closed_since`.
+    closed: Vec<Socket>,
+    closed_since: u32,
+}
+
+impl Office {
+    pub(super) const fn len(&self) -> usize {
+        self.phones.len()
+    }
+
+    /// Notes a success. Returns whether the phone is new.
+    pub(super) fn meet(&mut self, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
+        if let Ok(place) = self.place(socket, name.user)
+            && let Some(known) = self.phones.get_mut(place)
+        {
+            if kind != Kind::Told {
+                (known.name.login, known.kind) = (name.login, kind);
+            }
+            known.failures.iter_mut().for_each(|failures| failures.own = Tries::default());
+            return LASTS <= now.saturating_sub(std::mem::replace(&mut known.at, now));
+        }
+        let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
+        if kind == Kind::Told && self.phones.iter().any(is_twin) {
+            return false;
+        }
+        self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Told && is_twin(known)));
+        let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
+        if PORTS_OF_ACCOUNT <= of_account().count() {
+            // An app that connects again and again must not push out the desk phone.
+            let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
+            oldest.map(|(place, _)| place).map(|place| self.phones.remove(place));
+        }
+        let (Ok(place) | Err(place)) = self.place(socket, name.user);
+        if self.phones.is_empty() {
+            self.phones.reserve_exact(1);
+        }
+        self.phones
+            .insert(place, Phone { host: socket.0, port: socket.1, kind, name, at: now, failures: None });
+        true
+    }
+
+    fn place(&self, socket: Socket, user: u32) -> Result<usize, usize> {
+        self.phones.binary_search_by_key(&(socket, user), |known| (known.socket(), known.name.user))
+    }
+
+    pub(super) fn forget_old(&mut self, now: u32) {
+        self.phones.retain(|known| known.is_kept(now));
+    }
+
+    /// What works at a socket, each with its place.
+    fn at(&self, socket: Socket, now: u32) -> impl Iterator<Item = (usize, &Phone)> + Clone {
+        let first = self.phones.partition_point(|known| known.socket() < socket);
+        let there = self.phones.iter().enumerate().skip(first);
+        there.take_while(move |(_, known)| known.socket() == socket).filter(move |(_, it)| it.works(now))
+    }
+
+    pub(super) fn port(&self, socket: Socket, now: u32) -> Port {
+        let there = self.at(socket, now).map(|(_, known)| known);
+        match count_accounts(there.clone(), 2) {
+            0 if there.count() == 0 => Port::Idle,
+            0 => Port::Trunk,
+            1 => Port::Phone,
+            _ => Port::Shared,
+        }
+    }
+
+    /// Different accounts that work, at most [`Standing::MAX_ACCOUNTS`].
+    pub(super) fn accounts(&self, now: u32) -> u8 {
+        count_accounts(self.phones.iter().filter(|known| known.works(now)), Standing::MAX_ACCOUNTS)
+    }
+
+    /// The sockets that work, without repeats.
+    pub(super) fn sockets(&self, now: u32) -> Vec<Socket> {
+        let mut all = Vec::from_iter(self.phones.iter().filter(|it| it.works(now)).map(Phone::socket));
+        all.dedup();
+        all
+    }
+
+    /// The phone at this socket whose own credentials these are.
+    pub(super) fn own(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
+        let place = self.place(socket, name.user).ok()?;
+        self.phones.get_mut(place).filter(|known| known.has_login(name) && known.is_kept(now))
+    }
+
+    /// The first phone at any port whose own credentials these are.
+    pub(super) fn with_login(&mut self, name: Name) -> Option<&mut Phone> {
+        self.phones.iter_mut().find(|known| known.has_login(name))
+    }
+
+    /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.
+    pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
+        let (place, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
+        let line_of = |known: &Phone| {
+            let failures = known.failures.as_ref()?;
+            (seconds(now).saturating_sub(failures.second.at) < HOUR).then_some(failures.second_account)
+        };
+        let has_line = |known: &Phone| known.has_account(phone.name) && line_of(known).is_some();
+        let is_new = line_of(phone) != Some(account);
+        if is_new && (line_of(phone).is_some() || self.phones.iter().any(has_line)) {
+            return None;
+        }
+        let failures = self.phones.get_mut(place)?.failures.get_or_insert_default();
+        if is_new {
+            (failures.second, failures.second_account) = (Tries::default(), account);
+        }
+        failures.second.take(now)
+    }
+
+    /// Notes that the port of a phone is closed for guesses. If that is the second one of its
+    /// account, returns all others: one account must not buy a guess for each port.
+    pub(super) fn close_phone(&mut self, socket: Socket, now: u32) -> Vec<Socket> {
+        let Some((place, name)) = self.at(socket, now).map(|(place, known)| (place, known.name)).next()
+        else {
+            return Vec::new();
+        };
+        self.phones
+            .get_mut(place)
+            .into_iter()
+            .for_each(|it| it.failures.get_or_insert_default().closed_at = now);
+        let others =
+            || self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
+        let was_closed =
+            |known: &Phone| known.failures.as_ref().is_some_and(|it| now.saturating_sub(it.closed_at) < HOUR);
+        let sockets = others().map(Phone::socket).filter(|other| self.port(*other, now) == Port::Phone);
+        if others().any(was_closed) { sockets.collect() } else { Vec::new() }
+    }
+
+    /// Notes a closed port. Returns whether those of this hour exceed the phones by `spare`.
+    pub(super) fn close(&mut self, socket: Socket, spare: usize, now: u32) -> bool {
+        if HOUR <= now.saturating_sub(self.closed_since) {
+            (self.closed, self.closed_since) = (Vec::new(), now);
+        }
+        let is_full = self.phones.len() + spare <= self.closed.len();
+        let is_new = !self.closed.contains(&socket);
+        if is_new && !is_full {
+            self.closed.push(socket);
+        }
+        is_new && is_full
+    }
+}
+
+/// The different accounts of these phones, up to `most`. Credentials for several users may be those
+/// of any account, so they add none.
+fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
+    let (mut names, mut count, mut has_any) = ([Name::default(); Standing::MAX_ACCOUNTS as usize], 0, false);
+    for phone in phones.filter(|phone| phone.kind != Kind::Trunk) {
+        has_any = true;
+        let is_new =
+            phone.name.user != 0 && !names.iter().take(count.into()).any(|it| phone.has_account(*it));
+        if let Some(place) = names.get_mut(usize::from(count)).filter(|_| is_new) {
+            (*place, count) = (phone.name, count + 1);
+        }
+        if most <= count {
+            break;
+        }
+    }
+    count.max(has_any.into())
+}

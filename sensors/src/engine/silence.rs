@@ -1,0 +1,135 @@
+//! Credentials without a response. Some servers say nothing to a wrong password.
+//!
+//! A guesser cannot wait for a timeout, so an attempt counts as soon as its source goes on. If the
+//! response comes after all, a success takes the strike back.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use log_format::event::AttackKind;
+use log_format::time::Timestamp;
+
+use super::strike::Rejected;
+use super::{Engine, Seen, Sighting};
+use crate::detect::{Attempt, Cover, CredentialState, Doubt};
+use crate::observation::Finding;
+use crate::packet::Datagram;
+use crate::transaction::Unanswered;
+
+/// Attempts that are closer together may be those of phones that start at once.
+const APART: Duration = Duration::from_millis(80);
+/// How long these wait for their response, and how long at a system that says nothing to anybody.
+/// At one that is overloaded they wait until they expire.
+const WAIT: Duration = Duration::from_secs(1);
+const LONGEST_WAIT: Duration = Duration::from_secs(8);
+/// Maximum number of attempts that wait. Further ones count when their transaction expires.
+const MAX_WAITING: usize = 4_096;
+
+#[derive(Default)]
+pub(super) struct Silence {
+    /// The transactions to look at again, soonest first.
+    waiting: VecDeque<(Timestamp, u64)>,
+    /// Until when provisional responses are read, because a watched call may wait for one.
+    reads_until: Timestamp,
+}
+
+impl Silence {
+    #[inline]
+    pub(super) fn has_due(&self, now: Timestamp) -> bool {
+        self.waiting.front().is_some_and(|(due, _)| *due <= now)
+    }
+
+    fn wait(&mut self, key: u64, now: Timestamp) {
+        if self.waiting.len() < MAX_WAITING {
+            self.waiting.push_back((now.after(WAIT), key));
+        }
+    }
+}
+
+impl Engine {
+    /// Whether the victim would check this attempt and answer a right password.
+    #[inline]
+    pub(super) fn watches(&mut self, sighting: &Sighting<'_, '_>, attempt: &Attempt) -> bool {
+        let Sighting { message, path, seen, .. } = *sighting;
+        match attempt.kind {
+            _ if attempt.credentials == CredentialState::Unknown => false,
+            AttackKind::Invite if self.protected.works(path, attempt, seen.now) => false,
+            AttackKind::Invite => {
+                self.silence.reads_until = seen.now.after(LONGEST_WAIT);
+                true
+            }
+            AttackKind::Other => !matches!(message.method(), Some(b"ACK" | b"CANCEL")),
+            AttackKind::Register | AttackKind::Options | AttackKind::Tftp | AttackKind::Dns => true,
+        }
+    }
+
+    /// A server tries a call only after a right password.
+    #[inline]
+    pub(super) fn note_provisional(&mut self, datagram: &Datagram<'_>, seen: Seen) {
+        let path = datagram.path_back();
+        if seen.now < self.silence.reads_until
+            && !seen.is_tunnelled
+            && let Ok(message) = &sip::parse(datagram.payload)
+        {
+            self.transactions.tried(path, (message, message.checked_branch().value));
+        }
+    }
+
+    /// A source sends new credentials while its last ones have no response. `is_replaced`: the new
+    /// ones have taken over their transaction.
+    #[inline(never)]
+    pub(super) fn goes_on(
+        &mut self,
+        (sighting, next): (&Sighting<'_, '_>, &Attempt),
+        (last, key, is_replaced): (Unanswered, u64, bool),
+        findings: &mut Vec<Finding>,
+    ) {
+        let (Unanswered { path, attempt, since }, seen) = (last, sighting.seen);
+        // No phone asks the same again, with another password, before it has an answer.
+        let is_again = (attempt.account, attempt.users) == (next.account, next.users);
+        let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);
+        let is_third = is_replaced && attempt.cover == Cover::SameBranch;
+        if !self.protected.serves(path.victim) {
+            return;
+        }
+        if !(is_again || is_overdue || is_third) {
+            return self.silence.wait(key, seen.now);
+        }
+        self.transactions.count(key, is_replaced);
+        let doubt =
+            if is_again && attempt.kind == AttackKind::Register { Doubt::None } else { Doubt::Unsaid };
+        let rejected =
+            Rejected { path, seen, attempt: &attempt, message: is_again.then_some(sighting.message) };
+        self.strike(&rejected, (attempt.strength(), doubt), findings);
+    }
+
+    /// Whether the victim has answered others since, and without delay.
+    fn is_passed_over(&self, last: &Unanswered, now: Timestamp) -> bool {
+        self.visibility.has_answered_since(last.path.victim, last.since)
+            && !self.transactions.is_overloaded(now)
+    }
+
+    /// Counts the attempts that have waited long enough.
+    #[cold]
+    pub(super) fn count_overdue(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
+        let mut overdue = std::mem::take(&mut self.transactions.expired);
+        while let Some((_, key)) = self.silence.waiting.pop_front_if(|(due, _)| *due <= now) {
+            let last = self.transactions.unanswered_attempt(key);
+            let Some(last) = last.filter(|last| self.protected.serves(last.path.victim)) else { continue };
+            if self.transactions.is_overloaded(now) {
+                continue;
+            }
+            if self.is_passed_over(&last, now) || LONGEST_WAIT <= now.since(last.since) {
+                self.transactions.count(key, false);
+                overdue.push(last);
+            } else {
+                self.silence.wait(key, now);
+            }
+        }
+        let seen = Seen::later(now, self.timeline.frame_time(now), self.statistics.packets);
+        for Unanswered { path, attempt, .. } in overdue {
+            let rejected = Rejected { path, seen, attempt: &attempt, message: None };
+            self.strike(&rejected, (attempt.strength(), Doubt::Unsaid), findings);
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! A working phone is not dropped for what others do, in an office of any size.
+
+use std::net::{SocketAddr, SocketAddrV4};
+use std::time::Duration;
+
+use log_format::event::{NoteKind, Sanction, Scope, Text};
+use sensors::service::Registered;
+
+use crate::pjsip::{Ask, WHO, ask, dropped, line, serve};
+use crate::wire::{PBX, Wire};
+
+const SIZES: [u16; 5] = [1, 8, 9, 50, 500];
+const OTHER: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(198, 51, 100, 11), 5060);
+
+/// What happens in an office of so many phones.
+type Scene = fn(&mut Wire, u16);
+
+fn phone(method: &'static str, place: u16) -> Ask {
+    ask(method, 3_000 + place, 100 + place)
+}
+
+fn office(size: u16) -> Wire {
+    let mut wire = line();
+    serve(&mut wire, OTHER);
+    (0..size).for_each(|place| phone("REGISTER", place).attempt(&mut wire, 200));
+    wire
+}
+
+/// Lets something happen so many times, so many seconds apart.
+fn repeat(wire: &mut Wire, (times, seconds): (u16, u64), happen: impl Fn(&mut Wire, u16)) {
+    for turn in 0..times {
+        let next = wire.now.after(Duration::from_secs(seconds));
+        happen(wire, turn);
+        wire.idle(next.since(wire.now));
+    }
+}
+
+fn guess(wire: &mut Wire, to: SocketAddrV4, guesses: u16) {
+    (0..guesses).for_each(|turn| Ask { to, ..ask("REGISTER", 10_000 + turn, 31) }.attempt(wire, 401));
+}
+
+/// The phones that some verdict drops at their system.
+fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
+    let hits = |phone: SocketAddr| {
+        let drops = wire.verdicts.iter().filter(|it| Sanction::SoftBlock <= it.observed.sanction);
+        drops.filter(|it| it.observed.source == phone.ip()).any(|it| match it.observed.scope {
+            Scope::Address | Scope::Prefix(_) => true,
+            Scope::AddressPort(port) => port == phone.port(),
+            _ if it.observed.victim != *PBX.ip() => false,
+            Scope::PortAtSystem(port) => port == phone.port(),
+            Scope::AroundPhones => !it.spared.contains(&phone),
+        })
+    };
+    (0..size).filter(|place| hits(phone("", *place).from.into())).collect()
+}
+
+const SCENES: [(&str, Scene); 11] = [
+    ("calls and lamps are refused after the right password", |wire, size| {
+        for (place, method) in (0..size).flat_map(|place| [(place, "INVITE"), (place, "SUBSCRIBE")]) {
+            let refused = |key: u16| Ask { called: format!("7{key}"), ..phone(method, place) };
+            (0..12).for_each(|key| refused(key).attempt(wire, [403, 403, 503, 603][usize::from(place % 4)]));
+        }
+    }),
+    ("every phone has a dead second line", |wire, size| {
+        repeat(wire, (40, 45), |wire, _| {
+            (0..size).for_each(|place| ask("REGISTER", 3_000 + place, 5_000 + place).attempt(wire, 401));
+        });
+    }),
+    ("one phone has six dead lines", |wire, _| {
+        repeat(wire, (200, 20), |wire, _| {
+            (0..6).for_each(|line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401))
+        });
+    }),
+    ("all passwords are changed", |wire, size| {
+        repeat(wire, (40, 30), |wire, _| {
+            (0..size).for_each(|place| {
+                phone("REGISTER", place).attempt(wire, 401);
+                Ask { from: "192.0.2.1:6000".parse().unwrap(), ..ask("REGISTER", 0, 1) }.attempt(wire, 200);
+            });
+        });
+    }),
+    ("the system refuses everybody, and the phones try again at once", |wire, size| {
+        repeat(wire, (30, 1), |wire, _| {
+            for last in 1..=5 {
+                Ask { from: SocketAddrV4::new([192, 0, 2, last].into(), 6_000), ..ask("REGISTER", 0, last) }
+                    .attempt(wire, 401);
+            }
+            (0..size).for_each(|place| phone("REGISTER", place).attempt(wire, 401));
+        });
+    }),
+    ("the system answers no credentials", |wire, size| {
+        repeat(wire, (20, 5), |wire, _| {
+            for place in 0..size {
+                let (credentials, branch) = (phone("REGISTER", place).challenged(wire), wire.fresh());
+                credentials.request(wire, branch);
+            }
+        });
+    }),
+    ("the phones come from new ports, and an overloaded system refuses most", |wire, size| {
+        let moved = |place| ask("REGISTER", 20_000 + place, 100 + place);
+        (0..size).for_each(|place| moved(place).attempt(wire, if place % 5 == 0 { 200 } else { 503 }));
+        assert_eq!(wire.verdicts, []);
+    }),
+    ("a phone's own port guesses at another system", |wire, _| {
+        (0..100).for_each(|_| Ask { to: OTHER, ..ask("REGISTER", 3_000, 31) }.attempt(wire, 401));
+    }),
+    ("others guess at another system", |wire, _| guess(wire, OTHER, 100)),
+    ("others guess at this system beside dead lines at a phone", |wire, _| {
+        repeat(wire, (5, 20), |wire, _| {
+            guess(wire, PBX, 100);
+            (0..4).for_each(|line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401));
+        });
+    }),
+    ("a scanner's name is forged for the office at another system", |wire, _| {
+        let headers = vec!["User-Agent: friendly-scanner".to_owned()];
+        Ask { headers, to: OTHER, ..ask("OPTIONS", 3_000, 100) }.gets(wire, 200);
+    }),
+];
+
+#[test]
+fn no_working_phone_is_cut_off() {
+    for ((name, scene), size) in SCENES.into_iter().flat_map(|scene| SIZES.map(|size| (scene, size))) {
+        let mut wire = office(size);
+        scene(&mut wire, size);
+        wire.idle(Duration::from_secs(10));
+        assert_eq!(cut_off(&wire, size), [0_u16; 0], "{size} phones: {name}");
+        let summed =
+            wire.strikes(wire.now).into_iter().filter(|delta| delta.source == std::net::IpAddr::from(WHO));
+        assert_eq!(summed.count(), 0, "{size} phones: {name}: the leader would block the address");
+    }
+}
+
+#[test]
+fn a_guesser_in_an_office_has_fifty_guesses_there_and_ten_at_another_system() {
+    for (size, (system, budget)) in
+        SIZES.into_iter().flat_map(|size| [(size, (PBX, 50)), (size, (OTHER, 10))])
+    {
+        let mut wire = office(size);
+        guess(&mut wire, system, budget - 1);
+        assert_eq!(dropped(&wire), [], "{size}");
+        guess(&mut wire, system, 1);
+        assert_eq!(dropped(&wire), [(Scope::AroundPhones, Sanction::Block)], "{size}");
+        assert_eq!(wire.verdicts[0].spared.len(), if system == PBX { size.into() } else { 0 });
+    }
+}
+
+#[test]
+fn past_the_budget_one_account_buys_no_guess_for_each_of_its_ports() {
+    let mut wire = line();
+    (0..16).for_each(|place| ask("REGISTER", 3_000 + place, "trial").attempt(&mut wire, 200));
+    guess(&mut wire, PBX, 50);
+    let mut guesses = 50;
+    for port in 3_000..3_016 {
+        while !dropped(&wire).contains(&(Scope::PortAtSystem(port), Sanction::Block)) {
+            ask("REGISTER", port, 31).attempt(&mut wire, 401);
+            guesses += 1;
+        }
+    }
+    assert_eq!(guesses, 54);
+}
+
+#[test]
+fn slow_guesses_from_new_ports_end_with_the_budget_of_an_hour() {
+    let mut wire = office(1);
+    repeat(&mut wire, (170, 10), |wire, turn| ask("REGISTER", 10_000 + turn, 31).attempt(wire, 401));
+    let first = wire.verdicts.iter().find(|verdict| verdict.observed.scope == Scope::AroundPhones);
+    assert_eq!(first.map(|verdict| verdict.observed.source_port - 10_000), Some(158));
+}
+
+#[test]
+fn only_a_few_steady_accounts_are_spared_at_a_phone_s_port() {
+    let mut wire = office(1);
+    repeat(&mut wire, (10, 300), |wire, _| {
+        repeat(wire, (20, 10), |wire, line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401));
+    });
+    assert_eq!(cut_off(&wire, 1), [0]);
+}
+
+#[test]
+fn each_forgotten_line_is_reported_by_its_account() {
+    let mut wire = office(2);
+    let lines = [(3_000, 880), (3_000, 881), (3_001, 101), (7_000, 882)];
+    repeat(&mut wire, (10, 30), |wire, _| {
+        lines.iter().for_each(|(port, user)| ask("REGISTER", *port, user).attempt(wire, 401))
+    });
+    let notes = wire.notes.iter().filter(|note| note.observed.kind == NoteKind::StaleCredential);
+    let expected = lines.map(|(_, user)| Text::new(format!("{user}@pbx.example.net").as_bytes()));
+    assert_eq!(Vec::from_iter(notes.map(|note| note.observed.account.clone())), expected);
+    assert_eq!(wire.verdicts, []);
+}
+
+#[test]
+fn at_a_new_address_dead_lines_lose_their_own_ports_and_a_guesser_gains_one_try() {
+    let mut wire = line();
+    repeat(&mut wire, (4, 10), |wire, _| {
+        (0..3).for_each(|line| ask("REGISTER", 7_000 + line, 880 + line).attempt(wire, 401))
+    });
+    let mut closed = dropped(&wire);
+    closed.sort_unstable();
+    assert_eq!(closed, [7_000, 7_001, 7_002].map(|port| (Scope::AddressPort(port), Sanction::Block)));
+    assert_eq!(wire.strikes(wire.now).iter().map(|delta| delta.proven).sum::<u32>(), 3);
+    ask("REGISTER", 7_003, 880).attempt(&mut wire, 401);
+    assert_eq!(dropped(&wire).last(), Some(&(Scope::Address, Sanction::Block)));
+}
+
+#[test]
+fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_ports_are_closed() {
+    let mut before = office(9);
+    let standings = before.engine.drain_standing(before.now);
+    let phones = Vec::from_iter((0..9).map(|place| phone("", place)).map(|Ask { from, user, .. }| {
+        Registered { system: (*PBX.ip()).into(), address: from.into(), account: Text::new(user.as_bytes()) }
+    }));
+    for (phones, expected) in [(&phones[..], Some(Scope::AroundPhones)), (&[], None)] {
+        let mut wire = line();
+        let until = wire.now.after(Duration::from_secs(7_200));
+        standings.iter().for_each(|standing| wire.engine.restore_standing(standing, wire.now, until));
+        wire.engine.restore_phones(phones, wire.now);
+        if !phones.is_empty() {
+            SCENES[0].1(&mut wire, 9);
+        }
+        guess(&mut wire, PBX, 100);
+        assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), expected);
+        assert_eq!((cut_off(&wire, 9).len(), wire.verdicts.len()), (0, 1));
+    }
+}
+
+#[test]
+fn a_trunk_keeps_its_port_whatever_the_others_do() {
+    let mut wire = line();
+    let trunk = SocketAddrV4::new(WHO.into(), 5060);
+    wire.engine.set_policy(sensors::Policy {
+        partners: vec![((*PBX.ip()).into(), WHO.into())],
+        ..Default::default()
+    });
+    guess(&mut wire, PBX, 100);
+    assert_eq!(dropped(&wire), [(Scope::AroundPhones, Sanction::Block)]);
+    assert!(wire.verdicts[0].spared.contains(&trunk.into()));
+}
