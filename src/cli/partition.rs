@@ -55,6 +55,14 @@ pub enum Command {
         #[command(flatten)]
         countries: Countries,
     },
+    /// List the accounts that equipment keeps trying with an old password at a partition's systems
+    ForgottenLines {
+        #[command(flatten)]
+        partition: Named,
+        /// Output format
+        #[arg(long, default_value = "text")]
+        format: Format,
+    },
     /// Shut out the users and tokens of a partition, and stop its servers
     Suspend {
         #[command(flatten)]
@@ -92,6 +100,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set { partition: Named { name, host }, quotas } => quotas::set(host, name, quotas)?,
         Command::Countries { partition: Named { name, host }, countries } => {
             Partition { host, name }.countries(countries)?
+        }
+        Command::ForgottenLines { partition: Named { name, host }, format } => {
+            Partition { host, name }.forgotten_lines(*format)?
         }
         Command::Suspend { partition: Named { name, host }, reason } => {
             customers::suspend(host, name, reason.as_deref())?

@@ -88,6 +88,7 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("explain 198.51.100.7", "/sentence"),
     ("blocks", "/0/address"),
     ("blocks --partition bank", ""),
+    ("partition forgotten-lines bank", ""),
     ("allow list", "/1/network"),
     ("allow export", "/1/network"),
     ("deny list", "/0/network"),

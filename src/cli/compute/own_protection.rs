@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use api_types::access::Written;
 use api_types::compute::{
-    CountryPolicy, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
+    CountryPolicy, ForgottenLine, PartitionAddress, PartitionBlock, PartitionCountries, PartitionListEntry,
     PostPartitionEntries, PostPartitionRemoval, PostPartitionUnblock, PutPartitionCountries,
 };
 use clap::Args;
@@ -31,6 +31,15 @@ const BLOCK_TABLE: Table<PartitionBlock, 6> = Table {
         ]
     },
     empty: "no block concerns this partition",
+};
+
+const LINE_TABLE: Table<ForgottenLine, 5> = Table {
+    headings: ["ACCOUNT", "SYSTEM", "FROM", "USER AGENT", "LAST NOTED"],
+    row: |line| {
+        let ForgottenLine { account, system, source, user_agent, at } = line;
+        [account.clone(), system.clone(), source.clone(), user_agent.clone(), format_time(at)]
+    },
+    empty: "no account has kept failing in the last day",
 };
 
 const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
@@ -100,6 +109,11 @@ impl Partition<'_> {
         let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
         blocks.truncate(limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX));
         BLOCK_TABLE.print(&blocks, format);
+        Ok(())
+    }
+
+    pub fn forgotten_lines(self, format: Format) -> Result<(), Failure> {
+        LINE_TABLE.print(&all_pages(self.host, &self.path("forgotten-lines"), "")?, format);
         Ok(())
     }
 
