@@ -6,6 +6,7 @@ Needs root. Exits with 1 if a check fails, and with 2 if it cannot run.
 
 import argparse
 import asyncio
+import contextlib
 import json
 
 import lab
@@ -13,7 +14,8 @@ from lab import SYSTEM, within
 from manual import PATIENCE, Trial
 from wire import Line
 
-PROXY, GATEWAY = "10.5.0.7", "10.6.0.7"
+PROXY, GATEWAY, OFFICE = "10.5.0.7", "10.6.0.7", "10.7.0.7"
+BUDGET_WITH_STANDING = 50
 
 
 async def rows(trial, *words):
@@ -42,6 +44,33 @@ async def gateway(trial):
         trial.check("a gateway whose first ten lines are dead keeps the others", await is_spared(trial, line, 11))
 
 
+async def office(trial):
+    """The host tells a new sensor of the phones that it follows."""
+    await trial.host.command("settings", "endpoints", "set", SYSTEM, "Reception")
+    with contextlib.ExitStack() as stack:
+        phones = [stack.enter_context(Line(OFFICE, SYSTEM)) for _ in range(9)]
+
+        async def work():
+            return all([await trial.register(phone, account) == 200 for account, phone in enumerate(phones)])
+
+        async def are_followed():
+            service = await work() and (await rows(trial, "settings", "endpoints"))[0]["service"]
+            return bool(service) and len(phones) <= (service["phones"] or service["at_least_phones"] or 0)
+
+        trial.check("nine phones of an office are followed", await within(PATIENCE, are_followed, 1))
+        await trial.await_host(("udp",))
+        await trial.host.restart()
+        for number in range(BUDGET_WITH_STANDING):
+            await trial.register(stack.enter_context(Line(OFFICE, SYSTEM)), 10, f"wrong{number}")
+        await trial.await_host(("udp",))
+        scopes = [block["scope"] for block in await trial.host.blocks() if block["address"] == OFFICE]
+        trial.check("after a restart, a guesser there is dropped around them", scopes == ["around-phones"], str(scopes))
+        trial.check("they still register", await work())
+        trial.check("a further port does not", not await trial.registers(OFFICE, "udp", 9))
+        await trial.host.command("unblock", OFFICE)
+        trial.check("until it is unblocked", await within(PATIENCE, lambda: trial.registers(OFFICE, "udp", 9)))
+
+
 async def crowds(place, program):
     trial = Trial(place, program)
     await trial.start()
@@ -67,6 +96,7 @@ async def crowds(place, program):
 
         trial.check("without its standing, the address is dropped", await within(PATIENCE, is_dropped))
     await gateway(trial)
+    await office(trial)
     trial.host.check()
     print(f"{trial.checks} checks, {trial.failed} failed")
     return 1 if trial.failed else 0

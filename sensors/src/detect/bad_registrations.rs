@@ -3,6 +3,7 @@
 //! A success clears the strikes of its own account only. Sources with a proven address have their
 //! own table, which forged addresses cannot fill.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
@@ -60,7 +61,7 @@ struct Known {
 pub(crate) struct Outcome {
     pub(crate) triggered: Option<Triggered>,
     /// The ports of the other forgotten lines that have used up a stranger's budget.
-    pub(crate) other_ports: Vec<u16>,
+    pub(crate) other_ports: BTreeSet<u16>,
     /// The strike was not counted before, at the address to which it was translated.
     pub(crate) is_new: bool,
     /// The strikes may be those of phones that start together. The verdict should wait for a
@@ -123,17 +124,17 @@ impl BadRegistrations {
         let (strike, is_new) = (added.unwrap_or(strike), added.is_some());
         striker.note_host(source);
         let weighing = Weighing { striker, strike, limits, facts };
-        let (triggered, pace, recent) =
-            (weighing.weigh(&is_on), striker.pace(strike.account), striker.sum_of(|_| true));
+        let (triggered, pace) = (weighing.weigh(&is_on), striker.pace(strike.account));
+        let recent = facts.is_known.then(|| striker.sum_of(|_| true));
         let closes_lines =
             !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
-        let ports = striker.lines(Span::Minute, strike.at).filter_map(|line| line.port).map(u16::from);
+        let others = striker.recent().filter(|it| closes_lines && it.port != strike.port && !it.may_pass());
         let mut outcome = Outcome {
             triggered,
-            other_ports: ports.filter(|port| closes_lines && *port != strike.port).collect(),
+            other_ports: others.map(|other| other.port).collect(),
             is_new,
             waits: triggered.is_some_and(|triggered| weighing.may_wait(triggered.rule)),
-            may_be_forged: facts.is_known && limits.minute <= recent.all() - recent.proven(),
+            may_be_forged: recent.is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
             failures: striker.sum(ALL, Span::Day, strike.at).all(),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),

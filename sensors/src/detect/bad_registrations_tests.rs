@@ -38,6 +38,7 @@ fn wrong(account: u64, milliseconds: u64) -> Strike {
         strength: Strength::Proven,
         doubt: Doubt::None,
         is_connected: false,
+        is_at_phone: false,
         is_in_use: false,
         is_repeated: false,
     }

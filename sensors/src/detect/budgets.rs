@@ -126,7 +126,7 @@ impl Weighing<'_> {
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
         let (evidence, count) = (evidence(sum, limit)?, sum.all());
         let (scope, most) = match self.are_lines(span) {
-            true if strike.is_step() => return None,
+            true if strike.may_pass() => return None,
             true if striker.lines(span, strike.at).all(|line| line.port.is_some()) => {
                 (Scope::AddressPort(strike.port), Sanction::Permanent)
             }

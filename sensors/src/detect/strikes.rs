@@ -60,6 +60,8 @@ pub(crate) struct Strike {
     pub(crate) doubt: Doubt,
     /// It came over a connection. A phone may open a new one, from another port, for each try.
     pub(crate) is_connected: bool,
+    /// A phone or a trunk works at its port.
+    pub(crate) is_at_phone: bool,
     /// Some source succeeded with the account lately.
     pub(crate) is_in_use: bool,
     /// The account had another strike within the minute; set when the strike is added.
@@ -115,6 +117,7 @@ pub(super) struct Line {
     account: Option<u32>,
     /// The port of all strikes, if it is always the same.
     pub(super) port: Option<NonZeroU16>,
+    is_at_phone: bool,
     /// All strikes came over connections.
     is_connected: bool,
     pub(super) pace: Pace,
@@ -136,6 +139,11 @@ impl Strike {
     /// Whether it is what an honest phone gets on its way to a success.
     pub(super) const fn is_step(&self) -> bool {
         matches!(self.doubt, Doubt::OldNonce | Doubt::OtherRealm) && !self.is_repeated
+    }
+
+    /// Whether a success may still follow it: it is such a step, or the response may be late.
+    pub(super) fn may_pass(&self) -> bool {
+        self.is_step() || (self.doubt == Doubt::Unsaid && !self.is_repeated)
     }
 
     /// Its weight. An old nonce counts half while it may be such a step.
@@ -197,27 +205,34 @@ impl Striker {
     }
 
     /// Returns the line that a strike counts for, new if need be. One that has been silent for an
-    /// hour makes room, and counts on with the further accounts.
+    /// hour makes room, and any other for a line at a phone's port. It then counts on with the
+    /// further accounts.
     fn line_for(&mut self, strike: Strike) -> Option<&mut Line> {
-        let mut account = Some(strike.account);
-        let named = self.lines.iter().filter(|line| line.account.is_some());
-        if LINES <= named.clone().count() && named.clone().all(|line| line.account != account) {
-            let is_silent = |line: &Line| line.account.is_some() && !line.is_within(Span::Hour, strike.at);
-            match self.lines.iter().position(is_silent).map(|place| self.lines.swap_remove(place)) {
-                Some(silent) => self
-                    .enter(None, strike)?
-                    .count([Sum::default(), silent.sum(Span::Day, strike.at)], strike.at),
-                None => account = None,
-            }
+        let account = Some(strike.account);
+        let named = self.lines.iter().enumerate().filter(|(_, line)| line.account.is_some());
+        if named.clone().count() < LINES || named.clone().any(|(_, line)| line.account == account) {
+            return self.enter(Line::new(account, strike));
         }
-        self.enter(account, strike)
+        let yields =
+            |line: &Line| !line.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !line.is_at_phone);
+        let Some((place, _)) = named.filter(|(_, line)| yields(line)).min_by_key(|(_, line)| line.last)
+        else {
+            return self.enter(Line::new(None, strike));
+        };
+        let gone = self.lines.swap_remove(place);
+        let others = self.enter(Line { port: gone.port, ..Line::new(None, strike) })?;
+        others.port = others.port.filter(|_| others.port == gone.port);
+        others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, strike.at)), strike.at);
+        self.enter(Line::new(account, strike))
     }
 
-    fn enter(&mut self, account: Option<u32>, strike: Strike) -> Option<&mut Line> {
-        let place = self.lines.iter().position(|line| line.account == account).unwrap_or(self.lines.len());
+    /// The line with the account of this one, which is added if there is none.
+    fn enter(&mut self, new: Line) -> Option<&mut Line> {
+        let place =
+            self.lines.iter().position(|line| line.account == new.account).unwrap_or(self.lines.len());
         if place == self.lines.len() {
             self.lines.reserve_exact(1);
-            self.lines.push(Line::new(account, strike));
+            self.lines.push(new);
         }
         self.lines.get_mut(place)
     }
@@ -323,9 +338,18 @@ impl Striker {
 
 impl Line {
     fn new(account: Option<u32>, strike: Strike) -> Self {
-        let (port, is_connected) = (NonZeroU16::new(strike.port), strike.is_connected);
+        let (port, Strike { is_connected, is_at_phone, .. }) = (NonZeroU16::new(strike.port), strike);
         let (sums, gaps) = Default::default();
-        Self { account, port, is_connected, pace: Pace::Guessing, sums, last: Timestamp::ZERO, gaps }
+        Self {
+            account,
+            port,
+            is_at_phone,
+            is_connected,
+            pace: Pace::Guessing,
+            sums,
+            last: Timestamp::ZERO,
+            gaps,
+        }
     }
 
     fn is_within(&self, span: Span, now: Timestamp) -> bool {

@@ -69,7 +69,7 @@ impl Engine {
         });
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn run_due_checks(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         if self.waiting.has_due(now) {
             self.run_waiting(now, now, findings);
@@ -77,8 +77,14 @@ impl Engine {
         if self.silence.has_due(now) || !self.transactions.expired.is_empty() {
             self.count_overdue(now, findings);
         }
-        while self.checks.front().is_some_and(|check| check.due <= now) {
-            let Some(check) = self.checks.pop_front() else { return };
+        if self.checks.front().is_some_and(|check| check.due <= now) {
+            self.run_checks(now, findings);
+        }
+    }
+
+    #[inline(never)]
+    fn run_checks(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
+        while let Some(check) = self.checks.pop_front_if(|check| check.due <= now) {
             let [users, victims] = self.unsuccessful_requests(check.path, now);
             self.run_check(check, now, [users, victims], findings);
         }

@@ -100,6 +100,7 @@ impl Engine {
             strength,
             doubt,
             is_connected: attempt.is_proven,
+            is_at_phone: facts.neighbours.port != Port::Idle,
             is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
             is_repeated: false,
         };
@@ -204,8 +205,8 @@ impl Engine {
             neighbours,
             is_account_attacked: false,
             may_be_ours: self.setting.sip.has(attempt.source_port)
-                && EXTENSION < rejected.owner().user.len()
                 && self.visibility.has_one_client(path.victim)
+                && EXTENSION < rejected.owner().user.len()
                 && !self.setting.is_protected(path.victim),
         }
     }

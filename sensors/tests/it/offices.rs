@@ -107,8 +107,8 @@ const SCENES: [(&str, Scene); 11] = [
     ("others guess at another system", |wire, _| guess(wire, OTHER, 100)),
     ("others guess at this system beside dead lines at a phone", |wire, _| {
         repeat(wire, (5, 20), |wire, _| {
-            guess(wire, PBX, 100);
-            (0..4).for_each(|line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401));
+            (0..100).for_each(|turn| ask("REGISTER", 10_000 + turn, 31 + turn % 10).attempt(wire, 401));
+            (0..8).for_each(|line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401));
         });
     }),
     ("a scanner's name is forged for the office at another system", |wire, _| {
@@ -199,6 +199,8 @@ fn at_a_new_address_dead_lines_lose_their_own_ports_and_a_guesser_gains_one_try(
     closed.sort_unstable();
     assert_eq!(closed, [7_000, 7_001, 7_002].map(|port| (Scope::AddressPort(port), Sanction::Block)));
     assert_eq!(wire.strikes(wire.now).iter().map(|delta| delta.proven).sum::<u32>(), 3);
+    ask("REGISTER", 3_000, 100).attempt(&mut wire, 503);
+    assert_eq!(dropped(&wire).len(), 3, "the first phone may still succeed");
     ask("REGISTER", 7_003, 880).attempt(&mut wire, 401);
     assert_eq!(dropped(&wire).last(), Some(&(Scope::Address, Sanction::Block)));
 }
