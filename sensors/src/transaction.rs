@@ -26,7 +26,7 @@ const CALL_TIME_TO_LIVE: Duration = Duration::from_secs(200);
 const LATE_TIMER: Duration = Duration::from_secs(2);
 /// A registration that is answered this late shows that a server is overloaded, for that long.
 const OVERLOADED: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
-/// Maximum number of expired attempts that wait to be counted. They are taken before the next frame.
+/// Maximum number of expired attempts that wait to be counted, which the next frame does.
 const MAX_EXPIRED: usize = 64;
 /// Maximum number of waiting requests: 4,000 a second for the whole time.
 const CAPACITY: usize = 131_072;

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import socket
 from dataclasses import dataclass
 
 import sip
@@ -10,6 +11,9 @@ from wire import PORTS, Line
 
 # The age in seconds up to which a connection counts as new.
 EARLY = 8
+# A gateway's port has room for the answers to all its accounts. Kamailio refuses a registration
+# with 400 if it is still repeated 20 s after its success.
+SO_RCVBUFFORCE, BUFFER = 33, 8 << 20
 
 
 class Port(Line):
@@ -17,6 +21,7 @@ class Port(Line):
 
     def __init__(self, address: str, system: str, transport: str) -> None:
         super().__init__(address, system, transport)
+        self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
         self.waiting: dict[tuple, asyncio.Future] = {}
         self.connecting = asyncio.Lock()
         self.opened_at, self.ended_early = 0.0, False

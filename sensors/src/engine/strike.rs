@@ -62,7 +62,7 @@ impl Engine {
         (mut strength, doubt): (Strength, Doubt),
         findings: &mut Vec<Finding>,
     ) {
-        let Rejected { path, seen, attempt, message } = *rejected;
+        let Rejected { path, seen, attempt, .. } = *rejected;
         let mut facts = self.facts(rejected);
         match self.protected.excuse((path, facts.neighbours.port), (attempt, doubt), seen.now) {
             Some(Excuse::Slow { is_steady: true }) => return self.note_line(rejected, findings),
@@ -87,23 +87,7 @@ impl Engine {
             );
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
-        let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
-        let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
-        let strike = Strike {
-            at: seen.now,
-            account: attempt.account as u32,
-            users: attempt.users,
-            message: request.number(message.and_then(Message::cseq).map_or(0, |cseq| cseq.number)).finish()
-                as u32,
-            name: attempt.name.user as u16,
-            port: attempt.source_port,
-            strength,
-            doubt,
-            is_connected: attempt.is_proven,
-            is_at_phone: facts.neighbours.port != Port::Idle,
-            is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
-            is_repeated: false,
-        };
+        let strike = self.strike_of(rejected, (strength, doubt), facts.neighbours.port);
         let (policy, ends) = (&self.setting.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.aim_at(policy.systems.get(&path.victim));
@@ -129,6 +113,32 @@ impl Engine {
             self.act_on(rejected, facts, (triggered, &outcome), findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
             self.strangers_failed(rejected, (outcome.failures, strike.is_in_use), findings);
+        }
+    }
+
+    fn strike_of(
+        &self,
+        rejected: &Rejected<'_, '_>,
+        (strength, doubt): (Strength, Doubt),
+        port: Port,
+    ) -> Strike {
+        let Rejected { seen, attempt, message, .. } = *rejected;
+        let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
+        let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
+        Strike {
+            at: seen.now,
+            account: attempt.account as u32,
+            users: attempt.users,
+            message: request.number(message.and_then(Message::cseq).map_or(0, |cseq| cseq.number)).finish()
+                as u32,
+            name: attempt.name.user as u16,
+            port: attempt.source_port,
+            strength,
+            doubt,
+            is_connected: attempt.is_proven,
+            is_at_phone: port != Port::Idle,
+            is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
+            is_repeated: false,
         }
     }
 
