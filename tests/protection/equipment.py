@@ -21,7 +21,9 @@ class Port(Line):
 
     def __init__(self, address: str, system: str, transport: str) -> None:
         super().__init__(address, system, transport)
-        self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
+        # The root of a container may not.
+        with contextlib.suppress(PermissionError):
+            self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
         self.waiting: dict[tuple, asyncio.Future] = {}
         self.connecting = asyncio.Lock()
         self.opened_at, self.ended_early = 0.0, False
