@@ -27,6 +27,14 @@ class Port(Line):
         self.waiting: dict[tuple, asyncio.Future] = {}
         self.connecting = asyncio.Lock()
         self.opened_at, self.ended_early = 0.0, False
+        if transport == "udp":
+            self.loop.add_reader(self.socket, self.take_all)
+
+    def take_all(self) -> None:
+        """One answer for each turn of a busy loop would be too few for a gateway."""
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                self.take(self.socket.recv(65535))
 
     def connection_made(self, _transport: asyncio.BaseTransport) -> None:
         self.opened_at = self.loop.time()
