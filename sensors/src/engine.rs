@@ -90,7 +90,7 @@ const PROXY_PROTOCOL: [&[u8]; 2] = [b"PROXY ", b"\0"];
 /// Maximum number of sources that the statistics count exactly.
 const SOURCES_COUNTED: usize = 65_536;
 
-/// Detects attacks in a stream of frames. Takes at most about 140 MiB when every table is full, and
+/// Detects attacks in a stream of frames. Takes at most about 175 MiB when every table is full, and
 /// a few MiB when idle.
 pub struct Engine {
     key: Key,

@@ -31,9 +31,13 @@ const PACE: Duration = Duration::from_micros(1);
 /// Between two sources that the engine is to tell of: a little more than it takes between two
 /// reports.
 const TELLING: Duration = Duration::from_micros(2_200);
-/// Guesses kept per stranger, and per source with one working account.
+/// Guesses kept per stranger, and per source with standing.
 const GUESSES: u32 = 30;
 const GUESSES_WITH_STANDING: u32 = 60;
+/// Accounts whose guesses are counted apart, and phones of an address when both their limits are
+/// reached.
+const ACCOUNTS: u32 = 9;
+const PHONES: u32 = 4;
 /// Challenges that fill both generations of the proof filter.
 const CHALLENGES: u32 = 1_900_000;
 /// Files per source: as many as the sensor distinguishes.
@@ -140,19 +144,19 @@ impl Crowd {
     fn guess_blindly(&mut self, number: u32) {
         let source = address(16, number);
         for guess in 0..GUESSES {
-            let user = format!("blind{number}x{}", guess % 5);
+            let user = format!("blind{number}x{}", guess % ACCOUNTS);
             let dialog = self.dialog(source, "REGISTER", &user);
             self.ask(&dialog, &credentials(&user, u64::from(guess)));
             self.answer(&dialog, "401 Unauthorized", "");
         }
     }
 
-    /// Proven guesses at five accounts, under a name of its own, until it is blocked.
+    /// Proven guesses at several accounts, under a name of its own, until it is blocked.
     fn guess_and_be_blocked(&mut self, number: u32) {
         let source = address(17, number);
         let agent = format!("User-Agent: {} {}\r\n", "Agent".repeat(40), number % 5_000);
         for guess in 0..=GUESSES {
-            let user = format!("user{number}x{}", guess % 5);
+            let user = format!("user{number}x{}", guess % ACCOUNTS);
             let nonce = |guess: u32| u64::from(number) << 8 | u64::from(guess);
             let dialog = Dialog { more: &agent, ..self.dialog(source, "REGISTER", &user) };
             let signed = guess.checked_sub(1).map(|before| credentials(&user, nonce(before)));
@@ -162,15 +166,17 @@ impl Crowd {
     }
 
     fn succeed(&mut self, number: u32) {
-        let user = format!("phone{number}");
-        let dialog = self.dialog(address(18, number), "REGISTER", &user);
-        self.ask(&dialog, &credentials(&user, 1));
-        self.answer(&dialog, "200 OK", "");
+        for phone in 0..PHONES {
+            let user = format!("phone{number}x{phone}");
+            let dialog = self.dialog(address(18, number), "REGISTER", &user);
+            self.ask(&dialog, &credentials(&user, 1));
+            self.answer(&dialog, "200 OK", "");
+        }
     }
 
     fn guess_with_standing(&mut self, number: u32) {
         for guess in 0..GUESSES_WITH_STANDING {
-            let user = format!("guessed{number}x{}", guess % 8);
+            let user = format!("guessed{number}x{}", guess % ACCOUNTS);
             let dialog = self.dialog(address(18, number), "REGISTER", &user);
             self.ask(&dialog, &credentials(&user, u64::from(guess)));
             self.answer(&dialog, "403 Forbidden", "");
