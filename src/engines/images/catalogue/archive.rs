@@ -23,7 +23,7 @@ use crate::{program, records};
 const CACHE_LIFETIME: Duration = Duration::from_secs(14 * 24 * 3_600);
 /// A part of each archive's file name. Raise it when a list of packages or `bootstrap.sh` changes,
 /// so that no host uses an archive of an earlier version.
-const ARCHIVE_VERSION: u32 = 2;
+const ARCHIVE_VERSION: u32 = 3;
 
 /// The open archive of a template. It stays readable when a newer one replaces it in the cache.
 pub(crate) struct Archive {

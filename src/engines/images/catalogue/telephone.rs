@@ -2,6 +2,7 @@
 //!
 //! Both keep their accounts in `/etc/NAME/accounts`. A script in the guest turns that file into the
 //! program's own configuration, and another script makes the TLS key at the first start.
+//! Both keep their registrations in SQLite, where a third script renews them at each start.
 
 use std::collections::BTreeSet;
 
@@ -30,11 +31,12 @@ pub(super) static ASTERISK: System = System {
     release: Some("forky"),
     // Asterisk looks up its host name for IPv4 and IPv6. Without libnss-myhostname it asks a name
     // server, and starts 40 seconds late if that server does not answer.
-    packages: &["asterisk", "asterisk-core-sounds-en-gsm", "libnss-myhostname"],
+    packages: &["asterisk", "asterisk-core-sounds-en-gsm", "libnss-myhostname", "sqlite3"],
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
         ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("asterisk/apply-sip-accounts")),
+        ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("asterisk/renew-sip-registrations")),
         ("etc/systemd/system/asterisk.service.d/palisade.conf", 0o644, include_str!("asterisk/service.conf")),
         ("etc/asterisk/extensions.conf", 0o644, include_str!("asterisk/extensions.conf")),
         ("etc/asterisk/hep.conf", 0o644, include_str!("asterisk/hep.conf")),
@@ -50,11 +52,12 @@ pub(super) static ASTERISK: System = System {
 pub(super) static KAMAILIO: System = System {
     name: "kamailio",
     release: Some("trixie"),
-    packages: &["kamailio", "kamailio-tls-modules", "rtpengine-daemon"],
+    packages: &["kamailio", "kamailio-sqlite-modules", "kamailio-tls-modules", "rtpengine-daemon", "sqlite3"],
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
         ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("kamailio/apply-sip-accounts")),
+        ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("kamailio/renew-sip-registrations")),
         ("usr/local/sbin/server-addresses", 0o755, include_str!("kamailio/server-addresses")),
         ("etc/systemd/system/kamailio.service.d/palisade.conf", 0o644, include_str!("kamailio/service.conf")),
         (
