@@ -184,6 +184,8 @@ test)
     need_packages chromium-headless-shell || need_packages chromium
     # Other people's tools, for tests/it/tools: about 11 MB to fetch, of which nmap is 8.
     need_packages nmap sip-tester baresip-core tftp-hpa bind9-dnsutils dnsperf dnsmasq-base tcpdump
+    # A phone that connects again by itself, unlike baresip.
+    need_packages linphone-cli
     # What a minimal Debian lacks: /etc/protocols, without which Kamailio serves no TCP; openssl; curl; jq.
     need_packages netbase openssl curl jq
     # promtool, which reads what `/metrics` answers.

@@ -34,13 +34,15 @@ from rack import (
     Rack,
     Row,
     SetupError,
+    add_address,
     command_of,
     exit_on_signals,
     family,
     run,
     wait,
 )
-from telephony import CARRIER, Carrier, Phone, add_address
+from softphones import Baresip
+from telephony import CARRIER, Carrier
 
 # `rack` has put tests/protection first on the path.
 # isort: split
@@ -236,15 +238,15 @@ class Call:
         return self.outcome == "answered"
 
 
-class Caller(Phone):
+class Caller(Baresip):
     """A phone that calls one outside number after the other, and hangs up when it is answered."""
 
-    registers_for = 20
     settings = "module aubridge.so\naudio_source aubridge,room\naudio_player aubridge,room\n"
     numbers = itertools.count(301230001)
 
     def __init__(self, folder: Path, place: int, calls: list[Call]) -> None:
-        super().__init__(folder, OFFICE, ADDRESS, place)
+        add_address(OFFICE)
+        super().__init__(folder, OFFICE, ADDRESS, place, registers_for=20)
         self.calls, self.unread, self.must_register = calls, b"", False
         self.is_over, self.thread = False, threading.Thread(target=self.keep_calling)
         self.thread.start()

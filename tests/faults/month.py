@@ -3,10 +3,10 @@
 
     tests/faults/month.py --palisade target/fast/palisade [--seed 1] [--steps 40] [STEP ...]
 
-Needs root. After each step a call from the carrier must ring the right customer's phone and leave a
-voicemail, and a server that is stopped or suspended must take none. A watcher on the wire checks
-that each address has one holder. At the end every voicemail must be in its server, or in data that
-an alert names as left behind. Exits with 1 if the product fails, and with 2 if the test cannot run.
+Needs root. After each step a call from the carrier must ring the right customer's phones, on UDP,
+TCP and TLS, and leave a voicemail. A server that is stopped or suspended must take none. A watcher on
+the wire checks that each address has one holder. At the end every voicemail must be in its server, or
+in data that an alert names as left behind. Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from rack import Failure, Host, Rack, Row, SetupError, exit_on_signals, wait
-from telephony import Customer, Exchange, voicemails_in
+from telephony import REGISTERS_FOR, WAKES_WITHIN, Customer, Exchange, voicemails_in
 from watcher import Watcher, sources
 
 # `rack` has put tests/protection first on the path.
@@ -67,12 +67,14 @@ class Month:
         # The customers whose servers must not run, each with the command that ends that.
         self.silent: dict[str, str] = {}
         self.at_site: set[str] = set()
+        # The customers who have changed clusters. Their connections stayed behind, so nobody wakes their phones.
+        self.unwoken: set[str] = set()
         self.snapshots: dict[str, str] = {}
         self.drained: Host | None = None
         self.copies: list[str] = []
         self.count = 0
         for host, name in zip(self.hosts, list(CUSTOMERS)[:options.customers]):
-            self.customers.append(Customer(rack, name, host, options.guest))
+            self.customers.append(Customer(rack, name, host, options.guest, ("udp", "tcp", "tls")))
         self.protect()
         self.watcher = rack.enter_context(AddressWatcher([host.name for host in rack.hosts], self.host.servers()))
 
@@ -299,6 +301,7 @@ class Month:
             host.power_off()
         self.site.palisade("site takeover main --all --i-know-the-source-is-off")
         self.at_site = {own.name for own in self.customers if own.name not in self.silent}
+        self.unwoken |= self.at_site
         return f"the site runs {', '.join(sorted(self.at_site))}"
 
     def fail_back(self) -> str | None:
@@ -307,13 +310,20 @@ class Month:
         to = self.other_host(None) if self.chance.random() < 0.4 else None
         line = "site failback offsite --all" + (f" --to {to.name}" if to else "")
         self.do(line)
+        self.unwoken |= self.at_site
         self.at_site.clear()
         wait("the site removes its servers", lambda: not self.site.servers() and not self.site.open_tasks(), pause=1)
         return line
 
     def check(self) -> None:
         for customer in self.customers:
-            (self.exchange.stays_silent if customer.name in self.silent else self.exchange.ring)(customer)
+            if customer.name in self.silent:
+                self.exchange.stays_silent(customer)
+                continue
+            seconds = WAKES_WITHIN + (REGISTERS_FOR if customer.name in self.unwoken else 0)
+            self.unwoken.discard(customer.name)
+            if 1 < (late := self.exchange.ring(customer, seconds)):
+                print(f"{'':13}the last phone of {customer.name} rang {late:.0f} s after the first", flush=True)
         self.watcher.judge()
 
     def close(self) -> str:

@@ -83,6 +83,10 @@ def command_of(process: int) -> list[str]:
         return []
 
 
+def add_address(address: str) -> None:
+    run("ip", "address", "replace", f"{address}/24", "dev", "switch")
+
+
 def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
     """The addresses that answer an OPTIONS request in time."""
     silent, end = set(addresses), time.monotonic() + seconds
@@ -347,6 +351,8 @@ class Rack(contextlib.ExitStack):
 
     def keep_logs(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
+        for log in self.folder.glob("phone-*/phone.log"):
+            shutil.copy(log, folder / f"{log.parent.name}.log")
         for host in self.hosts:
             for log in host.folder.glob("*.log"):
                 shutil.copy(log, folder / f"{host.name}-{log.name}")
@@ -354,10 +360,10 @@ class Rack(contextlib.ExitStack):
                 state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts")}
                 (folder / f"{host.name}.json").write_text(json.dumps(state, indent=1))
 
-    def create(self, name: str, options: str, given: str = "") -> str:
-        """Makes a server on h1, and returns its address."""
+    def create(self, name: str, options: str, given: str = "", host: str = "h1") -> str:
+        """Makes a server, and returns its address."""
         address = self.addresses[name] = f"10.77.0.{FIRST_SERVER + len(self.addresses)}"
-        self.hosts[0].palisade(f"vps create {name} --host h1 --address {address} {options}", given)
+        self.hosts[0].palisade(f"vps create {name} --host {host} --address {address} {options}", given)
         return address
 
     def all_answer(self) -> bool:

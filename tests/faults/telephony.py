@@ -1,26 +1,24 @@
 """Customers' telephone systems, their carrier and their phones, on the switch of a rack.
 
-    carrier 10.77.0.250 ──trunk── reference guest 10.77.0.20 and up ──── baresip 10.77.0.200 and up
+    carrier 10.77.0.250 ──trunk── reference guest 10.77.0.20 and up ──── office 10.77.0.200 and up
 
-A call from the carrier rings the customer's phone for a moment, and then leaves a voicemail that is
+A call from the carrier rings the customer's phones for a moment, and then leaves a voicemail that is
 named after the caller's number.
 """
 
 import contextlib
 import itertools
-import json
 import queue
-import re
-import shutil
 import socket
 import struct
-import subprocess
 import threading
 import time
 from pathlib import Path
 from typing import Self
 
-from rack import Failure, Host, Rack, SetupError, run, wait
+from nat import Office
+from rack import Failure, Host, Rack, add_address, run, wait
+from softphones import Baresip, Linphone, Softphone
 
 # `rack` has put tests/protection first on the path.
 # isort: split
@@ -31,8 +29,38 @@ VOICEMAILS = "/var/spool/asterisk/voicemail"
 PACKET_SECONDS = 0.02
 # Seconds after which the carrier gives a call up. Ringing and recording take three.
 GIVES_UP = 12
-MODULES = ("app_dial app_record format_pcm func_callerid res_pjsip_outbound_registration "
+MODULES = ("app_record format_pcm func_callerid res_pjsip_outbound_registration "
            "res_pjsip_endpoint_identifier_ip")
+# A shell script that lets phones behind NAT reach the reference guest on each transport, and call each other.
+OPEN = """set -e
+cd /etc/asterisk
+printf 'load = %s.so\\n' app_dial res_pjsip_nat >>modules.conf
+sed -i 's/^rtp_symmetric = yes/&\\nrewrite_contact = yes/' pjsip.conf
+sed -i 's/^.phones.$/&\\nexten => _1XX,1,Dial(PJSIP\\/${{EXTEN}})/' extensions.conf
+cat >tls.pem <<'END'
+{key_and_certificate}
+END
+cat >>pjsip.conf <<'END'
+[tcp]
+type = transport
+protocol = tcp
+bind = 0.0.0.0:5060
+[tls]
+type = transport
+protocol = tls
+bind = 0.0.0.0:5061
+method = sslv23
+cert_file = /etc/asterisk/tls.pem
+priv_key_file = /etc/asterisk/tls.pem
+END
+for n in 105 106 107 108 109; do
+    printf '%s\\n' "[$n](phone)" "auth = $n" "aors = $n" "[$n](contacts)" "[$n](password)" "username = $n" "password = Kx7-$n-vQ"
+done >>pjsip.conf
+"""
+# Seconds that a phone on TCP or TLS may take to ring, once its server takes calls again.
+WAKES_WITHIN = 20
+# Seconds for which a customer's phones on TCP and TLS register.
+REGISTERS_FOR = 120
 # A shell script that makes the reference guest one customer's system.
 SET_UP = """set -e
 cd /etc/asterisk
@@ -61,7 +89,7 @@ match = {carrier}
 END
 cat >>extensions.conf <<'END'
 [carrier]
-exten => {number},1,Dial(PJSIP/100,1)
+exten => {number},1,Dial({phones},1)
  same => n,Answer()
  same => n,Record({voicemails}/${{CALLERID(num)}}.ulaw,0,1,qk)
  same => n,Hangup()
@@ -69,8 +97,11 @@ END
 """
 
 
-def add_address(address: str) -> None:
-    run("ip", "address", "replace", f"{address}/24", "dev", "switch")
+def open_to_offices(host: Host, server: str) -> None:
+    """Gives the reference guest TCP, TLS and the accounts up to 109. It still grants long registrations."""
+    pem = run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={server}", "-keyout", "-")
+    host.inside(server, "sh", given=OPEN.format(key_and_certificate=pem))
+    host.inside(server, "systemctl", "restart", "asterisk")
 
 
 class Carrier:
@@ -157,51 +188,10 @@ class Carrier:
         self.wire.sendto(bytes(sip.Message(invite.first.replace("INVITE", "ACK"), headers)), system)
 
 
-class Phone:
-    """A baresip that registers once an hour, as desk phones do, and answers no call."""
-
-    # Seconds of a registration, and further lines of the configuration.
-    registers_for, settings = 3600, ""
-
-    def __init__(self, folder: Path, address: str, system: str, place: int = 0) -> None:
-        """Phones at one address differ in `place`, which gives each its account and its ports."""
-        if not shutil.which("baresip"):
-            raise SetupError("baresip is missing: run scripts/setup.sh test")
-        add_address(address)
-        folder.mkdir()
-        self.folder, self.account, self.control = folder, str(100 + place), (address, 4444 + place)
-        (folder / "accounts").write_text(
-            f"<sip:{self.account}@{system}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
-        modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
-        (folder / "config").write_text(
-            f"sip_listen {address}:{5060 + 2 * place}\nnet_interface {address}\ncall_max_calls 16\nctrl_tcp_listen {address}:{self.control[1]}\n"
-            f"module_path /usr/lib/baresip/modules\n{modules}{self.settings}")
-        self.switch_on()
-
-    def switch_on(self) -> None:
-        with open(self.folder / "baresip.log", "a") as log:
-            self.process = subprocess.Popen(["baresip", "-4", "-f", self.folder], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.events, self.heard = socket.socket(), ""
-        wait("the phone starts", lambda: self.events.connect_ex(self.control) == 0)
-        self.events.setblocking(False)
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.wait()
-        self.events.close()
-
-    def has_rung(self, caller: str) -> bool:
-        with contextlib.suppress(BlockingIOError):
-            while part := self.events.recv(1 << 16):
-                self.heard += part.decode()
-        events = (json.loads(event) for event in re.findall(r'\{"event".*?\}(?=,)', self.heard))
-        return any(event["type"] == "CALL_INCOMING" and f"sip:{caller}@" in event["peeruri"] for event in events)
-
-
 class Customer:
-    """A partition with one server, one number at the carrier, and one phone."""
+    """A partition with one server, one number at the carrier, and an office with a phone for each transport."""
 
-    def __init__(self, rack: Rack, name: str, host: Host, guest: Path) -> None:
+    def __init__(self, rack: Rack, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)) -> None:
         place = len(rack.addresses)
         self.name, self.server, self.number = name, f"{name}-pbx", f"555010{place}"
         self.address = rack.addresses[self.server] = f"10.77.0.{20 + place}"
@@ -210,11 +200,17 @@ class Customer:
         host.palisade(f"partition add {name}")
         host.palisade(f"vps create {self.server} --partition {name} --host {host.name} --network LAN --address {self.address} "
                       f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
-        script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number)
+        dialled = "&".join(f"PJSIP/{100 + own}" for own in range(len(transports)))
+        script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled)
         host.inside(self.server, "sh", given=script)
-        host.inside(self.server, "systemctl", "restart", "asterisk")
-        self.phone = Phone(rack.folder / f"phone-{name}", f"10.77.0.{200 + place}", self.address)
-        rack.callback(self.phone.close)
+        open_to_offices(host, self.server)
+        office = rack.enter_context(Office(f"10.77.0.{200 + place}"))
+        self.phones: list[Softphone] = []
+        for own, transport in enumerate(transports):
+            # baresip does not register again when its connection ends.
+            kind, seconds = (Baresip, 3600) if transport == "udp" else (Linphone, REGISTERS_FOR)
+            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", office, self.address, own, transport, seconds))
+            rack.callback(self.phones[-1].close)
 
 
 class Exchange:
@@ -225,21 +221,28 @@ class Exchange:
         self.customers: list[Customer] = []
         self.callers = (str(number) for number in itertools.count(7000001))
 
-    def try_call(self, customer: Customer) -> bool:
-        """Whether the customer's phone has rung, and a voicemail is left."""
+    def try_call(self, customer: Customer) -> list[Softphone]:
+        """The customer's phones that have rung in a call which has left a voicemail."""
         caller = next(self.callers)
         is_recorded = self.carrier.call(customer.number, caller)
         if is_recorded:
             customer.voicemails.add(caller)
         for other in self.customers:
-            if other is not customer and other.phone.has_rung(caller):
-                raise Failure(f"a call for {customer.name} has rung the phone of {other.name}")
+            if other is not customer and any(phone.has_rung(caller) for phone in other.phones):
+                raise Failure(f"a call for {customer.name} has rung a phone of {other.name}")
             if strangers := self.carrier.registrants.get(other.number, set()) - {other.address}:
                 raise Failure(f"the trunk of {other.name} was registered from {', '.join(strangers)}")
-        return is_recorded and customer.phone.has_rung(caller)
+        return [phone for phone in customer.phones if is_recorded and phone.has_rung(caller)]
 
-    def ring(self, customer: Customer) -> None:
-        wait(f"the phone of {customer.name} rings", lambda: self.try_call(customer), pause=1)
+    def ring(self, customer: Customer, seconds: float = WAKES_WITHIN) -> float:
+        """Calls until every phone has rung. Returns how long after the first one the last has, which may be `seconds`."""
+        rung = set(wait(f"a phone of {customer.name} rings", lambda: self.try_call(customer), pause=1))
+        first = time.monotonic()
+        while silent := [phone.kind for phone in customer.phones if phone not in rung]:
+            if first + seconds < time.monotonic():
+                raise Failure(f"{' and '.join(silent)} of {customer.name} did not ring within {seconds} s of the first phone")
+            rung.update(self.try_call(customer))
+        return time.monotonic() - first
 
     def stays_silent(self, customer: Customer) -> None:
         count = len(customer.voicemails)

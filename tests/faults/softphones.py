@@ -1,0 +1,124 @@
+"""Real phones, baresip and Linphone. They ask for long registrations, as desk phones do, and answer no call."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+
+from nat import PHONES, Office
+from rack import SetupError, inside, wait
+
+# `rack` has put tests/protection first on the path.
+# isort: split
+import sip
+
+PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
+# As root, Linphone would give its audio real-time scheduling.
+WITHOUT_PRIVILEGES = ("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-all", "--inh-caps=-all")
+
+
+class Softphone:
+    program = ""
+
+    def __init__(self, folder: Path, site: Office | str, system: str, place: int = 0, transport: str = "udp",
+                 registers_for: int = 3600) -> None:
+        """`site` is an office, or an address on the switch. Phones of one site differ in `place`,
+        which gives each its account and its ports."""
+        if not shutil.which(self.program):
+            raise SetupError(f"{self.program} is missing: run scripts/setup.sh test")
+        self.office, self.address = (site, PHONES) if isinstance(site, Office) else (None, site)
+        self.folder, self.system, self.place, self.transport = folder, system, place, transport
+        self.account, self.port, self.registers_for = str(100 + place), 5060 + 2 * place, registers_for
+        self.kind, self.log = f"{type(self).__name__.lower()}-{transport}", folder / "phone.log"
+        folder.mkdir()
+        self.switch_on()
+
+    def launch(self, *words: object) -> None:
+        command = [*(self.office.enter() if self.office else []), *WITHOUT_PRIVILEGES, self.program, *map(str, words)]
+        with open(self.log, "a") as log:
+            self.process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=log, stderr=log, env={"HOME": str(self.folder), "PATH": os.environ["PATH"]})
+
+    def switch_on(self) -> None:
+        raise NotImplementedError
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.communicate()
+
+    def restart(self) -> None:
+        """Makes the phone register at once."""
+        self.close()
+        self.switch_on()
+
+    def has_rung(self, caller: str) -> bool:
+        raise NotImplementedError
+
+
+class Baresip(Softphone):
+    program = "baresip"
+    # Further lines of the configuration.
+    settings = ""
+
+    def switch_on(self) -> None:
+        control = (self.address, 4444 + self.place)
+        system = self.system if self.transport == "udp" else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
+        (self.folder / "accounts").write_text(
+            f"<sip:{self.account}@{system}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
+        modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
+        (self.folder / "config").write_text(
+            f"sip_listen {self.address}:{self.port}\nnet_interface {self.address}\ncall_max_calls 16\n"
+            f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}")
+        self.launch("-4", "-f", self.folder)
+        with inside(self.office.room) if self.office else contextlib.nullcontext():
+            self.events, self.heard = socket.socket(), ""
+        wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
+        self.events.setblocking(False)
+
+    def close(self) -> None:
+        super().close()
+        self.events.close()
+
+    def has_rung(self, caller: str) -> bool:
+        with contextlib.suppress(BlockingIOError):
+            while part := self.events.recv(1 << 16):
+                self.heard += part.decode()
+        events = (json.loads(event) for event in re.findall(r'\{"event".*?\}(?=,)', self.heard))
+        return any(event["type"] == "CALL_INCOMING" and f"sip:{caller}@" in event["peeruri"] for event in events)
+
+
+class Linphone(Softphone):
+    # linphonec would wait for a password when a server asks for a certificate, as Asterisk does.
+    program = "linphone-daemon"
+
+    def switch_on(self) -> None:
+        # Without this folder for its database, it does not register.
+        (self.folder / ".local/share/linphone").mkdir(parents=True, exist_ok=True)
+        (self.folder / "linphonerc").write_text(f"""[sip]
+sip_port={self.port}
+sip_tcp_port=-1
+sip_tls_port=-1
+use_ipv6=0
+verify_server_certs=0
+verify_server_cn=0
+default_proxy=0
+[proxy_0]
+reg_proxy=<sip:{self.system}:{PORTS[self.transport]};transport={self.transport}>
+reg_identity=sip:{self.account}@{self.system}
+reg_expires={self.registers_for}
+reg_sendregister=1
+publish=0
+[auth_info_0]
+username={self.account}
+passwd={sip.password_of(self.account)}
+[rtp]
+audio_rtp_port=-1
+""")
+        self.launch("--config", self.folder / "linphonerc")
+
+    def has_rung(self, caller: str) -> bool:
+        return bool(re.search(f"LinphoneCallIncomingReceived\nFrom: .*sip:{caller}@", self.log.read_text(errors="replace")))
