@@ -250,12 +250,12 @@ test-hosting: setup-test
 
 ## an upgrade and a drain of three hosts, in which no call may be lost
 test-maintenance: setup-test fast
-	tests/bench/outages.py --palisade target/fast/palisade upgrade drain
+	tests/bench/outages.py --palisade target/fast/palisade --systems reference upgrade drain
 
 # PROGRAM=FILE tests that program, and builds none.
 PROGRAM = target/fast/palisade
 BUILD = $(if $(filter target/fast/palisade,$(PROGRAM)),fast)
-## 40 operations and faults on three hosts and a site, with calls between them (SEED=2: another order)
+## 40 operations and faults on three hosts and a site, after each of which every phone must ring (SEED=2: another order)
 test-month: setup-test $(BUILD)
 	tests/faults/month.py --palisade $(PROGRAM) --seed $(or $(SEED),1)
 
@@ -276,17 +276,25 @@ MEASURED = target/$(PROFILE)/palisade
 measured: $(if $(filter release,$(PROFILE)),build,console)
 	$(if $(filter release,$(PROFILE)),,cargo build --locked --profile $(PROFILE) -p palisade)
 
+# PROGRAM=FILE measures that program, and builds none. ROUNDS=5 replaces each benchmark's own number.
+IS_GIVEN = $(filter command line,$(origin PROGRAM))
+TO_MEASURE = $(if $(IS_GIVEN),,measured)
+BENCH = set -f; scripts/bench.py --program $(if $(IS_GIVEN),$(PROGRAM),$(MEASURED)) $(if $(ROUNDS),--rounds $(ROUNDS))
 ##* measures, and writes the tables of docs/internals/performance (ONLY='idle log*')
-bench: measured
-	@set -f; scripts/bench.py --profile $(PROFILE) $(ONLY)
+bench: $(TO_MEASURE)
+	@$(BENCH) $(ONLY)
+
+## until real phones ring after a host's death and a move; calls cut by drains (PATIENT=3: fewer long rounds)
+bench-failover: $(TO_MEASURE)
+	@$(BENCH) $(or $(ONLY),failover failover-move failover-drain)
 
 # `make bench-log` is `make bench ONLY='log*'`.
-bench-%: measured
-	@scripts/bench.py --profile $(PROFILE) '$**'
+bench-%: $(TO_MEASURE)
+	@$(BENCH) '$**'
 
 ## each benchmark once at its smallest size, to see that it works; writes nothing
-bench-smallest: measured
-	@set -f; scripts/bench.py --profile $(PROFILE) --smallest $(ONLY)
+bench-smallest: $(TO_MEASURE)
+	@$(BENCH) --smallest $(ONLY)
 
 ##@ Help
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the benchmarks of tests/bench/benchmarks.toml, and writes their tables into the docs.
 
-Figures are written only if they come from the release build of a commit, at full size, on a quiet machine.
+Figures are written only if they come from the release build of a commit, at full size, in three rounds or more, on a quiet machine.
 Other runs only print them. What each benchmark has printed stays in target/bench/NAME.log.
 """
 
@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 import tomllib
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 import figures
@@ -25,6 +25,7 @@ ROOT = Path(__file__).resolve().parent.parent
 FOLDER = ROOT / "tests/bench"
 RECORDS = FOLDER / "figures.json"
 LOGS = ROOT / "target/bench"
+RELEASE = Path("target/release/palisade")
 # Before a benchmark, the machine must use less than this share of one core, for this many seconds.
 QUIET_SHARE, QUIET_SECONDS = 0.15, 2
 # After so many seconds, the other work is not the end of the last benchmark.
@@ -39,6 +40,7 @@ class Benchmark:
     rounds: int
     smallest: str = ""
     full: str = ""
+    only_in_full: list[str] = field(default_factory=list)
     told_apart_by: list[str] = field(default_factory=list)
     packages: list[str] = field(default_factory=list)
     peers: list[str] = field(default_factory=list)
@@ -141,8 +143,9 @@ class Session:
         for _ in range(1 if "$ROUNDS" in benchmark.command else rounds):
             shell(benchmark.command, variables, log)
         values = figures.read_values(name, benchmark.told_apart_by, log.read_text(errors="replace"))
+        spared = tuple(benchmark.only_in_full if self.is_smallest else [])
         try:
-            found = figures.summarise(figures.names(self.tables, name), values)
+            found = figures.summarise([own for own in figures.names(self.tables, name) if not own.startswith(spared)], values)
         except ValueError as error:
             raise Failed(str(error)) from error
         return Record(self.commit or "no commit", describe_machine(), rounds, peers, found)
@@ -157,8 +160,9 @@ class Session:
             return False
         if self.commit:
             write(self.tables, read_records() | {name: record})
-        for figure, (_, middle, _) in record.figures.items():
-            print(f"{figure} {figures.text_of(middle)}")
+        for figure, (low, middle, high) in record.figures.items():
+            spread = f" ({figures.text_of(low)} to {figures.text_of(high)})" if low != high else ""
+            print(f"{figure} {figures.text_of(middle)}{spread}")
         print(f"== {name}: done in {time.monotonic() - started:.0f} s", flush=True)
         return True
 
@@ -166,7 +170,8 @@ class Session:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("only", nargs="*", help="names, or patterns such as 'log*' (default: all)")
-    parser.add_argument("--profile", default="release", help="the folder in target that has the program")
+    parser.add_argument("--program", type=Path, default=RELEASE, help=f"default: {RELEASE}")
+    parser.add_argument("--rounds", type=int, help="in place of each benchmark's own number")
     parser.add_argument("--smallest", action="store_true", help="one round at the smallest size, to see that each works")
     parser.add_argument("--tables", action="store_true", help="write the tables from the recorded figures, and run nothing")
     arguments = parser.parse_args()
@@ -176,13 +181,17 @@ def main() -> None:
         write(tables, {name: record for name, record in read_records().items() if name in benchmarks})
         return
     chosen = choose(list(benchmarks), arguments.only, "benchmark")
-    program, commit = ROOT / "target" / arguments.profile / "palisade", None
+    if arguments.rounds is not None:
+        if arguments.rounds < 1:
+            parser.error("--rounds must be 1 or more")
+        benchmarks = {name: replace(benchmark, rounds=arguments.rounds) for name, benchmark in benchmarks.items()}
+    program, commit = ROOT / arguments.program, None
     if not program.exists():
-        sys.exit(f"{program.relative_to(ROOT)} is missing; `make bench` builds it")
-    if arguments.profile == "release" and not arguments.smallest:
+        sys.exit(f"{arguments.program} is missing; `make bench` builds the program")
+    if not arguments.smallest and all(figures.MIN_ROUNDS <= benchmarks[name].rounds for name in chosen):
         version = subprocess.run([program, "--version"], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
         commit = commit_of(version)
-        if commit is None:
+        if commit is None and arguments.program == RELEASE:
             sys.exit(f"'{version}' is no commit. Commit the changes first, or try them with `make bench PROFILE=fast`")
     LOGS.mkdir(parents=True, exist_ok=True)
     session = Session(program, commit, arguments.smallest, tables)

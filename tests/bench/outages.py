@@ -1,156 +1,71 @@
 #!/usr/bin/env python3
-"""Measures what phones notice of a dead host, an upgrade and a drain, and a run over many servers.
+"""Measures what phones notice of a dead host, a move, an upgrade and a drain, and a run over many servers.
 
-    tests/bench/outages.py --palisade target/release/palisade [--guest LAYOUT] [--rounds 3] [--servers 30] ROW ...
+    tests/bench/outages.py --palisade target/release/palisade [--rounds 3] [--systems reference,kamailio] ROW ...
 
-Needs root. Each row has three new hosts with default settings. The phones call the echo of the
-reference guest; a call counts as answered once its echo is heard. Prints one JSON object for each row.
-The rows `upgrade` and `drain` fail if a call is lost.
+    death    seconds from a host's death until a call from outside rings each phone of each system
+    move     seconds for which no phone of the reference guest rings during `vps move`, and each phone
+    drain    drains and undrains the hosts in turn, one in each round; fails if a call is cut
+    upgrade  stops Palisade on each host in turn; fails if a call is lost
+    many     seconds from a host's death until the last of many registrars answers
+    idle     seconds of a job's run over many servers that have not changed
+
+Needs root. Each row has three new hosts with default settings, and prints one JSON object.
 """
 
 import argparse
-import asyncio
+import contextlib
 import json
+import math
 import signal
-import socket
-import struct
 import sys
-import threading
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
+from itertools import cycle, islice, pairwise
 from pathlib import Path
-from typing import Any, Self
+from statistics import median
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
 
+import templates
+from echo_calls import Caller
 from rack import (
-    PATIENCE,
     Failure,
     Rack,
     Row,
     SetupError,
     answering,
     exit_on_signals,
-    run,
     wait,
+)
+from switchboard import (
+    PHONES,
+    REFERENCE,
+    SYSTEMS,
+    Extension,
+    Switchboard,
+    create_system,
+    describe,
 )
 
 # `rack` has put tests/protection first on the path.
 # isort: split
 from asterisk import LAYOUT
-from phones import Phone
 
-ECHO = "600"
-PACKET_SECONDS = 0.02
-# Seconds without an answer or an echo after which a caller gives up.
-GIVES_UP = 4
-# The shortest registration that Asterisk grants. A host knows the calls once that has passed.
-EXPIRES = 60
-JOB = "replication add copy --to h2 --every 1m --no-measure --failover automatic"
+EVERY = "--every 1m --no-measure --failover automatic"
+JOB = f"replication add copy --to h2 {EVERY}"
+# Many gaps between calls pass before it. A drain that sees none would otherwise take half an hour to fail.
+DEADLINE = "3m"
 
 
-@dataclass
-class Call:
-    dialled: float
-    answered: float | None = None
-    ended: float | None = None
-    is_cut: bool = False
-    longest_gap: float = 0
+def say(line: str) -> None:
+    print(line, file=sys.stderr, flush=True)
 
 
-class EchoPhone(Phone):
-    def __init__(self, account: str, address: str, system: str) -> None:
-        super().__init__(account, address)
-        self.system, self.far_port, self.call_now, self.heard = system, 0, Call(0), 0.0
-        # `offer` names this port.
-        self.media = socket.socket(type=socket.SOCK_DGRAM)
-        self.media.bind((address, 4000))
-        self.loop.add_reader(self.media, self.hear)
-
-    def close(self) -> None:
-        self.media.close()
-        super().close()
-
-    def hear(self) -> None:
-        self.media.recv(2048)
-        call, now = self.call_now, time.monotonic()
-        if self.far_port:
-            call.longest_gap = max(call.longest_gap, now - self.heard if call.answered else 0)
-            call.answered, self.heard = call.answered or now, now
-
-    async def invite(self, message: Any, number: int) -> Any:
-        said = await super().invite(message, number)
-        if said.status == 200:
-            self.far_port = int(said.text.partition("m=audio ")[2].split()[0])
-        return said
-
-    async def talk(self, call: Call, is_over: Callable[[], bool]) -> None:
-        """Calls the echo. The call is cut if its echo stops, or if the server has forgotten it."""
-        self.call_now, self.far_port = call, 0
-        try:
-            bye = await asyncio.wait_for(self.call(ECHO, 200), GIVES_UP)
-        except (TimeoutError, SetupError, AttributeError):
-            # The last one is an answer without a challenge, such as a 503.
-            return
-        self.heard, sent = time.monotonic(), 0
-        while time.monotonic() - self.heard < GIVES_UP and not (call.answered and is_over()):
-            head = struct.pack("!BBHII", 0x80, 0, sent % 65536, sent * 160, 1)
-            self.media.sendto(head + b"\xff" * 160, (self.system, self.far_port))
-            sent += 1
-            await asyncio.sleep(PACKET_SECONDS)
-        has_echo = time.monotonic() - self.heard < GIVES_UP
-        said = await self.exchange(bye, GIVES_UP if has_echo else 0.1)
-        call.is_cut = not (has_echo and said and said.status == 200)
-
-
-class Caller:
-    """A phone in a thread of its own, which calls for `length` seconds and then pauses."""
-
-    def __init__(self, number: int, system: str, length: float, pause: float) -> None:
-        self.account, self.address = str(100 + number), f"10.77.0.{200 + number}"
-        self.system, self.length, self.pause = system, length, pause
-        self.calls: list[Call] = []
-        self.is_over = False
-        self.thread = threading.Thread(target=lambda: asyncio.run(self.keep_calling()))
-        run("ip", "address", "replace", f"{self.address}/24", "dev", "switch")
-
-    def __enter__(self) -> Self:
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.is_over = True
-        self.thread.join()
-
-    async def keep_calling(self) -> None:
-        with EchoPhone(self.account, self.address, self.system) as phone:
-            refresh_at = 0.0
-            while not self.is_over:
-                if refresh_at <= time.monotonic():
-                    status = await phone.register(self.account, 1, change=lambda it: it.headers.update(Expires=EXPIRES))
-                    refresh_at = time.monotonic() + EXPIRES / 3 if status == 200 else 0
-                call = Call(time.monotonic())
-                self.calls.append(call)
-                await phone.talk(call, lambda call=call: self.is_over or call.dialled + self.length < time.monotonic())
-                call.ended = time.monotonic()
-                await asyncio.sleep(self.pause if call.answered else 0.5)
-
-    def await_answer(self, since: float) -> float:
-        """The time of the first echo of a call that was dialled, or was still ringing, at `since`."""
-        def first() -> float | None:
-            if not self.thread.is_alive():
-                raise SetupError(f"phone {self.account} has ended")
-            return next((call.answered for call in self.calls if call.answered and since < call.answered), None)
-
-        return wait(f"{self.system} answers a call", first, pause=0.05)
-
-    def calls_after(self, since: float) -> list[Call]:
-        return [call for call in self.calls if call.ended and since < call.ended]
-
-
-def create_guest(rack: Rack, name: str, options: argparse.Namespace) -> str:
-    return rack.create(name, f"--image {options.guest.resolve()} --root-password-stdin", given="only a bench")
+def summarise(seconds: dict[str, list[float]]) -> None:
+    say(f"{'':24} median   worst  rounds")
+    for name, values in seconds.items():
+        say(f"{name:24} {median(values):6.1f}  {max(values):6.1f}  {len(values):6}")
 
 
 def create_many(rack: Rack, count: int, options: str) -> None:
@@ -167,31 +82,65 @@ def protect(rack: Rack) -> None:
         rack.when_free("replication run copy")
 
 
-def deaths(rack: Rack, rounds: int, await_service: Callable[[float], float]) -> Row:
-    """Cuts the power of h1, which leads in every second round."""
-    seconds = []
+def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterator[tuple[int, float]]:
+    """Cuts the power of h1, which leads in every second round. Yields the round and the time of the cut."""
     for turn in range(rounds):
         if turn:
             rack.heal()
             rack.when_free("vps failback --all-of h1")
-        await_service(time.monotonic())
         rack.lead(rack.hosts[turn % 2 * 2])
+        prepare(turn)
         rack.when_free("replication run copy")
         died = time.monotonic()
         rack.hosts[0].power_off()
-        seconds.append(await_service(time.monotonic()) - died)
-    return {"seconds": seconds}
+        yield turn, died
 
 
 def death(rack: Rack, options: argparse.Namespace) -> Row:
-    with Caller(0, create_guest(rack, "pbx", options), length=2, pause=0.5) as phone:
-        phone.await_answer(0)
-        protect(rack)
-        return deaths(rack, options.rounds, phone.await_answer)
+    """All systems run on h1, and die together."""
+    board = Switchboard(rack, options.systems, options.phones, options.guest)
+    protect(rack)
+
+    def called_in(turn: int) -> list[Extension]:
+        return [own for own in board.extensions if own.returns_at_once or turn < options.patient_rounds]
+
+    seconds: dict[str, list[float]] = {}
+    for turn, died in deaths(rack, options.rounds, lambda turn: board.make_ready(called_in(turn))):
+        rings = board.await_rings(called_in(turn), died)
+        for own, at in rings.items():
+            seconds.setdefault(own.name, []).append(round(at - died, 2))
+        say(f"round {turn + 1}: {describe(rings, died)}")
+    summarise(seconds)
+    on_udp = [values for name, values in seconds.items() if name.endswith("-udp")]
+    return seconds | {"last_on_udp": [max(own) for own in zip(*on_udp)], "patient_rounds": min(options.patient_rounds, options.rounds)}
+
+
+def move(rack: Rack, options: argparse.Namespace) -> Row:
+    """The reference guest goes back and forth between its host and its target, while all its phones are dialled."""
+    board = Switchboard(rack, [REFERENCE], options.phones, options.guest)
+    protect(rack)
+    seconds: dict[str, list[float]] = {}
+    for turn in range(options.rounds):
+        rack.settle()
+        board.make_ready(board.extensions)
+        began = time.monotonic()
+        board.dialler.dial([own.line for own in board.extensions], math.inf)
+        rack.when_free(f"vps move {REFERENCE} --to h{2 - turn % 2}")
+        board.await_rings(board.extensions, time.monotonic())
+        rings = {own.phone.kind: [at for at in own.line.rings if began < at] for own in board.extensions}
+        rings["all"] = [at for times in rings.values() for at in times]
+        # Once the first phone is back it is no longer dialled, so later gaps say nothing of all.
+        back = min(max(times) for times in rings.values())
+        rings["all"] = sorted(at for at in rings["all"] if at <= back)
+        for name, times in rings.items():
+            seconds.setdefault(name, []).append(round(max(late - early for early, late in pairwise([began, *times])), 2))
+        say(f"round {turn + 1}: " + ", ".join(f"{name} {values[-1]:.1f}" for name, values in seconds.items()))
+    summarise(seconds)
+    return seconds
 
 
 def many(rack: Rack, options: argparse.Namespace) -> Row:
-    def await_all(_since: float) -> float:
+    def await_all(_turn: int) -> float:
         silent = set(rack.addresses.values())
 
         def all_have_answered() -> bool:
@@ -203,12 +152,12 @@ def many(rack: Rack, options: argparse.Namespace) -> Row:
 
     create_many(rack, options.servers, "--template registrar --memory 128M")
     protect(rack)
-    return deaths(rack, options.rounds, await_all)
+    return {"seconds": [await_all(turn) - died for turn, died in deaths(rack, options.rounds, await_all)]}
 
 
 def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
     """One call lasts throughout, and a second phone makes short ones."""
-    address = create_guest(rack, "pbx", options)
+    address = create_system(rack, "pbx", REFERENCE, options.guest)
     with Caller(0, address, length=2, pause=0.5) as short:
         short.await_answer(0)
         protect(rack)
@@ -229,24 +178,36 @@ def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
 
 
 def drain(rack: Rack, options: argparse.Namespace) -> Row:
-    """Two guests, whose gaps come at different times. The drain begins during a call of each."""
-    first = rack.hosts[0]
-    addresses = [create_guest(rack, name, options) for name in ("pbx1", "pbx2")]
-    with Caller(0, addresses[0], length=20, pause=8) as one, Caller(1, addresses[1], length=33, pause=8) as two:
-        protect(rack)
-        wait("both servers show a call", lambda: all(server["service"]["calls"] for server in first.servers()), 2 * PATIENCE, pause=1)
-        began = time.monotonic()
-        first.palisade("cluster drain h1 --deadline 10m")
+    """Each host has a system, whose caller leaves gaps at other times. The next host has its recovery points."""
+    first, callers = rack.hosts[0], []
+    with contextlib.ExitStack() as calling:
+        for place, host in enumerate(rack.hosts):
+            name, system = f"pbx{host.number}", options.systems[place % len(options.systems)]
+            address = create_system(rack, name, system, options.guest, host)
+            callers.append(calling.enter_context(Caller(place, address, length=10 + 3 * place, pause=8)))
+            first.palisade(f"replication add {name} --vps {name} --to h{host.number % 3 + 1} {EVERY}")
+            rack.when_free(f"replication run {name}")
+        for caller in callers:
+            caller.await_answer(0)
+        began, seconds = time.monotonic(), []
+        for host in islice(cycle(rack.hosts), options.rounds):
+            for verb, must_hold in (("drain", 0), ("undrain", 1)):
+                asked = time.monotonic()
+                first.palisade(f"cluster {verb} {host.name} --deadline {DEADLINE}")
+                seconds.append(round(time.monotonic() - asked, 1))
+                say(f"{verb} {host.name}: {seconds[-1]} s")
+                if (held := sum(server["host"]["name"] == host.name for server in first.servers())) != must_hold:
+                    raise Failure(f"after its {verb}, {host.name} has {held} servers")
         ended = time.monotonic()
-        if any(server["host"]["name"] == "h1" for server in first.servers()):
-            raise Failure("the drain has left a server on h1")
-        for phone in (one, two):
-            phone.await_answer(ended)
-    calls = one.calls_after(began) + two.calls_after(began)
+        for caller in callers:
+            caller.await_answer(ended)
+    calls = [call for caller in callers for call in caller.calls_after(began)]
     answered = [call for call in calls if call.answered]
-    if cut := sum(call.is_cut for call in answered):
-        raise Failure(f"{cut} of {len(answered)} calls were cut")
-    return {"calls": len(answered), "attempts_not_answered": len(calls) - len(answered), "seconds": ended - began}
+    cut = sum(call.is_cut for call in answered)
+    figures = {"calls": len(answered), "cut": cut, "attempts_not_answered": len(calls) - len(answered), "seconds": seconds}
+    if cut:
+        raise Failure(f"{cut} of {len(answered)} calls were cut: {figures}")
+    return figures
 
 
 def idle(rack: Rack, options: argparse.Namespace) -> Row:
@@ -263,7 +224,7 @@ def idle(rack: Rack, options: argparse.Namespace) -> Row:
     return {"seconds": seconds}
 
 
-ROWS = {"death": death, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle}
+ROWS = {"death": death, "move": move, "many": many, "upgrade": upgrade, "drain": drain, "idle": idle}
 
 
 def measure(row: str, options: argparse.Namespace) -> bool:
@@ -279,12 +240,25 @@ def measure(row: str, options: argparse.Namespace) -> bool:
     return True
 
 
+def some_of(names: list[str]) -> Callable[[str], list[str]]:
+    def choose(text: str) -> list[str]:
+        for name in set(text.split(",")) - set(names):
+            raise argparse.ArgumentTypeError(f"'{name}' is not one of {','.join(names)}")
+        return [name for name in names if name in text.split(",")]
+
+    return choose
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="+", metavar="ROW", help=", ".join(ROWS))
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--guest", type=Path, default=LAYOUT, help="the OCI layout of the reference guest")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--systems", type=some_of(SYSTEMS), default=SYSTEMS, help=f"in `death` and `drain`: some of {','.join(SYSTEMS)}")
+    parser.add_argument("--phones", type=some_of(PHONES), default=PHONES, help=f"in `death` and `move`: some of {','.join(PHONES)}")
+    parser.add_argument("--patient-rounds", type=int, default=sys.maxsize, metavar="N",
+                        help="only the first N rounds of `death` call baresip on TCP and TLS, which takes two minutes to return")
     parser.add_argument("--servers", type=int, default=30, help="in the rows `many` and `idle`")
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, which selects the disk")
     options = parser.parse_args()
@@ -293,6 +267,9 @@ def main() -> int:
     if options.rounds < 1:
         parser.error("--rounds must be 1 or more")
     exit_on_signals()
+    if {"death", "drain"} & set(options.rows):
+        for template in set(options.systems) - {REFERENCE}:
+            templates.fetch(options.palisade, template)
     measured = [measure(row, options) for row in options.rows]
     return 0 if all(measured) else 1
 

@@ -71,7 +71,7 @@ class Running(unittest.TestCase):
     def test_a_command_without_rounds_of_its_own_is_repeated(self) -> None:
         has_passed, printed = self.run_one("""echo '{"n":' $(($(wc -l <target/bench/trial.log) * SIZE)) '}'""")
         self.assertTrue(has_passed)
-        self.assertIn("trial.n 7\n", printed)
+        self.assertIn("trial.n 7 (0 to 14)\n", printed)
 
     def test_figures_of_a_command_that_fails_do_not_count(self) -> None:
         has_passed, printed = self.run_one("""echo '{"n": 1}'; echo no leader; false""")
