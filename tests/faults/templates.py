@@ -1,19 +1,31 @@
 """The archives of templates for the hosts of a rack, which reach no mirror of Debian."""
 
 import os
+import re
 import shutil
 import signal
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 from rack import TESTS, Host, SetupError
 
 CACHE = TESTS.parent / "target/tools/templates"
+SOURCE = TESTS.parent / "src/engines/images/catalogue/archive.rs"
+# A host would try to rebuild an archive of 14 days.
+FRESH_SECONDS = 13 * 24 * 3600
+
+
+def is_cached(template: str) -> bool:
+    [version] = re.findall(r"const ARCHIVE_VERSION: u32 = (\d+);", SOURCE.read_text())
+    return any(time.time() - FRESH_SECONDS < own.stat().st_mtime for own in CACHE.glob(f"{template}-*-v{version}.tar"))
 
 
 def fetch(program: Path, template: str) -> None:
     """Has the demo build the archive, unless the cache has a fresh one. A rack has no way to the mirror, so call this first."""
+    if is_cached(template):
+        return
     with socket.create_server(("127.0.0.1", 0)) as free:
         console = f"127.0.0.1:{free.getsockname()[1]}"
     command = [program.resolve(), "demo", "--template", template, "--cache", CACHE, "--console", console]
