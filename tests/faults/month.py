@@ -20,7 +20,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from rack import Failure, Host, Rack, Row, SetupError, exit_on_signals, wait
-from telephony import REGISTERS_FOR, WAKES_WITHIN, Customer, Exchange, voicemails_in
+from telephony import NOTICES_WITHIN, WAKES_WITHIN, Customer, Exchange, voicemails_in
 from watcher import Watcher, sources
 
 # `rack` has put tests/protection first on the path.
@@ -320,7 +320,7 @@ class Month:
             if customer.name in self.silent:
                 self.exchange.stays_silent(customer)
                 continue
-            seconds = WAKES_WITHIN + (REGISTERS_FOR if customer.name in self.unwoken else 0)
+            seconds = NOTICES_WITHIN if customer.name in self.unwoken else WAKES_WITHIN
             self.unwoken.discard(customer.name)
             if 1 < (late := self.exchange.ring(customer, seconds)):
                 print(f"{'':13}the last phone of {customer.name} rang {late:.0f} s after the first", flush=True)

@@ -59,8 +59,8 @@ done >>pjsip.conf
 """
 # Seconds that a phone on TCP or TLS may take to ring, once its server takes calls again.
 WAKES_WITHIN = 20
-# Seconds for which a customer's phones on TCP and TLS register.
-REGISTERS_FOR = 120
+# The same if nobody wakes it. Linphone's keep-alive then finds the dead connection, after two minutes of TCP's back-off at most.
+NOTICES_WITHIN = 200
 # A shell script that makes the reference guest one customer's system.
 SET_UP = """set -e
 cd /etc/asterisk
@@ -208,8 +208,8 @@ class Customer:
         self.phones: list[Softphone] = []
         for own, transport in enumerate(transports):
             # baresip does not register again when its connection ends.
-            kind, seconds = (Baresip, 3600) if transport == "udp" else (Linphone, REGISTERS_FOR)
-            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", office, self.address, own, transport, seconds))
+            kind = Baresip if transport == "udp" else Linphone
+            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", office, self.address, own, transport))
             rack.callback(self.phones[-1].close)
 
 
