@@ -8,13 +8,12 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use log_format::event::{AttackKind, Standing};
+use log_format::event::{AttackKind, PhonesSpared, Standing};
 use log_format::time::Timestamp;
 
 use super::callers::Callers;
 use super::meter::seconds;
 use super::office::{Kind, LASTS, Office, Port, Socket};
-use super::strikes::LINES;
 use super::{Attempt, CredentialState, Doubt, Name, Subject};
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
@@ -35,8 +34,10 @@ const CAPACITY: usize = 65_536;
 const PLACES: usize = 4;
 /// Maximum number of phones. What goes beyond seven eighths of it is removed when it is reached.
 const MAX_PHONES: usize = CAPACITY * PLACES;
-/// Maximum number of ports that a drop goes around.
-const MAX_SPARED: usize = 4_096;
+/// Ports from which a trunk may work before it is seen there. A drop goes around them too.
+pub(crate) const TRUNK_PORTS: usize = 8;
+/// Single ports that are closed in an hour, beyond one for each phone.
+const SPARE_PORTS: usize = 8;
 /// A system is to blame if it has refused so many phones since its last success, or half of all.
 const REFUSED: usize = 10;
 
@@ -405,7 +406,7 @@ impl Protected {
     pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
         let known = self.table.get(&self.pair(path.source, path.victim));
         let sockets = known.map(|known| known.office.sockets(seconds(now))).unwrap_or_default();
-        (sockets.len() < MAX_SPARED - LINES).then(|| addresses(path.source, sockets))
+        (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS).then(|| addresses(path.source, sockets))
     }
 
     /// As [`Office::close_phone`].
@@ -418,7 +419,7 @@ impl Protected {
     /// Notes a closed port. Returns whether closing single ports no longer stops this source.
     pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
         let known = self.enter((path.source, path.victim), seconds(now));
-        known.is_some_and(|known| known.office.close(socket(path.source, port), LINES, seconds(now)))
+        known.is_some_and(|known| known.office.close(socket(path.source, port), SPARE_PORTS, seconds(now)))
     }
 
     /// Sources with a success since the last call, each about once an hour.

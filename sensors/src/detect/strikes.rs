@@ -15,13 +15,18 @@ use super::{Doubt, Strength, Subject};
 const FEW_STRIKES: usize = 4;
 /// Accounts of a source that are counted by themselves, and so may be forgotten lines. Further ones
 /// are counted together.
-pub(crate) const LINES: usize = 8;
+pub(super) const LINES: usize = 8;
 /// Different accounts of an hour that are told apart.
 pub(super) const NAMES: usize = 32;
 /// Number of addresses of an IPv6 /64 with strikes from which on the whole /64 is charged.
 const HOSTS: usize = 4;
 /// Mean gap of a forgotten line: 10 s for six tries a minute, less a little for network jitter.
 pub(super) const STEADY_GAP: Duration = Duration::from_millis(9_500);
+/// How late a slow server or lost packets may make a line's first try, which shortens the gap to
+/// its second.
+const LATE_TRY: Duration = Duration::from_secs(2);
+/// A gap of so many times the mean is a pause, such as a drop of ours, and no part of the rhythm.
+const PAUSE_FACTOR: u32 = 4;
 /// Most of its tries within a minute.
 const STEADY_PER_MINUTE: usize = 7;
 /// Tries that show how even they are.
@@ -327,7 +332,10 @@ impl Striker {
     /// and one port, evenly spaced, seconds apart.
     pub(super) fn is_like_trunk(&self) -> bool {
         let [Line { port, gaps, .. }] = self.lines.as_slice() else { return false };
-        port.is_some() && STEADY_TRIES <= gaps.count + 1 && gaps.are_over(TRUNK_GAP) && gaps.are_even()
+        port.is_some()
+            && STEADY_TRIES <= gaps.count + 1
+            && gaps.are_over(TRUNK_GAP, Duration::ZERO)
+            && gaps.are_even()
     }
 
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
@@ -367,7 +375,10 @@ impl Line {
         self.last = strike.at;
         let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
         self.pace = match self.gaps.count + 1 {
-            _ if !is_one_device || STEADY_PER_MINUTE < recent || !self.gaps.are_over(STEADY_GAP) => {
+            _ if !is_one_device
+                || STEADY_PER_MINUTE < recent
+                || !self.gaps.are_over(STEADY_GAP, LATE_TRY) =>
+            {
                 Pace::Guessing
             }
             1 => Pace::First,
@@ -406,7 +417,9 @@ impl Gaps {
     fn add(&mut self, gap: Duration) {
         // A longer gap says nothing about the rhythm.
         let millis = u32::try_from(gap.as_millis()).unwrap_or(u32::MAX).min(LONGEST_GAP_MILLIS);
-        if MOST_GAPS <= self.count {
+        let is_pause = self.are_over(STEADY_GAP, LATE_TRY)
+            && self.sum.checked_div(self.count).is_some_and(|mean| mean * PAUSE_FACTOR < millis);
+        if MOST_GAPS <= self.count || is_pause {
             return;
         }
         self.count += 1;
@@ -414,9 +427,9 @@ impl Gaps {
         self.squares += u64::from(millis) * u64::from(millis);
     }
 
-    /// Whether their mean is at least this long.
-    fn are_over(&self, gap: Duration) -> bool {
-        gap * self.count <= Duration::from_millis(self.sum.into())
+    /// Whether their mean is at least this long, if their sum is longer by `slack`.
+    fn are_over(&self, gap: Duration, slack: Duration) -> bool {
+        gap * self.count <= Duration::from_millis(self.sum.into()) + slack
     }
 
     /// Whether the coefficient of variation is below 0.35.

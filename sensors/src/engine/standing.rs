@@ -11,8 +11,7 @@ use sip::Message;
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
 use crate::detect::office::Port;
-use crate::detect::protected::Neighbours;
-use crate::detect::strikes::LINES;
+use crate::detect::protected::{Neighbours, TRUNK_PORTS};
 use crate::detect::{Subject, walks};
 use crate::keyed::Purpose;
 use crate::observation::{Finding, Note};
@@ -80,7 +79,7 @@ impl Engine {
         let is_trunk =
             self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
         let ports = self.setting.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
-        ports.take(if is_trunk { LINES } else { 0 })
+        ports.take(if is_trunk { TRUNK_PORTS } else { 0 })
     }
 
     /// Says so if the list of phones was full.

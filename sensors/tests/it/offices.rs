@@ -206,6 +206,21 @@ fn at_a_new_address_dead_lines_lose_their_own_ports_and_a_guesser_gains_one_try(
 }
 
 #[test]
+fn a_late_answer_and_a_drop_of_ours_turn_no_dead_line_into_a_guesser() {
+    let mut wire = line();
+    let lines = |wire: &mut Wire, _| {
+        (0..4).for_each(|line| ask("REGISTER", 7_000 + line, 880 + line).attempt(wire, 401));
+    };
+    repeat(&mut wire, (1, 8), lines);
+    repeat(&mut wire, (2, 11), lines);
+    wire.idle(Duration::from_secs(280));
+    repeat(&mut wire, (4, 11), lines);
+    let scopes = Vec::from_iter(dropped(&wire).into_iter().map(|(scope, _)| scope));
+    assert!(scopes.iter().all(|scope| matches!(scope, Scope::AddressPort(_))), "{scopes:?}");
+    assert!(4 <= scopes.len(), "{scopes:?}");
+}
+
+#[test]
 fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_ports_are_closed() {
     let mut before = office(9);
     let standings = before.engine.drain_standing(before.now);
