@@ -182,6 +182,7 @@ impl Viewer<'_> {
             E::QuotasSet(set) => partition(&set.partition),
             E::LimitsImposed(imposed) => partition(&imposed.partition),
             E::VolumeMeasured(event) => subject(&event.subject),
+            E::PhonesCounted(event) => subject(&event.subject),
             E::ServerRemembered(known) => partition(&known.profile.partition),
             E::JobCharged(_) => false,
             E::ImageDefined(defined) => offered(&defined.image.offer),

@@ -15,6 +15,7 @@ mod sentences;
 pub mod session;
 mod setup;
 mod vitals;
+mod wake;
 
 use std::net::IpAddr;
 
@@ -40,6 +41,7 @@ pub use self::vitals::{
     Ask, Connection, Ending, EndingCause, Fill, Gauges, Pause, PoolFault, PoolVitals, Question, Reply,
     ServerVitals, Vitals,
 };
+pub use self::wake::{DeadConnection, HiddenResets};
 
 /// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
 /// and silently ignores unknown members.
@@ -218,6 +220,11 @@ pub enum EngineRequest {
     Vitals,
     /// Checks these servers side by side. Answered by [`EngineResponse::Replies`] within 4 s.
     Ask(Vec<Question>),
+    /// Sends one bare ACK for each connection through the running server's own port, so that the
+    /// peer notices that the connection is dead. Takes about a millisecond for each.
+    Wake(VpsId, RunConfig, Vec<DeadConnection>),
+    /// Hides that a server stops or boots from its peers on TCP, or ends that.
+    HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
     /// Asks for a server's disk and memory use. Answered by [`EngineResponse::Usage`], within a

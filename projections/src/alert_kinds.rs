@@ -73,6 +73,7 @@ kinds! {
     Twin = "twin", Critical, SET_UP, "Copied Host";
     Secrets = "secrets", Critical, SET_UP, "Secrets Readable";
     PhonesGone = "phones-gone", Warning, Some(15), "Phones Gone";
+    PhonesNotBack = "phones-not-back", Warning, Some(0), "Phones Not Back";
     PoolNearlyFull = "pool-nearly-full", Warning, Some(0), "Pool Nearly Full";
     HostDiskNearlyFull = "host-disk-nearly-full", Warning, Some(30), "Disk of a Host Nearly Full";
     ServerDiskNearlyFull = "server-disk-nearly-full", Warning, Some(30), "Disk of a Server Nearly Full";

@@ -470,8 +470,8 @@ impl Engine {
                 StreamItem::TlsEnded(ended) => self.tls_ended(&ended, seen, findings),
             }
         }
-        if segment.is_closing() && self.service.is_on() {
-            self.follow_close(segment, seen);
+        if self.service.is_on() {
+            self.follow_segment(segment, seen);
         }
         if self.setting.tls.has(destination_port) {
             self.note_tls_client(segment, has_hello, seen);

@@ -7,6 +7,7 @@ mod activity;
 mod bindings;
 mod calls;
 mod carriers;
+mod connections;
 mod habits;
 mod ids;
 mod judge;
@@ -17,6 +18,7 @@ pub(crate) mod reader;
 mod refusals;
 mod registrations;
 mod responses;
+mod runs;
 mod sight;
 mod system;
 mod tracker;
@@ -25,13 +27,13 @@ mod wait;
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::Text;
+use log_format::event::{PhonesBack, Text};
 use log_format::outcomes::{Outcome, Outcomes};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use activity::Activity;
-pub use tracker::{Server, Tracker};
+pub use tracker::{Arrival, Server, Tracker};
 
 /// A contact that a telephone system has registered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,6 +59,19 @@ pub struct Registered {
     pub address: SocketAddr,
     /// The user of its address of record.
     pub account: Text,
+}
+
+/// A TCP connection that a telephone system had in an earlier run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Connection {
+    /// The system's end.
+    pub own: SocketAddr,
+    /// The other end.
+    pub peer: SocketAddr,
+    /// The number of the next byte that the system would have sent.
+    pub sequence: u32,
+    /// The number of the next byte that it expected.
+    pub acknowledged: u32,
 }
 
 /// A registration of a telephone system at a carrier.
@@ -96,6 +111,10 @@ pub struct Summary {
     pub unreachable: u32,
     /// Distinct IP addresses of these phones.
     pub addresses: Option<u32>,
+    /// The longest registration that it has granted to one of the known phones, in seconds.
+    pub longest_registration: Option<u32>,
+    /// How many phones are back, for two hours after a start that has interrupted some.
+    pub back: Option<PhonesBack>,
     /// Calls in progress, ringing ones included.
     pub calls: Option<u32>,
     /// Of the calls that ended in the last 15 minutes, those that the system or a carrier failed.

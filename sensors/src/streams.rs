@@ -91,6 +91,11 @@ impl Segment<'_> {
         self.has(FIN | RST)
     }
 
+    /// Whether it is a part of the handshake.
+    pub(crate) const fn is_opening(&self) -> bool {
+        self.has(SYN)
+    }
+
     const fn has(&self, flag: u8) -> bool {
         self.flags & flag != 0
     }

@@ -11,8 +11,10 @@ pub(crate) mod nat;
 pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod ports;
+pub(crate) mod resets;
 pub(crate) mod sip;
 pub(crate) mod traffic;
+pub(crate) mod wake;
 
 use std::fs;
 use std::thread;

@@ -49,6 +49,7 @@ mod snapshot_folder;
 mod test_boot;
 mod usage;
 mod vitals;
+mod wake;
 mod watchdog;
 
 use std::collections::BTreeSet;

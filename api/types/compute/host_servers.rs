@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{VpsTask, is_false};
+use super::{PhonesBack, VpsTask, is_false};
 use crate::Time;
 
 /// A host with the servers that the caller may see.
@@ -64,6 +64,10 @@ pub struct DrainedVps {
     pub calls: Option<u32>,
     /// Whether the deadline came before a moment without a call.
     pub overdue: bool,
+    /// Whether it has moved, and its phones are still being awaited. That lasts 150 s at most.
+    pub awaits_phones: bool,
+    /// How many of them are back: so far, or when that wait ended. Null if it had none.
+    pub phones_back: Option<PhonesBack>,
     pub problem: Option<String>,
     /// Whether the drained host is the only one with a recovery point of it, until its job has run.
     pub awaits_copy: bool,

@@ -1,5 +1,6 @@
 //! Whether a telephone system answers, and its phones and trunks.
 
+use log_format::event;
 use serde::{Deserialize, Serialize};
 
 use super::VpsName;
@@ -28,6 +29,11 @@ pub struct Service {
     /// The share of the calls of the last 15 minutes that the system or a trunk has failed.
     pub failed_percent: Option<u8>,
     pub trunks: Vec<Trunk>,
+    /// The longest registration that it has granted. After a restart or a move, a phone may be away
+    /// for so long.
+    pub longest_registration_seconds: Option<u32>,
+    /// Set for two hours after a start that has interrupted phones.
+    pub phones_back: Option<PhonesBack>,
 }
 
 impl Default for Service {
@@ -43,6 +49,49 @@ impl Default for Service {
             blocked_addresses: None,
             failed_percent: None,
             trunks: Vec::new(),
+            longest_registration_seconds: None,
+            phones_back: None,
+        }
+    }
+}
+
+/// How many of the phones that a server had before its start have reached it since.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct PhonesBack {
+    pub phones: u32,
+    /// Those that have registered again, or have answered the server.
+    pub back: u32,
+    /// Those on UDP that have had no reason to send yet. They ring if the server has kept their
+    /// registrations.
+    pub unheard: u32,
+    /// The eight offices with most of the others.
+    pub offices: Vec<MissingOffice>,
+    /// All of this as a sentence.
+    pub detail: String,
+}
+
+/// An address whose phones are not all back.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MissingOffice {
+    pub address: String,
+    /// Its phones that are missing.
+    pub phones: u32,
+}
+
+impl From<&event::PhonesBack> for PhonesBack {
+    fn from(count: &event::PhonesBack) -> Self {
+        let office =
+            |it: &event::MissingOffice| MissingOffice { address: it.address.to_string(), phones: it.phones };
+        Self {
+            phones: count.phones,
+            back: count.back,
+            unheard: count.unheard,
+            offices: count.offices.iter().map(office).collect(),
+            detail: count.to_string(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, PointCheck, VpsName, VpsProblem, VpsStop};
+use super::{Cause, PhonesBack, PointCheck, VpsName, VpsProblem, VpsStop};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -50,6 +50,10 @@ pub struct VpsTask {
     pub idle: Option<IdleWait>,
     /// Whether the deadline came before a moment without a call.
     pub overdue: bool,
+    /// Whether the task has ended, and the phones that it has interrupted are still being awaited.
+    pub awaits_phones: bool,
+    /// How many of them are back: so far, or when that wait ended. Null if the server had none.
+    pub phones_back: Option<PhonesBack>,
     /// The bytes that the current step has processed so far, or the size of an uploaded backup.
     pub done_bytes: Option<u64>,
     /// The bytes that the current step has to process in total, if known.

@@ -1,12 +1,15 @@
-//! How a host finds out whether one of its virtual servers serves.
+//! How a host finds out whether one of its virtual servers serves, and whether its phones are back.
 
 use std::fmt::{self, Display, Formatter};
+use std::net::IpAddr;
 use std::str::FromStr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::{Fields, Subject};
+use crate::ids::JobId;
 
 /// The port of a check that names none.
 pub const DEFAULT_SIP_PORT: u16 = 5060;
@@ -99,9 +102,111 @@ impl SipAnswered {
     }
 }
 
+/// How many of the phones that a server had before its last start have reached it since.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PhonesBack {
+    /// The phones that it had.
+    pub phones: u32,
+    /// Those that have registered again, or have answered the server.
+    pub back: u32,
+    /// Those on UDP that have had no reason to send yet. They ring if the server has kept their
+    /// registrations.
+    pub unheard: u32,
+    /// The offices with most of the others, at most [`PhonesBack::MAX_OFFICES`].
+    pub offices: Vec<MissingOffice>,
+}
+
+/// An address whose phones are not all back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingOffice {
+    /// The address.
+    pub address: IpAddr,
+    /// Its phones that are missing.
+    pub phones: u32,
+}
+
+impl PhonesBack {
+    /// The most offices that are named.
+    pub const MAX_OFFICES: usize = 8;
+    /// How long after a start phones are awaited: a template's longest registration, and a retry.
+    pub const WAIT: Duration = Duration::from_secs(145);
+
+    /// Such as `412 of 420 phones are back`.
+    pub fn headline(&self) -> String {
+        format!(
+            "{} of {} {} back",
+            self.back,
+            self.phones,
+            if self.phones == 1 { "phone is" } else { "phones are" }
+        )
+    }
+
+    /// The phones that should be back, and are not.
+    pub const fn missing(&self) -> u32 {
+        self.phones.saturating_sub(self.back).saturating_sub(self.unheard)
+    }
+}
+
+impl Display for PhonesBack {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        let Self { unheard, offices, .. } = self;
+        out.write_str(&self.headline())?;
+        let mut others = self.missing();
+        for (place, MissingOffice { address, phones }) in offices.iter().enumerate() {
+            write!(out, "{} {phones} at {address}", if place == 0 { "; missing:" } else { "," })?;
+            others = others.saturating_sub(*phones);
+        }
+        if 0 < others {
+            write!(out, ", {others} elsewhere")?;
+        }
+        if 0 < *unheard {
+            write!(out, "; {unheard} on UDP not heard yet")?;
+        }
+        Ok(())
+    }
+}
+
+/// The phones of a server that a task has interrupted are back, or the wait for them is over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PhonesCounted {
+    /// The server.
+    pub subject: Subject,
+    /// The task.
+    pub job: JobId,
+    /// What its host has counted.
+    pub count: PhonesBack,
+}
+
+impl PhonesCounted {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.word("job", self.job);
+        out.word("phones", self.count.phones);
+        out.word("back", self.count.back);
+        out.word("unheard", self.count.unheard);
+        out.list("offices", self.count.offices.iter().map(|office| office.address));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_count_of_phones_names_the_offices_that_are_missing() {
+        let office = |last, phones| MissingOffice { address: [203, 0, 113, last].into(), phones };
+        let count =
+            PhonesBack { phones: 420, back: 409, unheard: 3, offices: vec![office(7, 5), office(9, 2)] };
+        assert_eq!(
+            count.to_string(),
+            "409 of 420 phones are back; missing: 5 at 203.0.113.7, 2 at 203.0.113.9, 1 elsewhere; \
+             3 on UDP not heard yet"
+        );
+        assert_eq!(
+            PhonesBack { phones: 1, back: 1, ..PhonesBack::default() }.to_string(),
+            "1 of 1 phone is back"
+        );
+    }
 
     #[test]
     fn a_check_is_read_as_people_type_it_and_written_in_one_form() {

@@ -513,5 +513,7 @@ events! {
         0x0c4b BillingZoneSet(BillingZoneSet), schema 1, Audit, level 16;
         /// A fault of a host has begun, or is over.
         0x0c4c FaultObserved(FaultObserved), schema 1, Control, level 16;
+        /// The phones of an interrupted server are back, or the wait for them is over.
+        0x0c4d PhonesCounted(PhonesCounted), schema 1, Control, level 16;
     }
 }

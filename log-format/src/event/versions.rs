@@ -48,6 +48,8 @@ pub enum Feature {
     BlocksAtSystems,
     /// Accounts that keep failing, and a sensor's full list of phones, are mailed.
     MailsAboutPhones,
+    /// The log records how many phones are back after a task.
+    PhonesBack,
 }
 
 impl Feature {
@@ -63,7 +65,8 @@ impl Feature {
             | Self::CustomerTerms
             | Self::HostFaults
             | Self::BlocksAtSystems
-            | Self::MailsAboutPhones => 16,
+            | Self::MailsAboutPhones
+            | Self::PhonesBack => 16,
         };
         Level::new(first) <= level
     }

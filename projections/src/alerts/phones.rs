@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Outcomes};
 use log_format::time::Timestamp;
 
@@ -10,6 +11,8 @@ use crate::decide::Alerts;
 
 /// The most carriers that a sentence names.
 const MAX_NAMED_CARRIERS: usize = 3;
+/// So many missing phones of one office are more than a laptop that was shut meanwhile.
+const MISSED_PHONES: u32 = 2;
 /// How long phones may take to register again after the end of a block.
 const RETURN_AFTER_BLOCK: Duration = Duration::from_secs(300);
 
@@ -45,6 +48,8 @@ pub struct PhoneFacts {
     pub outcomes: Outcomes,
     /// Whether the kernel passes the packets of its phones.
     pub passage: Outcome<()>,
+    /// Whether the phones that it had before its last start have come back in time.
+    pub back: Outcome<PhonesBack>,
 }
 
 impl PhoneFacts {
@@ -59,6 +64,20 @@ impl PhoneFacts {
             }
         }
     }
+
+    /// Judges the count of a server that has run for so long; `None`: it does not run.
+    pub fn judge_return(count: Option<&PhonesBack>, run: Option<Duration>) -> Outcome<PhonesBack> {
+        let is_missed = |count: &&PhonesBack| {
+            count.offices.iter().any(|office| MISSED_PHONES <= office.phones)
+                || count.missing() == count.phones
+        };
+        match (count.filter(is_missed), run) {
+            (None, Some(_)) => Outcome::Works,
+            (Some(count), Some(run)) if PhonesBack::WAIT <= run => Outcome::Fails(count.clone()),
+            (Some(_), _) | (None, None) => Outcome::Unknown,
+        }
+    }
+
     /// The sides at fault, without those whose trouble follows from another's.
     pub fn sides(&self) -> Vec<Side> {
         let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
@@ -157,6 +176,26 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         &format!("{listing}; ask whether their office has power and internet"),
     );
+    find_not_back(system, facts, findings);
+}
+
+fn find_not_back(
+    System { about, listing, is_out, .. }: System<'_>,
+    facts: &PhoneFacts,
+    findings: &mut Findings,
+) {
+    match &facts.back {
+        Outcome::Works => {}
+        // Any other trouble of its phones says more.
+        Outcome::Fails(count) if !is_out && facts.sides().iter().all(|side| *side == Side::Carrier) => {
+            let text = format!("{}: since its start only {count}", about.name());
+            let remedy = format!("{listing}; they come back when they register again, or are restarted");
+            findings.found.push(about.alert(AlertKind::PhonesNotBack, &text, &remedy));
+        }
+        Outcome::Fails(_) | Outcome::Unknown => {
+            _ = findings.undecided.insert(about.id(AlertKind::PhonesNotBack))
+        }
+    }
 }
 
 fn worded<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> String) -> Outcome<String> {

@@ -144,7 +144,9 @@ pub(super) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
         Kind::SitePointExpected | Kind::SitePointReceived => return None,
         Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::VpsImported => return None,
-        Kind::JobCharged | Kind::VolumeMeasured | Kind::ServerRemembered => return None,
+        Kind::JobCharged | Kind::PhonesCounted | Kind::VolumeMeasured | Kind::ServerRemembered => {
+            return None;
+        }
         Kind::LeaseTermsSet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),

@@ -5,7 +5,8 @@ use std::time::Duration;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
-    Event, Evidence, Narrowing, Person, Rule, Sanction, Scope, Subject, SubjectKind, Text, TotpRemoved,
+    Event, Evidence, MissingOffice, Narrowing, Person, PhonesBack, Rule, Sanction, Scope, Subject,
+    SubjectKind, Text, TotpRemoved,
 };
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
 use log_format::time::Timestamp;
@@ -15,7 +16,7 @@ use crate::alerts::{About, AlertKind};
 use crate::samples::{ATTACKER, VICTIM, attack_from, fraud};
 
 /// The names of the examples.
-pub const EXAMPLES: [&str; 15] = [
+pub const EXAMPLES: [&str; 16] = [
     "test",
     "sip-attack",
     "tftp-attack",
@@ -31,6 +32,7 @@ pub const EXAMPLES: [&str; 15] = [
     "replication-recovered",
     "alert",
     "alert-ended",
+    "phones-back",
 ];
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -70,6 +72,16 @@ impl Writer<'_> {
             "replication-failed" => self.replication([&server, &target], Some(&reason), now),
             "replication-recovered" => self.replication([&server, &target], None, now),
             "alert" | "alert-ended" => self.alerts(&[dead_host(now)], name == "alert-ended", now)?,
+            "phones-back" => {
+                let server =
+                    Subject { id: VpsId::default(), name: "pbx1".to_owned(), partition: "acme".to_owned() };
+                let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
+                self.phones_back(
+                    "host1",
+                    vec![(&server, &PhonesBack { phones: 420, back: 412, unheard: 0, offices })],
+                    now,
+                )
+            }
             _ => return None,
         };
         mail.subject.insert_str(0, "[Example] ");

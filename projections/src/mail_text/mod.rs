@@ -10,6 +10,7 @@ mod attack;
 mod examples;
 mod layout;
 mod lines;
+mod phones;
 mod replication;
 mod summary;
 #[cfg(test)]

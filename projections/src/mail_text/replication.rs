@@ -29,8 +29,8 @@ impl Writer<'_> {
         mail.link("Open the console", self.url("/replication"))
     }
 
-    /// The mail about a slow network link, a test boot, a lost snapshot or a failed rollback;
-    /// `None` for other events.
+    /// The mail about a slow network link, a test boot, a lost snapshot, a failed rollback or the
+    /// phones after a takeover; `None` for other events.
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other events have topics of their own, or no mail"
@@ -47,6 +47,7 @@ impl Writer<'_> {
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
             ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
             ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
+            ComputeEvent::PhonesCounted(counted) => self.phones_back_mail(counted, at),
             ComputeEvent::JobEnded(JobEnded {
                 subject: Some(subject),
                 ending: JobOutcome::Failed(problem),

@@ -11,6 +11,7 @@ pub mod meter;
 pub mod partitions;
 pub mod reconciler;
 pub mod remote;
+pub mod resets;
 pub mod servers;
 pub mod site_request;
 pub mod stalls;

@@ -25,8 +25,8 @@ const OBSERVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The delay before the same start, stop or removal is tried again, so that a server that exits at
 /// once does not fill the log.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
-/// The shorter retry delay: after an attempt that reached no engine or found a bridge or a pool
-/// missing, and after a report that changed nothing.
+/// The shorter retry delay: after an attempt that reached no engine, found a bridge or a pool
+/// missing or a lease run out, and after a report that changed nothing.
 const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The most actions of one kind at once, so a booting host starts its servers in batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
@@ -271,7 +271,7 @@ impl Reconciler {
         let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
         let is_power = matches!(name, ActionKey::Power(_));
         let is_waiting = matches!(report, Some(Report::Condition { condition: Condition::Failed(problem), .. })
-            if problem.code == ProblemCode::Missing);
+            if matches!(problem.code, ProblemCode::Missing | ProblemCode::Fenced));
         let rests_long = match report {
             Some(_) => is_power && !is_waiting && !matches!(planned.action, Action::Report(_)),
             None => !is_power,

@@ -10,7 +10,7 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
 
-use crate::decide::{Compute, Job, Report, Run, ScheduleState, Vps};
+use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Run, ScheduleState, Vps};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
     NicConfig, RunConfig, Running, TransferRequest,
@@ -20,6 +20,8 @@ use engine_protocol::{
 const RETRY_DELAYS_SECONDS: [u64; 3] = [2, 5, 10];
 /// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
 const SCHEDULED_RETRY_DELAYS_SECONDS: [u64; 3] = [30, 120, 300];
+/// How long the copy that follows a server to its new host leaves disk and processors to its boot.
+const HEAD_START_SECONDS: u64 = 5;
 
 /// Identifies an action. A running action is cancelled once its key is no longer planned.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -264,11 +266,23 @@ fn plan_job_step(compute: &Compute, job: &Job, host: HostId) -> Option<PlannedAc
         |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
     let is_patient = job.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
     let pauses = if is_patient { SCHEDULED_RETRY_DELAYS_SECONDS } else { RETRY_DELAYS_SECONDS };
-    let pause = job.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)));
-    Some(PlannedAction {
-        after: Duration::from_secs(pause.copied().unwrap_or(0)),
-        ..PlannedAction::new(name, action)
-    })
+    let pause = job.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)).copied());
+    let pause = pause.or_else(|| would_delay_boot(compute, job).then_some(HEAD_START_SECONDS));
+    Some(PlannedAction { after: Duration::from_secs(pause.unwrap_or(0)), ..PlannedAction::new(name, action) })
+}
+
+/// Whether a job is about to copy a telephone system that boots on its new host. Its phones come
+/// first.
+fn would_delay_boot(compute: &Compute, job: &Job) -> bool {
+    let is_unasked =
+        job.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
+    let boots = |vps: &Vps| {
+        vps.is_on
+            && vps.former_place.is_some()
+            && compute.is_telephone_system(vps)
+            && job.started_at.since(vps.condition.1).as_secs() < HEAD_START_SECONDS
+    };
+    is_unasked && job.done.is_empty() && job.vps().and_then(|id| compute.vps(id)).is_some_and(boots)
 }
 
 fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
@@ -513,7 +527,10 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
             return None;
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        (true, None, _) if compute.is_leased(vps) => Action::StartLeased(start_request(compute, vps)),
+        // The renewal also releases a lease from an earlier stay, which would refuse the start.
+        (true, None, _) if compute.is_leased(vps) || is_arriving(vps) => {
+            Action::StartLeased(start_request(compute, vps))
+        }
         (true, None, _) => Action::Request(start_request(compute, vps), None),
         (false, None, _) if vps.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
         (false, ..) => Action::Request(EngineRequest::Stop(fence, vps.stop_grace), None),
@@ -525,6 +542,11 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
         is_start: vps.is_on && running.is_none(),
         ..PlannedAction::new(ActionKey::Power(vps.id), action)
     })
+}
+
+/// Whether a server may be about to start on this host for the first time since a takeover.
+const fn is_arriving(vps: &Vps) -> bool {
+    vps.former_place.is_some() && !vps.is_reconciled
 }
 
 fn plan_leftover_removal(compute: &Compute, leftover: &Leftover) -> Option<PlannedAction> {

@@ -78,6 +78,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::JobCharged(charged) => {
             format!("The task {:.8} counts for its partition's quotas.", charged.job.to_string())
         }
+        ComputeEvent::PhonesCounted(counted) if counted.count.phones == 0 => {
+            format!("{} had no phones that were awaited.", named(&counted.subject.name))
+        }
+        ComputeEvent::PhonesCounted(counted) => {
+            format!("At {}, {}.", named(&counted.subject.name), counted.count)
+        }
         ComputeEvent::VolumeMeasured(measured) => {
             format!("The volume of {} has {}.", named(&measured.subject.name), bytes_in_words(measured.bytes))
         }

@@ -19,6 +19,7 @@ mod live;
 mod moves;
 mod neighbours;
 mod newcomers;
+mod phones_back;
 mod points;
 mod quotas;
 mod reconciler;

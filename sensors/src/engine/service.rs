@@ -9,7 +9,7 @@ use super::setting::Origin;
 use super::{Engine, Seen};
 use crate::packet::Datagram;
 use crate::service::Activity;
-use crate::service::reader::{Passage, Source};
+use crate::service::reader::{Passage, Sent, Source};
 use crate::streams::Segment;
 
 impl Engine {
@@ -62,25 +62,31 @@ impl Engine {
         }
     }
 
-    /// Notes a FIN or RST of a followed system. That of a phone could be forged.
+    /// Notes a TCP segment of a followed system. That of a phone could be forged.
     #[inline(never)]
-    pub(super) fn follow_close(&mut self, segment: &Segment<'_>, seen: Seen) {
-        let Segment { source, source_port, destination, destination_port, .. } = *segment;
-        if seen.is_tunnelled || !self.service.follows(source) {
+    pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: Seen) {
+        let Segment { source, destination, sequence, acknowledged, payload, .. } = *segment;
+        if seen.is_tunnelled || segment.is_opening() || !self.service.follows(source) {
             return;
         }
         let is_genuine = match seen.card {
             Some(card) => self.servers.addresses_of(card).contains(&source),
             None => self.service.has_sender(source, self.sender) || !self.is_near(destination),
         };
-        if is_genuine {
-            let has_standing = self.protected.knows(destination, source, seen.now);
-            self.service.closed(
-                (source, source_port).into(),
-                (destination, destination_port).into(),
-                has_standing,
-            );
+        if !is_genuine {
+            return;
         }
+        let (system, peer) =
+            ((source, segment.source_port).into(), (destination, segment.destination_port).into());
+        let sent = if segment.is_closing() {
+            self.service.closed(system, peer, self.protected.knows(destination, source, seen.now));
+            Sent::Close
+        } else if payload.is_empty() {
+            Sent::Ack { acknowledged }
+        } else {
+            Sent::Data { sequence: sequence.wrapping_add(payload.len() as u32), acknowledged }
+        };
+        self.service.segment(system, peer, sent);
     }
 
     /// Whether the system whose address a message has as its source has sent it. A packet that is

@@ -24,6 +24,8 @@ pub struct Activity {
     /// The addresses that have asked it, or to which it has responded.
     pub(super) peers: BTreeMap<IpAddr, Peer>,
     pub(super) facts: Vec<Fact>,
+    /// What it has last sent on each TCP connection.
+    pub(super) connections: BTreeMap<Ends, Sent>,
     /// There was no room for some facts.
     pub(super) has_lost: bool,
     /// The same for signs.
@@ -40,6 +42,7 @@ impl Activity {
             has_tls_client: false,
             peers: BTreeMap::new(),
             facts: Vec::new(),
+            connections: BTreeMap::new(),
             has_lost: false,
             has_lost_signs: false,
         }
@@ -58,6 +61,17 @@ impl Activity {
     pub(super) fn changes(&self) -> usize {
         self.facts.iter().filter(|fact| !matches!(fact, Fact::Sign(_))).count()
     }
+}
+
+/// A system's port and the other end of a connection.
+pub(super) type Ends = (u16, SocketAddr);
+
+/// A TCP segment of a system. `sequence` is the number of the byte after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Sent {
+    Data { sequence: u32, acknowledged: u32 },
+    Ack { acknowledged: u32 },
+    Close,
 }
 
 /// What has passed between a system and one address.

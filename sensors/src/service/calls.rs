@@ -179,6 +179,13 @@ impl Calls {
         self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
     }
 
+    /// Takes over the calls of the same run on a former host, with no more than `room` further legs.
+    pub(super) fn merge(&mut self, former: Self, room: usize) {
+        for (id, leg) in former.legs.into_iter().take(room) {
+            self.legs.entry(id).or_insert(leg);
+        }
+    }
+
     pub(super) fn end_all(&mut self) {
         self.legs.clear();
     }

@@ -103,6 +103,7 @@ impl System {
     fn replied(&mut self, target: &Target, status: u16, now: Timestamp) {
         let address = target.address;
         if self.phones.has_peer(address, target.user) {
+            self.phones.responded(address);
             let is_missed = self.offices.misses(address.ip());
             if target.purpose == Purpose::Check && self.phones.answered(address, is_missed, now) {
                 self.offices.is_back(address.ip());

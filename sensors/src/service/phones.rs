@@ -22,6 +22,8 @@ const MAX_SECONDS: u32 = 7 * 24 * 3_600;
 const JITTER: Duration = Duration::from_secs(1);
 /// A shorter absence is no break.
 const BREAK: Duration = Duration::from_secs(300);
+/// A phone that went so shortly before the end of a run was cut off by the stop.
+const STOP_TAKES: Duration = Duration::from_secs(60);
 /// After so long an absence a phone is one that comes and goes, even if its whole office was gone.
 const NIGHT: Duration = Duration::from_secs(4 * 3_600);
 
@@ -37,6 +39,10 @@ struct Binding {
     refreshed_at: Timestamp,
     /// The seconds between its last two REGISTERs; 0 after the first.
     period: u32,
+    /// It has registered over a connection.
+    is_connected: bool,
+    /// The system has restarted, and has not heard of it since.
+    is_awaited: bool,
     presence: Presence,
 }
 
@@ -44,6 +50,11 @@ impl Binding {
     fn gone_since(&self, now: Timestamp) -> Option<Timestamp> {
         let lapsed_at = Some(self.phone.until).filter(|until| *until <= now);
         lapsed_at.into_iter().chain(self.presence.unreachable_since(now)).min()
+    }
+
+    /// Whether it is awaited, and has not come back with another contact.
+    const fn is_away(&self) -> bool {
+        self.is_awaited && !self.presence.is_left_out
     }
 
     /// Whether it is gone by a lapse that says nothing about it.
@@ -161,6 +172,10 @@ impl Phones {
         self.at(address, None).next().is_some()
     }
 
+    pub(super) fn has_port(&self, address: SocketAddr) -> bool {
+        self.at(address.ip(), Some(address.port())).next().is_some()
+    }
+
     /// Whether a phone has this address and port, and this account.
     pub(super) fn has_asker(&self, address: SocketAddr, user: Id) -> bool {
         self.at(address.ip(), Some(address.port())).any(|held| held.user == user)
@@ -168,8 +183,7 @@ impl Phones {
 
     /// Whether a phone has this address, and this port or this account.
     pub(super) fn has_peer(&self, address: SocketAddr, user: Id) -> bool {
-        self.at(address.ip(), Some(address.port())).next().is_some()
-            || self.at(address.ip(), None).any(|held| held.user == user)
+        self.has_port(address) || self.at(address.ip(), None).any(|held| held.user == user)
     }
 
     pub(super) fn has_record_at(&self, record: Id, address: IpAddr) -> bool {
@@ -231,6 +245,12 @@ impl Phones {
         if contacts.is_empty() {
             self.habits.note(record, now);
         }
+        // An awaited phone whose registration the system has lost is still awaited.
+        for ((_, contact), held) in self.bindings.range_mut(contacts_of(record)) {
+            if held.is_away() && !contacts.contains(contact) {
+                held.phone.until = held.phone.until.min(now);
+            }
+        }
         self.remove(contacts_of(record), |(_, contact), held| {
             contacts.is_empty() || (now < held.phone.until && !contacts.contains(&contact))
         });
@@ -290,7 +310,49 @@ impl Phones {
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
         let user = ids::user(account.as_bytes());
         let phone = Phone { account, address, user_agent, until, is_unreachable: false };
-        self.insert(key, Binding { phone, user, device, refreshed_at: now, period, presence });
+        let (is_connected, is_awaited) = (connection.is_some(), false);
+        self.insert(
+            key,
+            Binding { phone, user, device, refreshed_at: now, period, is_connected, is_awaited, presence },
+        );
+    }
+
+    /// The longest registration of those that have not run out, in seconds.
+    pub(super) fn longest_registration(&self, now: Timestamp) -> Option<u32> {
+        let registered = self.bindings.values().filter(|held| now < held.phone.until);
+        let longest = registered.map(|held| held.phone.until.since(held.refreshed_at)).max()?;
+        u32::try_from(longest.as_secs()).ok()
+    }
+
+    /// Awaits the phones that were there at this time and have not registered since `next`. Returns
+    /// how many were there.
+    pub(super) fn await_all(&mut self, at: Timestamp, next: Timestamp) -> u32 {
+        let mut phones = 0;
+        for held in self.bindings.values_mut().filter(|held| !held.presence.is_left_out) {
+            let is_reachable =
+                held.presence.unreachable_since(at).is_none_or(|since| at.since(since) < STOP_TAKES);
+            let was_there = held.is_awaited || (at < held.phone.until && is_reachable);
+            held.is_awaited = was_there && held.refreshed_at <= next;
+            phones += u32::from(was_there);
+        }
+        phones
+    }
+
+    pub(super) fn await_none(&mut self) {
+        self.bindings.values_mut().for_each(|held| held.is_awaited = false);
+    }
+
+    /// The address of each awaited phone, and whether the system would hear of it until this time.
+    pub(super) fn awaited(&self, until: Timestamp) -> impl Iterator<Item = (IpAddr, bool)> {
+        self.bindings.values().filter(|held| held.is_away()).map(move |held| {
+            let is_due = held.is_connected || held.presence.answers_checks || held.phone.until <= until;
+            (held.phone.address.ip(), is_due)
+        })
+    }
+
+    /// This address has responded to a request of the system, so it can be called.
+    pub(super) fn responded(&mut self, address: SocketAddr) {
+        self.change_at(address.ip(), Some(address.port()), |held, _| held.is_awaited = false);
     }
 
     /// The system has sent OPTIONS to this address.

@@ -10,12 +10,13 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use sip::{HeaderName, Message, StartLine, Uri};
 
+pub(crate) use super::activity::Sent;
 use super::activity::{Activity, CallStep, Fact, TrunkStep};
 use super::bindings::{self, Request, Wish};
 use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
-pub(super) use signs::{MAX_ASKERS, MAX_PEERS};
+pub(super) use signs::{MAX_ASKERS, MAX_PEERS, MAX_SEGMENTS};
 use signs::{MAX_SIGNS, Probe};
 use visitors::Visitors;
 
@@ -101,6 +102,7 @@ pub(crate) struct Reader {
     provoked: usize,
     signs: usize,
     peers: usize,
+    segments: usize,
 }
 
 impl Reader {
@@ -118,6 +120,7 @@ impl Reader {
             provoked: 0,
             signs: 0,
             peers: 0,
+            segments: 0,
         };
         reader.follow(followed);
         reader
@@ -350,7 +353,7 @@ impl Reader {
             });
             self.members = self.systems.values().filter(|system| system.is_member).count();
         }
-        (self.facts, self.provoked, self.signs, self.peers) = (0, 0, 0, 0);
+        (self.facts, self.provoked, self.signs, self.peers, self.segments) = (0, 0, 0, 0, 0);
         let taken = self.systems.iter_mut().filter_map(|(address, system)| {
             (system.facts, system.provoked, system.signs) = (0, 0, 0);
             let idle = Activity::new(*address);

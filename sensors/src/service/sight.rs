@@ -17,6 +17,8 @@ const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
 const REPORT_TAKES: Duration = Duration::from_secs(10);
 /// How much later than its activity a sensor's clue about the same packet may come.
 const CLUE_TAKES: Duration = Duration::from_secs(5);
+/// A system takes no call so soon after its start.
+const BOOT_TAKES: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sight {
@@ -57,6 +59,11 @@ impl Sight {
         self.has_restarted = true;
     }
 
+    /// Its run began at this time. If it has been watched since, it has no call that was not seen.
+    pub(super) fn started(&mut self, began: Timestamp) {
+        self.has_restarted |= self.since.is_none_or(|since| since <= began.after(BOOT_TAKES));
+    }
+
     /// Notes a registration. After the wait, only an unseen phone that refreshes prolongs it.
     pub(super) fn granted(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
         if !self.has_waited(now) || (is_new && grant.is_refresh) {
@@ -69,6 +76,7 @@ impl Sight {
     pub(super) fn continue_from(&mut self, former: &Self) {
         (self.since, self.interval) = (self.since.min(former.since), former.interval.or(self.interval));
         self.reported_at = self.reported_at.or(former.reported_at);
+        self.has_restarted |= former.has_restarted;
         self.encrypted = self.encrypted.or(former.encrypted);
         self.unwatched_at = self.unwatched_at.or(former.unwatched_at);
     }

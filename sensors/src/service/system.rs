@@ -9,15 +9,17 @@ use serde::{Deserialize, Serialize};
 use super::activity::{Activity, Fact, Grant, Registration};
 use super::calls::Calls;
 use super::carriers::Carriers;
+use super::connections::Connections;
 use super::ids::{self, Id};
 use super::judge::Counted;
 use super::offices::Offices;
 use super::phones::{LAPSED_LASTS, Phones};
 use super::presence::Presence;
-use super::reader::MAX_REPORTED;
+use super::reader::{MAX_REPORTED, MAX_SEGMENTS};
 use super::refusals::Refusals;
 use super::registrations::Registrations;
 use super::responses::Responses;
+use super::runs::Run;
 use super::sight::Sight;
 use super::trunks::Trunks;
 
@@ -26,6 +28,8 @@ const MAX_PHONES: usize = 16_384;
 const MAX_LEGS: usize = 16_384;
 /// How long after a move the system's requests may stay unanswered through no fault of a peer.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
+/// A run that begins on this host is younger than this when the former host's knowledge comes.
+const BEFORE_ARRIVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct System {
@@ -34,6 +38,10 @@ pub(super) struct System {
     pub(super) sight: Sight,
     pub(super) phones: Phones,
     pub(super) calls: Calls,
+    pub(super) connections: Connections,
+    pub(super) run: Run,
+    /// When the last time began in which no sensor watched.
+    pub(super) unwatched_from: Option<Timestamp>,
     pub(super) trunks: Trunks,
     pub(super) served: Option<(Timestamp, u16)>,
     pub(super) responses: Responses,
@@ -59,6 +67,9 @@ impl System {
             sight: Sight::new(watched_since),
             phones: Phones::default(),
             calls: Calls::default(),
+            connections: Connections::default(),
+            run: Run::default(),
+            unwatched_from: None,
             trunks: Trunks::default(),
             served: None,
             responses: Responses::default(),
@@ -79,9 +90,10 @@ impl System {
         self.phones.len() + self.calls.len()
     }
 
-    /// Takes in an activity, and holds no more than `most` phones and legs afterwards.
-    pub(super) fn hear(&mut self, activity: Activity, most: usize, now: Timestamp) {
-        let Activity { served_on, has_reported, peers, facts, mut has_lost, .. } = activity;
+    /// Takes in an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`: the
+    /// host has places for connections to spare.
+    pub(super) fn hear(&mut self, activity: Activity, (most, is_roomy): (usize, bool), now: Timestamp) {
+        let Activity { served_on, has_reported, peers, facts, connections, mut has_lost, .. } = activity;
         self.is_stopped &= !activity.has_sent;
         if activity.has_tls_client {
             self.sight.has_tls_client(now);
@@ -102,6 +114,10 @@ impl System {
             }
         }
         self.hear_peers(&peers, now);
+        let places = self.owner.map_or(0, |_| Connections::places(self.phones.len(), is_roomy));
+        for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
+            self.connections.hear(ends, sent, places, now);
+        }
         if has_lost {
             self.phones.forget_lapsed(Duration::ZERO, |_| false, now);
             self.lose(now, now);
@@ -178,7 +194,9 @@ impl System {
         held - self.len()
     }
 
+    /// Its run has ended by this time.
     pub(super) fn restarted(&mut self, now: Timestamp) {
+        self.end_run(now, now);
         self.sight.restarted();
         self.calls.end_all();
         self.phones.presences().for_each(Presence::restarted);
@@ -187,8 +205,12 @@ impl System {
         self.is_stopped = true;
     }
 
-    /// Takes over what its former host knew, with no more than `room` further phones.
+    /// Takes over what its former host knew, with no more than `room` further phones and legs.
     pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
+        let (before, is_same_run) = (self.len(), !matches!(former.run, Run::Ended { .. }));
+        self.run = former.run;
+        self.calls.merge(former.calls, room.min(MAX_LEGS.saturating_sub(self.calls.len())));
+        let room = room - (self.len() - before);
         let present = Vec::from_iter(self.phones.present(now));
         self.responses.merge(former.responses, |address| self.phones.has_address(address));
         self.registrations.merge(former.registrations);
@@ -200,6 +222,8 @@ impl System {
         if !self.phones.merge(former.phones, MAX_PHONES.min(self.phones.len() + room)) {
             self.sight.lose(now);
         }
+        let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
+        self.connections.merge(former.connections, Connections::places(self.phones.len(), true), used_until);
         for (address, device) in present {
             self.offices.is_back(address);
             self.has_moved(device, now);
@@ -211,7 +235,8 @@ impl System {
         self.forget_open_requests();
     }
 
-    pub(super) fn sweep(&mut self, now: Timestamp) {
+    pub(super) fn sweep(&mut self, is_roomy: bool, now: Timestamp) {
+        self.sweep_runs(is_roomy, now);
         self.phones.forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
         self.calls.sweep(now);
     }

@@ -2,12 +2,14 @@
 
 mod transfer;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::codec::{decode_state, encode_state};
+use log_format::event::{MissingOffice, PhonesBack};
 use log_format::ids::VpsId;
 use log_format::outcomes::Part;
 use log_format::time::Timestamp;
@@ -17,17 +19,22 @@ use super::activity::Activity;
 use super::calls::Tally;
 use super::reader::MAX_MEMBERS;
 use super::system::System;
-use super::{Phone, Registered, Summary, count, ids};
+use super::{Connection, Phone, Registered, Summary, count, ids};
 use crate::Coverage;
+pub use transfer::Arrival;
 
 /// The most phones and legs of calls of all systems together.
 const MAX_HELD: usize = 131_072;
+/// The connections of all systems together from which on each system has only its own places.
+const MAX_CONNECTIONS: usize = 65_536;
+/// How long the systems of a server that has left are kept for the last question of its next host.
+const DEPARTED_LAST: Duration = Duration::from_secs(30);
 /// After a longer time without a sensor, the counts are unknown.
 const MAX_GAP: Duration = Duration::from_secs(120);
 /// How often what has expired is removed.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 /// Part of the checksum of a saved tracker. Change it with the saved types and with the ids.
-const FORMAT: &[u8] = b"phones 2";
+const FORMAT: &[u8] = b"phones 3";
 /// Tells a saved tracker from an export in the checksum.
 const KIND: &[u8] = b"tracker";
 
@@ -62,6 +69,9 @@ pub struct Tracker {
     /// How often phones have come from another host.
     #[serde(skip)]
     imports: u64,
+    /// The systems of servers that have just left, each with the time of that.
+    #[serde(skip)]
+    departed: BTreeMap<IpAddr, (Timestamp, System)>,
 }
 
 impl Tracker {
@@ -77,10 +87,13 @@ impl Tracker {
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
         let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
         let (owners, count) = (BTreeMap::from_iter(owned), self.systems.len());
-        self.systems.retain(|address, system| match owners.get(address) {
+        let stays = |address: &IpAddr, system: &System| match owners.get(address) {
             Some(server) => system.owner == Some(server.id),
             None => system.owner.is_none() && named.iter().any(|network| network.contains(address)),
-        });
+        };
+        let gone = self.systems.extract_if(.., |address, system| !stays(address, system));
+        let gone = gone.filter(|(_, system)| system.owner.is_some());
+        self.departed.extend(gone.map(|(address, system)| (address, (self.heard_at, system))));
         self.has_changed |= self.systems.len() != count;
         for (address, server) in owners {
             let is_new = server.created_here.is_some_and(|at| self.began_at <= at && now.since(at) < MAX_GAP);
@@ -108,6 +121,7 @@ impl Tracker {
     pub fn hear(&mut self, activities: Vec<Activity>, now: Timestamp) {
         self.resume(now);
         let mut held: usize = self.systems.values().map(System::len).sum();
+        let mut connections = self.connections();
         for activity in activities {
             let changes = activity.changes();
             self.has_changed |= changes != 0;
@@ -116,13 +130,21 @@ impl Tracker {
             }
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
-            system.hear(activity, MAX_HELD.saturating_sub(held), now);
+            let before = system.connections.len();
+            system.hear(activity, (MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS), now);
             held += system.len();
+            let after = system.connections.len();
+            connections = (connections + after).saturating_sub(before);
+            self.has_changed |= before < after;
         }
         self.systems.values_mut().for_each(|system| system.settle(now));
         if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
             self.sweep(now);
         }
+    }
+
+    fn connections(&self) -> usize {
+        self.systems.values().map(|system| system.connections.len()).sum()
     }
 
     /// Empties the largest system of the partition that holds most, if that holds more than the
@@ -144,6 +166,9 @@ impl Tracker {
     /// Deals with the time since the last report.
     fn resume(&mut self, now: Timestamp) {
         let (last, is_interrupted) = (self.heard_at, std::mem::take(&mut self.is_interrupted));
+        if is_interrupted || !self.is_current(now) {
+            self.systems.values_mut().for_each(|system| system.unwatched_from = Some(last));
+        }
         if !self.is_current(now) {
             self.began_at = now;
             self.systems.values_mut().for_each(|system| system.lose(last, now));
@@ -160,7 +185,9 @@ impl Tracker {
 
     fn sweep(&mut self, now: Timestamp) {
         self.swept_at = now;
-        self.systems.values_mut().for_each(|system| system.sweep(now));
+        let is_roomy = self.connections() < MAX_CONNECTIONS;
+        self.systems.values_mut().for_each(|system| system.sweep(is_roomy, now));
+        self.departed.retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
         if MAX_MEMBERS <= self.systems.values().filter(|system| system.owner.is_none()).count() {
             // Phones in a named network answer requests too, but have no phones of their own.
             self.systems.retain(|_, system| system.owner.is_some() || system.is_in_use());
@@ -187,13 +214,46 @@ impl Tracker {
         }
     }
 
-    /// The system with these addresses has stopped or begun a new run, so its calls are over. Its
+    /// The run of the system with these addresses had ended by this time, so its calls are over. Its
     /// phones stay, since registrars store them.
     pub fn restarted(&mut self, addresses: &[IpAddr], now: Timestamp) {
         for address in addresses {
             self.systems.get_mut(address).into_iter().for_each(|system| system.restarted(now));
         }
         self.has_changed = true;
+    }
+
+    /// Its present run began at this time. A repeated call changes nothing.
+    pub fn started(&mut self, addresses: &[IpAddr], began: Timestamp) {
+        for address in addresses {
+            self.has_changed |= self.systems.get_mut(address).is_some_and(|system| system.begin_run(began));
+        }
+    }
+
+    /// Its ports with TCP connections, the busiest first.
+    pub fn connected_ports(&self, addresses: &[IpAddr]) -> Vec<u16> {
+        let mut counts = BTreeMap::<u16, usize>::new();
+        let ports = self.systems_at(addresses).flat_map(|system| system.connections.ports());
+        ports.for_each(|port| *counts.entry(port).or_default() += 1);
+        let mut ports = Vec::from_iter(counts.keys().copied());
+        ports.sort_by_key(|port| Reverse(counts.get(port)));
+        ports
+    }
+
+    /// The connections that it had before [`Tracker::started`], and has not reset since.
+    pub fn dead_connections(&self, addresses: &[IpAddr]) -> Vec<Connection> {
+        let systems = addresses.iter().filter_map(|address| self.systems.get_key_value(address));
+        systems.flat_map(|(address, system)| system.dead_connections(*address)).collect()
+    }
+
+    fn phones_back(&self, addresses: &[IpAddr], now: Timestamp) -> Option<PhonesBack> {
+        let (mut count, mut offices) = (PhonesBack::default(), BTreeMap::new());
+        self.systems_at(addresses).for_each(|system| system.count_back(&mut count, &mut offices, now));
+        count.offices =
+            offices.into_iter().map(|(address, phones)| MissingOffice { address, phones }).collect();
+        count.offices.sort_by_key(|office| Reverse(office.phones));
+        count.offices.truncate(PhonesBack::MAX_OFFICES);
+        (0 < count.phones).then_some(count)
     }
 
     /// Forgets the failures of a part whose last evidence is not newer than `at`. New evidence
@@ -252,9 +312,12 @@ impl Tracker {
             .sort_by(|one, other| (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account)));
         summary.served = all().filter_map(|system| system.served).max();
         summary.known_phones = count(live.len());
+        summary.longest_registration =
+            all().filter_map(|system| system.phones.longest_registration(now)).max();
         if !self.is_current(now) {
             return summary;
         }
+        summary.back = self.phones_back(addresses, now);
         all().for_each(|system| system.add_outcomes(&mut summary.outcomes, now));
         if all().any(|system| system.sight.is_partial(now)) {
             return summary;

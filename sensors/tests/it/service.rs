@@ -4,6 +4,7 @@ mod carriers;
 mod host;
 mod moves;
 mod offices;
+mod runs;
 mod system;
 mod week;
 

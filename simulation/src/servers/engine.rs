@@ -226,6 +226,8 @@ impl Engine {
             | EngineRequest::Observe
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
+            | EngineRequest::Wake(..)
+            | EngineRequest::HideResets(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Counters(_)
@@ -269,6 +271,8 @@ impl Engine {
             | EngineRequest::Observe
             | EngineRequest::Vitals
             | EngineRequest::Ask(_)
+            | EngineRequest::Wake(..)
+            | EngineRequest::HideResets(_)
             | EngineRequest::Space
             | EngineRequest::Inspect(_)
             | EngineRequest::Counters(_)

@@ -85,7 +85,7 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     .into())
 }
 
-/// Prints each server that has moved, until no move is left that could go on.
+/// Prints each server that has moved, and then its phones, until nothing is left that could go on.
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
 fn follow(
     host: &Host,
@@ -95,6 +95,7 @@ fn follow(
 ) -> Result<HostServers, Failure> {
     let is_done = |vps: &&DrainedVps| vps.state == MoveState::Done;
     let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
+    let mut reported = printed.clone();
     let (mut notes, start) = (Notes::default(), Instant::now());
     poll(host, path, |now: &HostServers| {
         if now.draining != begun.draining {
@@ -105,11 +106,19 @@ fn follow(
             clear_status_line();
             println!("{} has moved to {}{cut}", plain(&vps.name), text_or_empty(vps.to.as_ref()));
         }
+        let is_over = |vps: &&DrainedVps| is_done(vps) && !vps.awaits_phones;
+        for vps in now.drain.iter().filter(is_over).filter(|vps| reported.insert(vps.vps.clone())) {
+            clear_status_line();
+            vps.phones_back
+                .iter()
+                .for_each(|count| println!("{}: {}", plain(&vps.name), plain(&count.detail)));
+        }
         for (vps, deadline) in waiting(now).filter_map(|vps| Some((vps, now.deadline.as_ref()?))) {
             notes.print_once(&vps.vps, &format_wait(&format_calls(&plain(&vps.name), vps.calls), deadline));
         }
         let goes_on = |vps: &DrainedVps| match vps.state {
-            MoveState::Done | MoveState::Failed => false,
+            MoveState::Done => vps.awaits_phones,
+            MoveState::Failed => false,
             MoveState::NoRoom => start.elapsed() < wait_for_room,
             MoveState::Queued | MoveState::Moving | MoveState::WaitingForCalls | MoveState::Other(_) => true,
         };
@@ -123,7 +132,12 @@ fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedVps> {
 
 fn progress(host: &HostServers) -> String {
     let done = host.drain.iter().filter(|vps| vps.state == MoveState::Done).count();
-    let line = format!("{done} of {} moved", host.drain.len());
+    let awaited =
+        || host.drain.iter().filter(|vps| vps.awaits_phones).filter_map(|vps| vps.phones_back.as_ref());
+    let (back, phones) =
+        awaited().fold((0, 0), |(back, phones), count| (back + count.back, phones + count.phones));
+    let phones = if 0 < phones { format!("; {back} of {phones} phones are back") } else { String::new() };
+    let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(waiting(host).map(|vps| format_calls(&plain(&vps.name), vps.calls)));
     match host.deadline.as_ref().filter(|_| !calls.is_empty()) {
         Some(deadline) => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),

@@ -1,7 +1,7 @@
 //! The service of a virtual server: the options for its check, its rows in `vps show`, and
 //! `vps phones`.
 
-use api_types::compute::{PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState};
+use api_types::compute::{PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words};
 use clap::Args;
 use log_format::event::ServiceCheck;
 
@@ -13,6 +13,8 @@ use crate::{Failure, Format};
 
 /// The ids of the options in [`Checks`].
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
+/// A system that grants no more needs no advice. Some add a few seconds to what is set.
+const SHORT_REGISTRATION_SECONDS: u32 = 150;
 
 const PHONE_TABLE: Table<Phone, 5> = Table {
     headings: ["ACCOUNT", "ADDRESS", "STATE", "UNTIL", "USER AGENT"],
@@ -86,6 +88,8 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     rows.extend(
         vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
+    rows.extend(vps.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
+    rows.extend(vps.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
     rows.extend(vps.service.trunks.iter().map(|trunk| {
         let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
         (
@@ -106,6 +110,15 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
         rows.extend(endings.last_output.iter().map(|line| ("last output", plain(line))));
     }
     rows
+}
+
+/// How long phones could be away, and how to shorten that.
+fn time_away(seconds: u32) -> String {
+    let time = format!("up to {} after a restart or a move", seconds_in_words(seconds.into()));
+    if seconds <= SHORT_REGISTRATION_SECONDS {
+        return time;
+    }
+    format!("{time}; to shorten that, set `maximum_expiration` (Asterisk) or `max_expires` (Kamailio) to 120")
 }
 
 /// The phones in a table: `6+` where there may be more.

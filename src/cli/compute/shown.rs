@@ -326,6 +326,9 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
             plain(&vps.name)
         );
     }
+    if task.awaits_phones && 0 < vps.service.phones.or(vps.service.at_least_phones).unwrap_or(0) {
+        println!("`palisade tasks show {}` says when its phones are back", short_id(&task.id));
+    }
     if let Some(exposure) = &vps.exposure {
         println!("attention: {}", plain(&exposure.detail));
     }

@@ -43,7 +43,9 @@ const TABLE: Table<VpsTask, 7> = Table {
             underscores_to_spaces(&task.state),
             format_time(&task.started_at),
             format_millis(task.duration_ms),
-            format_task_detail(task),
+            Some(format_phones(task))
+                .filter(|phones| !phones.is_empty())
+                .unwrap_or_else(|| format_task_detail(task)),
         ]
     },
     empty: "no tasks",
@@ -135,7 +137,14 @@ fn show(task: &VpsTask) {
         ("by", plain(&task.by)),
         ("started", format_time(&task.started_at)),
         ("took", format_millis(task.duration_ms)),
+        ("phones", format_phones(task)),
     ]);
+}
+
+/// How many phones are back; empty if the task has interrupted none.
+fn format_phones(task: &VpsTask) -> String {
+    let so_far = if task.awaits_phones { "so far, " } else { "" };
+    task.phones_back.as_ref().map(|count| format!("{so_far}{}", plain(&count.detail))).unwrap_or_default()
 }
 
 /// The name of a task's server; empty if it has none.

@@ -4,10 +4,12 @@
 mod ports;
 mod setup;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use engine_protocol::{Ask, Contents, EngineRequest, LeaseGrant, NicConfig, Question, RunConfig};
+use engine_protocol::{
+    Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig, Question, RunConfig,
+};
 use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
 
 use crate::guest::time_zone;
@@ -34,6 +36,10 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Probe(_, given) => given.as_ref().map_or(Ok(()), check_card),
         EngineRequest::Ask(questions) => check_questions(questions),
+        EngineRequest::Wake(_, given, connections) => {
+            check_definition(given).and(check_wake(given, connections))
+        }
+        EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
@@ -111,6 +117,27 @@ fn check_questions(questions: &[Question]) -> Result<(), Problem> {
         Ask::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
         Ask::Command(_) => Ok(()),
     })
+}
+
+fn check_wake(definition: &RunConfig, connections: &[DeadConnection]) -> Result<(), Problem> {
+    if connections.len() > DeadConnection::MAX {
+        return Err(invalid(format!("a host wakes at most {} connections at once", DeadConnection::MAX)));
+    }
+    let is_own = |own: SocketAddr| definition.addresses().any(|card| card.address.addr() == own.ip());
+    match connections.iter().find(|connection| !is_own(connection.own)) {
+        Some(foreign) => Err(invalid(format!("{} is no address of {}", foreign.own.ip(), definition.name))),
+        None => Ok(()),
+    }
+}
+
+fn check_hidden_resets(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Result<(), Problem> {
+    let (most, longest) = (HiddenResets::MAX, HiddenResets::MAX_SECONDS);
+    if most < macs.len().max(closing_ports.len()) || longest < *seconds {
+        return Err(invalid(format!(
+            "resets are hidden for at most {most} cards and ports, and {longest} s"
+        )));
+    }
+    macs.iter().copied().try_for_each(check_mac)
 }
 
 fn check_image_source(source: &str) -> Result<(), Problem> {

@@ -18,7 +18,7 @@ use crate::network::filter::rules::{CardId, PortRules, Table};
 use crate::network::filter::settings::Settings;
 use crate::network::filter::{self, PortFiles};
 use crate::network::netlink::{self, Link};
-use crate::network::ports;
+use crate::network::{ports, resets};
 use crate::problem::IoContext;
 use crate::records::{self, held};
 
@@ -158,6 +158,8 @@ impl Filters {
     /// Removes the table and the queues, once no server runs.
     pub(super) fn remove(&self) -> Result<(), Problem> {
         // A kernel whose chains cannot be listed has no nftables.
+        // It drops nothing for long, and a host without `nft` has none.
+        let _stays = resets::remove();
         Kernel::read(&self.table).map_or(Ok(()), |kernel| kernel.remove_all())
     }
 

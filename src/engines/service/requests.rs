@@ -16,8 +16,8 @@ use super::{ENGINES, Service, checks, clean_up, engine, folder, guest, health, l
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, VolumeSource};
 use crate::images::catalogue;
-use crate::network::bridges;
 use crate::network::filter::PortFiles;
+use crate::network::{bridges, resets};
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::process::{since_boot, wait_for};
 use crate::qemu::virtualization;
@@ -39,6 +39,10 @@ impl Service {
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
+            EngineRequest::Wake(vps, definition, connections) => {
+                self.wake(vps, &definition, &connections).map(done)
+            }
+            EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
             EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(survey),

@@ -6,5 +6,5 @@ mod handover;
 pub(crate) mod monitor;
 mod phones;
 pub(crate) mod reports;
-
+mod wake;
 mod watch;

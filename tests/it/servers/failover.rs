@@ -1,6 +1,8 @@
 //! A host loses its power, is restarted, or is emptied for maintenance.
 
 use std::fs;
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
+use std::net::TcpStream;
 use std::thread;
 
 use serde_json::Value;
@@ -120,9 +122,52 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     lab.wait_until_it_runs("pbx", Host2);
     assert_eq!(lab.containers(Host1), 0);
 
-    // The calls of a system that has not answered on its new host yet are unknown.
-    lab.run("cluster undrain host1 --deadline 1s --no-wait");
+    let said = lab.run("cluster undrain host1");
+    assert!(said.contains("pbx has moved to host1\n"), "{said}");
     lab.wait_until_it_runs("pbx", Host1);
     let talk = thread_in(&lab.cluster.network, Office, || Call::to_the_echo(100).hears_its_echo());
     talk.join().unwrap();
+}
+
+/// A connection over which the server has answered.
+fn idle_connection() -> TcpStream {
+    let mut phone = TcpStream::connect((ADDRESS, 5060)).unwrap();
+    let headers = "Via: SIP/2.0/TCP phone;branch=z9hG4bK1\r\nFrom: <sip:100@pbx>;tag=1\r\nTo: <sip:pbx>\r\n\
+                   Call-ID: idle\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\nContent-Length: 0";
+    phone.write_all(format!("OPTIONS sip:pbx SIP/2.0\r\n{headers}\r\n\r\n").as_bytes()).unwrap();
+    assert!(BufReader::new(&phone).lines().any(|line| line.unwrap().is_empty()));
+    phone.set_nonblocking(true).unwrap();
+    phone
+}
+
+#[test]
+fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
+    let test = "after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted";
+    let Some(mut lab) = Lab::bare(test) else { return };
+    lab.add_pools("3G");
+    create_pbx(&lab);
+    let file = lab.file("pbx", "etc/asterisk/pjsip.conf");
+    let tcp = "\n[tcp]\ntype = transport\nprotocol = tcp\nbind = 0.0.0.0:5060\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + tcp).unwrap();
+    lab.run("vps restart pbx");
+    lab.with_phone_at(ADDRESS, || {
+        for (line, kind) in [("cluster drain host1", "move"), ("vps restart pbx --when-idle", "restart")] {
+            let mut phone = thread_in(&lab.cluster.network, Office, idle_connection).join().unwrap();
+            wait_until("the phone is known", || {
+                lab.vps("pbx")["service"]["longest_registration_seconds"].is_u64()
+            });
+            let said = lab.run(line);
+            assert_eq!(said.contains("pbx: 1 of 1 phone is back\n"), kind == "move", "{said}");
+            wait_until("the connection is reset, and was not closed before", || {
+                let heard = phone.read(&mut [0]).map_err(|error| error.kind());
+                assert!(heard.is_err(), "{heard:?}");
+                heard == Err(ErrorKind::ConnectionReset)
+            });
+            wait_until("the task has the count", || {
+                let task = lab.newest_task(kind);
+                task["awaits_phones"] == false && task["phones_back"]["back"] == 1
+            });
+        }
+    });
+    assert!(lab.run("vps show pbx").contains("1 of 1 phone is back"));
 }

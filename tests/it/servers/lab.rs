@@ -208,6 +208,11 @@ impl Lab {
 
     /// Waits until a phone of the office has registered at this address.
     pub(super) fn register_at(&self, address: &str) {
+        self.with_phone_at(address, || ());
+    }
+
+    /// The same, and the phone keeps registering during the work.
+    pub(super) fn with_phone_at(&self, address: &str, work: impl FnOnce()) {
         let options = OfficeOptions {
             address: Place::Office.ipv4().unwrap().into(),
             first_port: 0,
@@ -229,6 +234,7 @@ impl Lab {
             stop.ask_for_report();
             heard.try_recv() == Ok(1)
         });
+        work();
         stop.end();
         phone.join().unwrap();
     }

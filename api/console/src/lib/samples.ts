@@ -121,6 +121,8 @@ export function sampleService(change: Partial<Service> = {}): Service {
     failing: [],
     at_least_phones: null,
     unreachable_phones: 0,
+    longest_registration_seconds: 120,
+    phones_back: null,
     trunks: [],
     ...change,
   };

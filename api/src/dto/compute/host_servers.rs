@@ -60,6 +60,8 @@ impl<'a> ComputeView<'a> {
             to: to.map(|host| self.host_name(host)),
             calls: job.and_then(|job| self.idle_wait(job)?.calls),
             overdue: job.is_some_and(is_overdue),
+            awaits_phones: job.is_some_and(|job| self.compute.awaits_phones(job, self.now)),
+            phones_back: job.and_then(|job| self.phones_back(job)),
             awaits_copy: self.compute.replicas(vps).map(|point| point.place.host == host).min() == Some(true),
             problem: self.drain_problem(host, state).as_deref().map(escape_for_display),
         }

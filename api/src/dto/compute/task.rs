@@ -2,8 +2,8 @@
 
 use api_types::Time;
 use api_types::compute::{
-    IdleWait, NewSipAccount, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, VpsCreated, VpsName,
-    VpsStop, VpsTask, VpsTaskStarted, WaitCode,
+    IdleWait, NewSipAccount, PhonesBack, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, VpsCreated,
+    VpsName, VpsStop, VpsTask, VpsTaskStarted, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
 use log_format::event::{self, JobKind, JobOutcome, Limiter, Output, Rate, Step};
@@ -89,6 +89,8 @@ impl<'a> ComputeView<'a> {
             wait,
             idle: self.idle_wait(job),
             overdue: is_overdue(job),
+            awaits_phones: self.compute.awaits_phones(job, self.now),
+            phones_back: self.phones_back(job),
             done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(job)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
             sync: sent.map(
@@ -141,6 +143,15 @@ impl<'a> ComputeView<'a> {
         } else {
             silent.or_else(|| self.lease_wait(job))
         }
+    }
+
+    /// The count in the log, or else that of the server's host while the phones are awaited.
+    pub(super) fn phones_back(self, job: &Job) -> Option<PhonesBack> {
+        let so_far = || {
+            let vps = self.compute.vps(job.vps()?).filter(|_| self.compute.awaits_phones(job, self.now))?;
+            self.health_of(vps).filter(|seen| seen.log_since == vps.condition.1)?.service.phones_back.clone()
+        };
+        job.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
     }
 
     pub(super) fn idle_wait(self, job: &Job) -> Option<IdleWait> {

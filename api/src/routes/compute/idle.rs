@@ -33,18 +33,18 @@ pub(super) const fn command_for(vps: VpsId, work: IdleWork, deadline: Option<u32
     }
 }
 
-/// Fetches the reports that count the calls for which the selected tasks wait.
+/// Fetches the reports that count the calls or the phones for which the selected tasks wait.
 pub(super) async fn fetch_calls(
     app: &App,
     is_shown: impl Fn(&Job) -> bool,
 ) -> Vec<(HostId, Arc<HostHealth>)> {
     let hosts: BTreeSet<HostId> = {
-        let views = app.ports.reads.views();
-        views
-            .compute
-            .open_jobs()
-            .filter(|job| job.awaits_idle() && is_shown(job))
-            .map(|job| job.at.host)
+        let (now, compute) = (app.ports.reads.now(), &app.ports.reads.views().compute);
+        let waits = |job: &&Job| (job.awaits_idle() || compute.awaits_phones(job, now)) && is_shown(job);
+        compute
+            .recent_jobs(now)
+            .filter(waits)
+            .filter_map(|job| Some(compute.vps(job.vps()?)?.place.host))
             .collect()
     };
     fetch_health(app, |host| hosts.contains(host)).await

@@ -578,6 +578,17 @@ fn sequences() -> Vec<Event> {
             .into(),
         FaultObserved { host: HostId::new(2), fault: HostFault::Pool("default".to_owned()), seconds: None }
             .into(),
+        PhonesCounted {
+            subject: subject(),
+            job: JOB,
+            count: PhonesBack {
+                phones: 420,
+                back: 412,
+                unheard: 3,
+                offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 5 }],
+            },
+        }
+        .into(),
     ];
     [&told[..], &others].concat()
 }

@@ -11,8 +11,8 @@ use std::net::IpAddr;
 use log_format::event::{
     AddressSpan, BackupExclusion, BridgeState, Capacity, Condition, Dataset, EngineKind, FailoverPolicy,
     FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer, LeaseTerms, Leftover, Mac,
-    NetworkPolicy, NetworkServices, Output, OwnRules, PoolChange, PoolRef, PoolSite, Problem, Resource,
-    Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
+    NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange, PoolRef, PoolSite, Problem,
+    Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -267,6 +267,8 @@ pub enum Report {
     VolumeSize(VpsId, u64),
     /// A fault of a host has begun, or is over.
     Fault(FaultObserved),
+    /// The phones are back that this job has interrupted, or the wait for them is over.
+    PhonesBack(JobId, PhonesBack),
 }
 
 /// A command about virtual servers.

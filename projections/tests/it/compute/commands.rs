@@ -3,6 +3,7 @@
 //! has the level that brought its form, the name of that form, and the bytes.
 
 use log_format::codec::{decode_command, encode_command};
+use log_format::event::{MissingOffice, PhonesBack};
 use projections::decide::{NetworkOffer, PartitionCommand, UsageReport};
 
 use super::*;
@@ -61,6 +62,15 @@ fn reports() -> Vec<Report> {
         }),
         Report::VolumeSize(VPS, 1 << 30),
         Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
+        Report::PhonesBack(
+            JobId::new([7; 16]),
+            PhonesBack {
+                phones: 4,
+                back: 2,
+                unheard: 1,
+                offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 1 }],
+            },
+        ),
     ]
 }
 

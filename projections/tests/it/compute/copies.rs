@@ -18,6 +18,15 @@ impl Cluster {
     /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
     pub(super) fn mailing() -> Self {
         let mut cluster = Self::new();
+        cluster.mail_to_noc();
+        let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
+        let expected_version = cluster.world.model.settings().version;
+        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
+        cluster.grant(ComputeCommand::add_schedule(geo(1)));
+        cluster
+    }
+
+    pub(super) fn mail_to_noc(&mut self) {
         let [host, user, from] = ["mail.example.net", "", "pbx@example.net"].map(str::to_owned);
         let encryption = Encryption::Tls;
         let server = MailServer {
@@ -31,15 +40,10 @@ impl Cluster {
             ehlo_name: String::new(),
             oauth: None,
         };
-        cluster.order(CommandBody::mail(MailServerSet { after: Some(server), before: None }));
+        self.order(CommandBody::mail(MailServerSet { after: Some(server), before: None }));
         let after =
             Notifications { recipients: vec!["noc@example.net".to_owned()], ..Notifications::default() };
-        cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
-        let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
-        let expected_version = cluster.world.model.settings().version;
-        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
-        cluster.grant(ComputeCommand::add_schedule(geo(1)));
-        cluster
+        self.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
     }
 
     /// Runs `geo` with this result of its transfer. Returns whether the link is slow, if that is news.

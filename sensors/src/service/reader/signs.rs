@@ -7,7 +7,7 @@ use log_format::time::Timestamp;
 use sip::{Message, Uri};
 
 use super::{Followed, Passage, Reader, is_relayed};
-use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sign, Target};
+use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sent, Sign, Target};
 use crate::service::bindings::{self, Request};
 use crate::service::ids;
 
@@ -22,6 +22,10 @@ const MAX_STRANGERS: usize = 16;
 const MAX_STRANGERS_IN_ALL: usize = 4_096;
 /// The most senders of unanswered requests at one address.
 pub(in crate::service) const MAX_ASKERS: usize = 16;
+/// The most connections in a report: of one system, and of all. Segments without data, which anybody
+/// can provoke, get only half of the places.
+pub(in crate::service) const MAX_SEGMENTS: usize = 4_096;
+const MAX_SEGMENTS_IN_ALL: usize = 16_384;
 /// A user with so many digits is a telephone number, and no extension.
 const NUMBER_DIGITS: usize = 7;
 
@@ -153,6 +157,27 @@ impl Reader {
     /// A system has closed or reset a connection.
     pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, has_standing: bool) {
         self.note_sign(system.ip(), has_standing, || Some(Sign::Closed { peer, port: system.port() }));
+    }
+
+    /// A system has sent a segment of a connection.
+    pub(crate) fn segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
+        let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else { return };
+        let (ends, connections) = ((system.port(), peer), &mut activity.connections);
+        let share = if matches!(sent, Sent::Data { .. }) { 1 } else { 2 };
+        let has_room =
+            connections.len() < MAX_SEGMENTS / share && self.segments < MAX_SEGMENTS_IN_ALL / share;
+        match (connections.get_mut(&ends), sent) {
+            (Some(Sent::Data { acknowledged, .. }), Sent::Ack { acknowledged: later }) => {
+                *acknowledged = later
+            }
+            (Some(Sent::Close), Sent::Ack { .. }) => {}
+            (Some(known), _) => *known = sent,
+            (None, _) if has_room => {
+                self.segments += 1;
+                connections.insert(ends, sent);
+            }
+            (None, _) => {}
+        }
     }
 
     /// A client has sent data in a TLS session with a followed system.

@@ -11,20 +11,31 @@ use super::{MAX_GAP, MAX_HELD, System, Tracker, sealed, unsealed};
 /// Tells an export from a saved tracker in the checksum.
 const KIND: &[u8] = b"server";
 
+/// How a server has come to this host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Arrival {
+    /// It starts here, so its calls and connections are over.
+    Cold,
+    /// It has moved while it ran.
+    Live,
+}
+
 impl Tracker {
-    /// The bytes for [`Tracker::import`]; `None` if none of these addresses is followed.
+    /// The bytes for [`Tracker::import`]; `None` if none of these addresses is followed, or was a
+    /// moment ago.
     pub fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
-        let systems = Vec::from_iter(addresses.iter().filter_map(|it| self.systems.get_key_value(it)));
-        if systems.is_empty() {
-            return None;
-        }
-        Some(sealed(KIND, encode_state(&(self.heard_at, systems)).ok()?))
+        let known = |address| {
+            let followed = self.systems.get(address).map(|system| (self.heard_at, system));
+            followed.or_else(|| self.departed.get(address).map(|(at, system)| (*at, system)))
+        };
+        let heard_at = addresses.iter().filter_map(known).map(|(at, _)| at).min()?;
+        let systems = Vec::from_iter(addresses.iter().filter_map(|it| Some((it, known(it)?.1))));
+        Some(sealed(KIND, encode_state(&(heard_at, systems)).ok()?))
     }
 
-    /// Takes over the phones, trunks and failures that a server had on its former host. What this
-    /// host has seen itself wins. Damaged bytes are ignored, and so are addresses that are not
-    /// followed for this server.
-    pub fn import(&mut self, server: VpsId, bytes: &[u8], now: Timestamp) {
+    /// Takes over what a server had on its former host. What this host has seen itself wins.
+    /// Damaged bytes are ignored, and so are addresses that are not followed for this server.
+    pub fn import(&mut self, server: VpsId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
         let decoded = unsealed(KIND, bytes).and_then(|state| decode_state(state).ok());
         let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else { return };
         for (address, mut former) in systems.into_iter().filter(|(_, former)| former.owner == Some(server)) {
@@ -32,7 +43,10 @@ impl Tracker {
             let Some(own) = self.systems.get_mut(&address).filter(|own| own.owner == Some(server)) else {
                 continue;
             };
-            former.restarted(now);
+            if arrival == Arrival::Cold {
+                former.end_run(heard_at, heard_at);
+                former.restarted(now);
+            }
             if now.since(heard_at) <= MAX_GAP {
                 former.bridge(heard_at, now);
                 own.sight.continue_from(&former.sight);

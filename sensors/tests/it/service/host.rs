@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::ids::VpsId;
 use log_format::outcomes::{Outcomes, Part};
-use sensors::service::{Server, Summary, Tracker, TrunkState};
+use sensors::service::{Arrival, Server, Summary, Tracker, TrunkState};
 use sensors::{Policy, Vicinity};
 use sip::builder::{Request, Response};
 
@@ -241,7 +241,7 @@ impl Host {
 
     pub(super) fn import(&mut self, bytes: &[u8]) {
         self.summary();
-        self.tracker.import(VpsId::new([1; 16]), bytes, self.wire.now);
+        self.tracker.import(VpsId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
     }
 
     pub(super) fn moved(&mut self, seconds: u64) -> Self {
@@ -341,10 +341,15 @@ impl Host {
         self.segment((client, server), ACK, b"");
     }
 
+    /// The sequence number and the acknowledgement of the next segment.
+    pub(super) fn numbers(&self, (from, to): (SocketAddrV4, SocketAddrV4)) -> (u32, u32) {
+        let next = |ends| self.connections.get(&ends).copied().unwrap_or(0);
+        (next((from, to)), next((to, from)))
+    }
+
     pub(super) fn segment(&mut self, (from, to): (SocketAddrV4, SocketAddrV4), flags: u8, payload: &[u8]) {
         let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
-        let next = |ends| self.connections.get(&ends).copied().unwrap_or(0);
-        let numbers = (next((from, to)), next((to, from)));
+        let numbers = self.numbers((from, to));
         self.wire.frame(&packet((end(from), end(to)), numbers, flags, payload));
         let length = payload.len() as u32 + u32::from(flags & SYN != 0);
         self.connections.entry((from, to)).and_modify(|next| *next += length);

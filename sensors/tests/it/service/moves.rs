@@ -4,7 +4,7 @@ use log_format::ids::VpsId;
 use log_format::outcomes::CarrierFault::Refuses;
 use log_format::outcomes::Outcome::{Fails, Works};
 use log_format::outcomes::Outcomes;
-use sensors::service::Summary;
+use sensors::service::{Arrival, Summary};
 
 use super::carriers::{fails, register};
 use super::host::{Host, SYSTEM, office};
@@ -111,8 +111,10 @@ fn damaged_bytes_and_those_of_another_server_are_ignored() {
     next.import(&host.tracker.save().unwrap());
     next.place(2, false);
     next.import(&bytes);
-    next.tracker.import(VpsId::new([2; 16]), &bytes, next.wire.now);
+    next.tracker.import(VpsId::new([2; 16]), Arrival::Cold, &bytes, next.wire.now);
     assert_eq!(next.summary(), Summary::default());
     next.tracker.follow(&[], &[], next.wire.now);
+    assert!(next.tracker.export(&SYSTEM).is_some(), "its next host asks once more");
+    next.after(60);
     assert_eq!(next.tracker.export(&SYSTEM), None);
 }

@@ -16,6 +16,7 @@ use crate::host::{
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
 use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
 use crate::questions::{ask, count_on_bridge, is_bridge_quiet, sip};
+use crate::wake::a_machine_s_peers_are_woken;
 
 /// Takes its address from the kernel, serves a shell, and waits for the power button.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -160,6 +161,10 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
     assert_eq!(ask(host, &[(1, Ask::Command("true".to_owned()))]), [Unknown]);
     assert!(is_bridge_quiet(host));
     assert_eq!(filtered_under(host, &isolation, 1), before);
+
+    filtered_under(host, &Isolation::default(), 1);
+    a_machine_s_peers_are_woken(host, &in_mode(host, 1, AddressFilter::On));
+    assert_eq!(ask(host, &[(1, sip(&cards[0], 5_060))]), [Answered]);
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");

@@ -46,3 +46,4 @@ mod templates;
 mod versions;
 mod virtualization;
 mod vitals;
+mod wake;

@@ -9,7 +9,8 @@ use engine_protocol::{Contents, EngineRequest, EngineResponse, Password, Progres
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, Problem, ProblemCode, Sealed};
 use log_format::ids::VpsId;
-use projections::decide::Report;
+use projections::decide::{Report, Vps};
+use projections::plan::resets;
 use projections::plan::servers::{Action, ActionKey, PlannedAction};
 use tokio::time::sleep;
 
@@ -200,6 +201,7 @@ async fn send_engine_request(
         let (vps, turn) = (fence.vps, planned.generation);
         drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
     }
+    hide_resets(engines, planned, &order).await;
     let report = |progress| note_progress(engines, planned, progress);
     let is_check = matches!(order, EngineRequest::Check(_));
     let mut answer = engines.client.order_with_progress(order.clone(), report).await;
@@ -226,6 +228,20 @@ async fn send_engine_request(
         }
     }
     answer
+}
+
+/// Without it, phones on TCP only come back later, so the start or the stop goes on.
+async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, order: &EngineRequest) {
+    let ports = |vps: &Vps| {
+        let addresses = Vec::from_iter(vps.profile.addresses().map(|own| own.address));
+        engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
+    };
+    let request = resets::before(&engines.host.views().compute, (planned, order), ports);
+    if let Some(request) = request
+        && let Err(problem) = engines.query(request).await
+    {
+        tracing::warn!("cannot hide a restart from phones on TCP: {problem}");
+    }
 }
 
 /// Whether the log already records this problem for the server. This avoids a warning at every

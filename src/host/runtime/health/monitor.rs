@@ -16,19 +16,19 @@ use engine_protocol::{
 use engines::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use log_format::event::{EngineKind, HostFault, ServiceCheck, SubjectKind, VpsOption};
+use log_format::event::{HostFault, PhonesBack, ServiceCheck, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use node::Now;
 use projections::alerts::{
-    About, AlertKind, Findings, OwnFacts, ServerFacts, SystemFacts, Tracker, own_findings,
+    About, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
 };
 use projections::decide::{
     Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, Report, Vps, VpsState,
 };
 use projections::plan::servers::run_config;
 use projections::read::Hosting;
-use sensors::service::Summary;
+use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -36,6 +36,7 @@ use super::alerts::record;
 use super::handover::{Exported, Handover};
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
+use super::wake::Waking;
 use super::watch::Watch;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -47,10 +48,12 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 const LOOK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
 /// How long the engine service may take for its vitals, and for the replies of the servers.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
-/// How long a container, and a virtual machine, may take to its first answer.
-const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
 /// How long a named system counts as answering after it has served.
 const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
+/// How long after its start a server's phones are woken and counted for a task.
+const YOUNG_RUN: Duration = Duration::from_secs(600);
+/// A server without a check is taken to serve after so long.
+const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 
 /// A server's watch, with the check that its replies were for.
 #[derive(Default)]
@@ -59,6 +62,9 @@ struct Watched {
     check: Option<ServiceCheck>,
     /// The port of an OPTIONS request whose answer the log does not know yet.
     new_port: Option<u16>,
+    /// Whether a run has ended on this host, so that the present one has not come by a live move.
+    has_restarted: bool,
+    waking: Waking,
 }
 
 impl Watched {
@@ -110,7 +116,8 @@ pub(crate) struct ServiceMonitor {
     servers: BTreeMap<VpsId, Watched>,
     asking: Option<JoinHandle<Vec<(VpsId, Reply)>>>,
     handover: Handover,
-    fetching: Option<JoinHandle<Vec<Exported>>>,
+    /// The questions to other hosts that are on their way, and when they were asked.
+    fetching: Option<(JoinHandle<Vec<Exported>>, Duration)>,
     /// The commands of an earlier look that are on their way. Looks go on without a leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
@@ -138,7 +145,8 @@ impl BackgroundTask for ServiceMonitor {
         let vitals = if has_engines { self.vitals().await } else { None };
         let look = self.look(vitals.as_ref(), &log_since);
         let is_starting =
-            look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting));
+            look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
+                || log_since.keys().any(|id| self.handover.awaits(*id));
         let interval = if is_starting { LOOK_INTERVAL_WHILE_STARTING } else { LOOK_INTERVAL };
         self.looked = (revision, began + interval);
         self.act_on(look);
@@ -173,17 +181,21 @@ impl ServiceMonitor {
     fn follow_servers(&mut self) {
         let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
         let (this, now) = (host.identity.host, host.clocks.now().monotonic);
-        let finished = self.fetching.take_if(|fetching| fetching.is_finished());
-        self.handover
-            .keep(finished.and_then(|fetching| fetching.now_or_never()?.ok()).unwrap_or_default(), now);
-        let arrived = self.handover.take_arrived(&host.views().compute, this);
-        self.sensors.import(&host, &arrived);
+        if let Some((fetching, asked_at)) = self.fetching.take_if(|(fetching, _)| fetching.is_finished()) {
+            self.handover.keep(fetching.now_or_never().and_then(Result::ok).unwrap_or_default(), asked_at);
+        }
+        let arrived = self.handover.take_arrived(&host.views().compute, this, now);
+        for (id, bytes) in arrived {
+            let is_live = has_come_live(&host.views().compute, id, host.clocks.now().wall);
+            self.sensors.import(&host, id, if is_live { Arrival::Live } else { Arrival::Cold }, &bytes);
+        }
         let due = self.handover.due(&host.views().compute, this, now);
         if self.fetching.is_none() && !due.is_empty() {
-            self.fetching = Some(tokio::spawn(async move {
+            let fetching = tokio::spawn(async move {
                 let questions = due.into_iter().map(|(host, servers)| shared.knowledge(host, servers));
                 join_all(questions).await.into_iter().flatten().flatten().collect()
-            }));
+            });
+            self.fetching = Some((fetching, now));
         }
     }
 
@@ -233,13 +245,11 @@ impl ServiceMonitor {
     fn look_at_server(&mut self, blocks: Blocks<'_>, sighting: Sighting<'_>, look: &mut Look) {
         let Sighting { vps, log_since, vitals, now } = sighting;
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
-        let summary = self.summary(blocks, &about, &addresses);
         let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
-        let watched = self.servers.entry(vps.id).or_default();
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
-        if vitals.is_some() && watched.watch.follow_run(run, now.monotonic) {
-            self.sensors.system_restarted(&addresses, now.wall);
-        }
+        let is_young = vitals.is_some() && self.follow_run(compute, sighting, run);
+        let summary = self.summary(blocks, &about, &addresses);
+        let watched = self.servers.entry(vps.id).or_default();
         if !vps.is_on {
             return;
         }
@@ -254,7 +264,7 @@ impl ServiceMonitor {
             let due = watched.due_check(heard_on, now.monotonic);
             look.questions.extend(due.and_then(|check| question(blocks, vps, check)));
         }
-        let limit = if vps.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 };
+        let limit = vps.boot_limit();
         let condition = vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| limit)));
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
@@ -265,7 +275,9 @@ impl ServiceMonitor {
             }
             _ => ServiceState::Unknown,
         };
-        let (service, phones) = blocks.service(&about, &addresses, state, summary);
+        let back = summary.back.clone();
+        let (service, mut phones) = blocks.service(&about, &addresses, state, summary);
+        phones.back = PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.handover.awaits(vps.id)));
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
@@ -282,6 +294,52 @@ impl ServiceMonitor {
         });
         let health = ServerHealth { log_since, condition, service, endings, connection: gauges.connection };
         look.health.servers.insert(vps.id.to_string(), health);
+        if let Some(run) = run.filter(|_| is_young && is_in_service && log_since == vps.condition.1) {
+            look.reports.extend(self.bring_phones_back(compute, sighting, run, back.unwrap_or_default()));
+        }
+    }
+
+    /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
+    /// run has begun lately, on this host.
+    fn follow_run(&mut self, compute: &Compute, sighting: Sighting<'_>, run: Option<Duration>) -> bool {
+        let Sighting { vps, now, .. } = sighting;
+        let (addresses, began) = (addresses_of(vps), now.wall.before(run.unwrap_or_default()));
+        let watched = self.servers.entry(vps.id).or_default();
+        if watched.watch.follow_run(run, now.monotonic) {
+            (watched.has_restarted, watched.waking) = (true, Waking::default());
+            self.sensors.system_ended(&addresses, began);
+        }
+        let is_young = run.is_some_and(|run| run < YOUNG_RUN)
+            && !self.handover.awaits(vps.id)
+            && (watched.has_restarted || !has_come_live(compute, vps.id, now.wall));
+        if is_young {
+            self.sensors.system_started(&addresses, began);
+        }
+        is_young
+    }
+
+    /// Wakes the phones of a server that has begun to answer. Returns their count for its task, once
+    /// all are back or the wait is over.
+    fn bring_phones_back(
+        &mut self,
+        compute: &Compute,
+        sighting: Sighting<'_>,
+        run: Duration,
+        count: PhonesBack,
+    ) -> Option<Report> {
+        let Sighting { vps, now, .. } = sighting;
+        let watched = self.servers.get_mut(&vps.id)?;
+        // A phone that connects too early is refused, and then waits for a minute or more.
+        let serves = watched.watch.has_answered_lately(now.monotonic)
+            || (watched.check.is_none() && UNCHECKED_BOOT <= run);
+        if serves && watched.waking.is_due(now.monotonic) {
+            let requests =
+                watched.waking.requests(compute, vps, &self.sensors.dead_connections(&addresses_of(vps)));
+            watched.waking.send(self.engines.clone(), vps.profile.name.clone(), requests, now.monotonic);
+        }
+        let is_over = (serves && count.missing() == 0) || PhonesBack::WAIT <= run;
+        let has_count = is_over && (compute.is_telephone_system(vps) || 0 < count.phones);
+        Some(Report::PhonesBack(has_count.then(|| compute.task_without_count(vps, now.wall))??.id, count))
     }
 
     fn look_at_systems(&self, blocks: Blocks<'_>, look: &mut Look) {
@@ -327,6 +385,14 @@ impl ServiceMonitor {
             }));
         }
     }
+}
+
+/// Whether a server has lately moved to its host while it ran.
+fn has_come_live(compute: &Compute, id: VpsId, now: Timestamp) -> bool {
+    compute
+        .vps(id)
+        .and_then(|vps| compute.last_interruption(vps, now))
+        .is_some_and(|job| job.arrival().is_some())
 }
 
 /// The faults of pools that have begun, and those that are over or whose pool was removed.

@@ -70,7 +70,7 @@ impl<'a> Blocks<'a> {
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
         let passage = self.passage(about, system, blocked, &summary);
-        let mut facts = PhoneFacts { outcomes: summary.outcomes, passage };
+        let mut facts = PhoneFacts { outcomes: summary.outcomes, passage, back: Outcome::Unknown };
         facts.excuse_blocked_offices(about, &self.views.mail.alerts, self.now);
         let sides = if state == ServiceState::Silent { Vec::new() } else { facts.sides() };
         let service = Service {
@@ -87,6 +87,8 @@ impl<'a> Blocks<'a> {
                 .filter(|count| 0 < *count || summary.phones.is_some()),
             failed_percent: summary.failed_percent,
             trunks: summary.trunks.iter().map(trunk).collect(),
+            longest_registration_seconds: summary.longest_registration,
+            phones_back: summary.back.as_ref().map(dto::PhonesBack::from),
         };
         (service, facts)
     }

@@ -12,7 +12,7 @@ use log_format::ids::VpsId;
 use log_format::outcomes::Part;
 use log_format::time::Timestamp;
 use projections::host_status::SensorStatus;
-use sensors::service::{Phone, Summary};
+use sensors::service::{Arrival, Connection, Phone, Summary};
 use sensors::{Coverage, Policy};
 
 use super::coverage::Clues;
@@ -138,13 +138,10 @@ impl SensorState {
         self.service.tracker().export(addresses)
     }
 
-    /// Takes over what the former hosts knew of servers that have come here.
-    pub(crate) fn import(&self, host: &HostHandle, servers: &[(VpsId, Vec<u8>)]) {
-        if !servers.is_empty() {
-            self.service.follow(host);
-        }
-        let now = host.clocks.now().wall;
-        servers.iter().for_each(|(id, bytes)| self.service.tracker().import(*id, bytes, now));
+    /// Takes over what its former host knew of a server that has come here.
+    pub(crate) fn import(&self, host: &HostHandle, server: VpsId, arrival: Arrival, bytes: &[u8]) {
+        self.service.follow(host);
+        self.service.tracker().import(server, arrival, bytes, host.clocks.now().wall);
     }
 
     /// Forgets the failures that a person has dismissed at this time.
@@ -152,9 +149,24 @@ impl SensorState {
         self.service.tracker().dismiss(addresses, part, at);
     }
 
-    /// It has stopped or begun a new run, so its calls are over.
-    pub(crate) fn system_restarted(&self, addresses: &[IpAddr], now: Timestamp) {
-        self.service.tracker().restarted(addresses, now);
+    /// Its run had ended by this time, so its calls are over.
+    pub(crate) fn system_ended(&self, addresses: &[IpAddr], at: Timestamp) {
+        self.service.tracker().restarted(addresses, at);
+    }
+
+    /// Its present run began at this time.
+    pub(crate) fn system_started(&self, addresses: &[IpAddr], at: Timestamp) {
+        self.service.tracker().started(addresses, at);
+    }
+
+    /// Its ports with TCP connections, the busiest first.
+    pub(crate) fn connected_ports(&self, addresses: &[IpAddr]) -> Vec<u16> {
+        self.service.tracker().connected_ports(addresses)
+    }
+
+    /// The connections of its earlier runs whose peers have not noticed that yet.
+    pub(crate) fn dead_connections(&self, addresses: &[IpAddr]) -> Vec<Connection> {
+        self.service.tracker().dead_connections(addresses)
     }
 }
 

@@ -5,6 +5,7 @@ import * as api from '../../lib/api';
 import { refresh } from '../../state/polled.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { Task } from './dto';
+import { phonesBack } from './phones-back';
 import { inOneLine, reasonOf } from './reason';
 
 const WATCH_MS = 1500;
@@ -32,12 +33,14 @@ export async function watch(about: string, name: string, id: string): Promise<vo
 }
 
 /** What a task found out that its state does not say. */
-export function findings({ answers_sip: answers, mac_held_by: holder, overdue, stop }: Task): string[] {
+export function findings(task: Task): string[] {
+  const { answers_sip: answers, mac_held_by: holder, overdue, stop, phones_back: phones } = task;
   const say = words.compute;
   return [
     answers !== null && (answers ? say.answers : say.silent),
     holder !== null && say.newMac(holder),
     overdue && say.overdue,
     stop?.graceful === false && say.killed(stop.grace_seconds),
+    phones !== null && phonesBack(phones, task.awaits_phones),
   ].filter((text) => text !== false);
 }

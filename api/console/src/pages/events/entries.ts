@@ -110,6 +110,7 @@ export const KINDS = {
     'PacketsFiltered',
     'SnapshotRemoved',
     'SipAnswered',
+    'PhonesCounted',
     'FailoverSet',
     'LeaseTermsSet',
     'LeasesWaived',

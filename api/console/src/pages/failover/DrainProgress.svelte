@@ -2,6 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { HostServers } from '../compute/dto';
+  import { phonesBack } from '../compute/phones-back';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
 
@@ -16,7 +17,7 @@
   <span role="status">{say.moved(done, drain.length)}</span>
 </div>
 <ul aria-label={label}>
-  {#each drain as { vps, name, state, to, calls, overdue, problem } (vps)}
+  {#each drain as { vps, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (vps)}
     <li>
       <a href="/vps/{vps}">{name}</a>
       <div>
@@ -27,6 +28,7 @@
             .join(' ')}
         </span>
         {#if overdue}<div class="dim small">{words.compute.overdue}</div>{/if}
+        {#if phones !== null}<div class="dim small">{phonesBack(phones, isAwaited)}</div>{/if}
         {#if problem !== null}<div class="dim small"><Reason {...reasonOf({ detail: problem })} /></div>{/if}
       </div>
     </li>

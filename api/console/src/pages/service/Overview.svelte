@@ -11,6 +11,7 @@
   import { concerns } from '../alerts/concerns';
   import { openAlerts } from '../alerts/open';
   import type { Vps, VpsWithUsage } from '../compute/dto';
+  import { missingOf, phonesBack } from '../compute/phones-back';
   import { mayAct } from '../compute/writes';
   import { size, took } from '../compute/units';
   import { Later } from '../dashboard/later.svelte';
@@ -21,7 +22,7 @@
   import { shownCheck } from './check';
   import { polledPhones } from './phones';
   import Troubles from './Troubles.svelte';
-  import { blockedAddresses, copies, counts, flaws, whyUnknown } from './verdict';
+  import { blockedAddresses, copies, counts, flaws, timeAway, whyUnknown } from './verdict';
 
   /** `load` is undefined while only the list's row is known. */
   const { vps: reported, load }: { vps: Vps; load: VpsWithUsage['load'] | undefined } = $props();
@@ -52,6 +53,7 @@
   const addresses = $derived(addressesOf(vps));
   const copied = $derived(copies(vps, clock.now));
   const stop = $derived(vps.last_stop);
+  const back = $derived(vps.service.phones_back);
 </script>
 
 <section class="verdict" aria-label={say.title}>
@@ -62,6 +64,10 @@
   </div>
   {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(vps) !== ''}<p class="dim">
       {whyUnknown(vps)}
+    </p>{/if}
+  {#if back !== null && !showsPast()}<p class={missingOf(back) > 0 ? 'warn' : 'dim'}>
+      {say.sinceStart}
+      {phonesBack(back)}
     </p>{/if}
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
 </section>
@@ -85,6 +91,7 @@
       [own.customer, vps.partition],
       [shared.host, vps.host.name],
       [shared.addresses(addresses.length), addresses.join(', ')],
+      [say.away, timeAway(vps.service)],
       [say.check, shownCheck(vps.check)],
       [
         say.whenSilent,

@@ -7,6 +7,9 @@ import { shortTime } from '../../lib/format';
 import { visible } from '../../lib/text';
 import type { Vps } from '../compute/dto';
 
+/** A system that grants no more needs no advice. */
+const SHORT_REGISTRATION_SECONDS = 150;
+
 /** `42 phones at 3 addresses, 5 calls.` */
 export function counts({ phones, at_least_phones: least, addresses, calls }: Service): string {
   const say = words.service;
@@ -36,6 +39,14 @@ export function flaws({
   ]
     .filter(Boolean)
     .join(' ');
+}
+
+/** How long its phones could be away after a move, and how to shorten that. */
+export function timeAway({ longest_registration_seconds: seconds }: Service): string | null {
+  const say = words.service;
+  if (seconds === null) return null;
+  const time = say.awayFor(duration(seconds * 1000));
+  return seconds <= SHORT_REGISTRATION_SECONDS ? time : `${time} ${say.shorten}`;
 }
 
 /** What is wrong with each trunk that is not registered. */

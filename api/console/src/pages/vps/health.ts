@@ -22,7 +22,7 @@ export function marksOf(vps: Vps, alerts: readonly Alert[]): Mark[] {
     failing.includes('system') && 'system',
     ((blocked ?? 0) > 0 || failing.includes('block')) && 'blocked',
     isTrunkDown ? 'trunk' : failing.includes('carrier') && 'carrier',
-    has('phones-gone') ? 'gone' : failing.includes('office') && 'office',
+    has('phones-gone') || has('phones-not-back') ? 'gone' : failing.includes('office') && 'office',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',
     own.some(({ subject }) => subject.type === 'pool') && 'pool',

@@ -156,6 +156,10 @@ export const alerts: Words['alerts'] = {
       (names) => `Alle Telefone eines Büros von ${names} sind weg.`,
       'Sie registrieren sich nicht mehr. Fragen Sie den Kunden nach Strom und Internetanschluss des Büros.',
     ],
+    'phones-not-back': [
+      (names) => `Telefone von ${names} sind seit dem Start nicht zurück.`,
+      'Bis zur nächsten Registrierung sind sie nicht erreichbar. Die Seite des Servers nennt ihre Büros; ein Neustart der Telefone hilft.',
+    ],
     'phones-blocked': [
       (names) => `Telefone von ${names} stehen hinter einer gesperrten Adresse.`,
       'Bis zur Freigabe können sie sich weder registrieren noch anrufen. Die Sperre kann in den eigenen Listen des Kunden stehen.',

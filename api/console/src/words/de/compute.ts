@@ -1,6 +1,6 @@
 /** What the pages of servers, replication and backups share, in German. */
 import type { Words } from '../en';
-import { many } from './counts';
+import { count, many } from './counts';
 
 export const compute: Words['compute'] = {
   named: (verb, name) => `${verb}: ${name}`,
@@ -129,6 +129,15 @@ export const compute: Words['compute'] = {
   deadline: 'Frist',
   deadlineHint: 'Die längste Wartezeit, etwa 30m oder 2h. Danach werden laufende Gespräche getrennt.',
   deadlineAt: (time) => `Frist: ${time}.`,
+  phones: {
+    back: (back, phones) =>
+      `${count.format(back)} von ${many(phones, 'Telefon ist', 'Telefonen sind')} zurück.`,
+    missing: (offices) => `Es fehlen: ${offices}.`,
+    missingAt: (n, address) => `${count.format(n)} bei ${address}`,
+    missingElsewhere: (n) => `${count.format(n)} anderswo`,
+    unheard: (n) => `${many(n, 'Telefon über UDP hat', 'Telefone über UDP haben')} sich noch nicht gemeldet.`,
+    soFar: 'Bisher:',
+  },
   overdue: 'Die Frist kam vor einem Moment ohne Gespräch.',
   answers: 'Er startete und antwortet auf SIP.',
   silent: 'Er startete, antwortet aber nicht auf SIP.',

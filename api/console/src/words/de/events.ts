@@ -399,6 +399,7 @@ export const events: Words['events'] = {
       `Server dürfen ${of('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
     LimitsImposed: ({ of }) => `Der Anbieter hat Grenzen für Server von ${of('partition')} gesetzt.`,
     JobCharged: ({ of }) => `Die Aufgabe ${of('job').slice(0, 8)} zählt für die Kontingente ihrer Partition.`,
+    PhonesCounted: ({ of }) => `Bei ${of('vps')} sind ${of('back')} von ${of('phones')} Telefonen zurück.`,
     VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
     ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,
     BillingZoneSet: ({ of }) => `Die Monate der Nutzung folgen der Zeitzone ${of('time_zone')}.`,

@@ -18,6 +18,11 @@ export const service: Words['service'] = {
   failing: (percent) => `${count.format(percent)}\u00a0% der Anrufe schlagen fehl.`,
   blocked: (n) => `${many(n, 'Adresse ist', 'Adressen sind')} gesperrt.`,
   unreachable: (n) => `${many(n, 'Telefon antwortet', 'Telefone antworten')} der Anlage nicht.`,
+  sinceStart: 'Seit dem Start:',
+  away: 'Telefone weg nach einem Umzug',
+  awayFor: (time) => `Bis zu ${time}.`,
+  shorten:
+    'Um das zu verkürzen, setzen Sie maximum_expiration (Asterisk) oder max_expires (Kamailio) auf 120.',
   sides: {
     system: 'Der Fehler liegt in der Telefonanlage.',
     carrier: 'Der Fehler liegt bei einem Netzbetreiber.',

@@ -141,6 +141,10 @@ const kinds = {
     (names) => `All phones of an office of ${names} are gone.`,
     'They have stopped registering. Ask the customer about the office’s power and its internet line.',
   ],
+  'phones-not-back': [
+    (names) => `Phones of ${names} are not back since its start.`,
+    'They cannot be called until they register again. The server’s page names their offices; a restart of the phones helps.',
+  ],
   'phones-blocked': [
     (names) => `Phones of ${names} are at a blocked address.`,
     'They cannot register or call until it is unblocked. The block may be in the customer’s own lists.',

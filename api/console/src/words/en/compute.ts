@@ -1,5 +1,5 @@
 /** What the pages of servers, replication and backups share, in English. */
-import { many } from './counts';
+import { count, many } from './counts';
 
 export const compute = {
   named: (verb: string, name: string) => `${verb} ${name}`,
@@ -126,6 +126,15 @@ export const compute = {
   deadline: 'Deadline',
   deadlineHint: 'The longest wait, such as 30m or 2h. After it, calls in progress are cut.',
   deadlineAt: (time: string) => `Deadline: ${time}.`,
+  phones: {
+    back: (back: number, phones: number) =>
+      `${count.format(back)} of ${many(phones, 'phone is', 'phones are')} back.`,
+    missing: (offices: string) => `Missing: ${offices}.`,
+    missingAt: (n: number, address: string) => `${count.format(n)} at ${address}`,
+    missingElsewhere: (n: number) => `${count.format(n)} elsewhere`,
+    unheard: (n: number) => `${many(n, 'phone on UDP is', 'phones on UDP are')} not heard yet.`,
+    soFar: 'So far:',
+  },
   overdue: 'The deadline came before a moment without a call.',
   answers: 'It started and answers SIP.',
   silent: 'It started, but does not answer SIP.',

@@ -17,6 +17,10 @@ export const service = {
   failing: (percent: number) => `${count.format(percent)}\u00a0% of its calls fail.`,
   blocked: (n: number) => `${many(n, 'address is', 'addresses are')} blocked.`,
   unreachable: (n: number) => `${many(n, 'phone does', 'phones do')} not answer the system.`,
+  sinceStart: 'Since its start:',
+  away: 'Phones away after a move',
+  awayFor: (time: string) => `Up to ${time}.`,
+  shorten: 'To shorten that, set maximum_expiration (Asterisk) or max_expires (Kamailio) to 120.',
   sides: {
     system: 'The fault is in the telephone system.',
     carrier: 'The fault is at a carrier.',

@@ -5,6 +5,7 @@ mod guests;
 mod images;
 pub(super) mod lifecycle;
 pub(super) mod options;
+mod phones_back;
 pub(super) mod placement;
 mod pools;
 pub(super) mod service;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, Event, JobKind, JobStarted, ServiceCheck, SipAnswered, VpsOption,
+    Actor, DEFAULT_SIP_PORT, EngineKind, Event, JobKind, JobStarted, ServiceCheck, SipAnswered, VpsOption,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -16,6 +16,15 @@ use crate::decide::compute::state::{Compute, Vps, VpsState};
 /// new count.
 pub const MAX_RESTARTS_WHEN_SILENT: usize = 3;
 const RESTART_PERIOD: Duration = Duration::from_secs(86_400);
+/// How long a container, and a virtual machine, may take to its first answer.
+const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
+
+impl Vps {
+    /// How long it may take from its start to its first answer.
+    pub fn boot_limit(&self) -> Duration {
+        if self.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 }
+    }
+}
 
 impl Compute {
     /// The check that a server has to pass; `None`: its silence is no fault.
@@ -29,6 +38,12 @@ impl Compute {
             ServiceCheck::Off => None,
             chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_)) => Some(chosen),
         }
+    }
+
+    /// Whether a server has to pass a check, and is known to have SIP.
+    pub fn is_telephone_system(&self, vps: &Vps) -> bool {
+        self.required_check(vps)
+            .is_some_and(|check| matches!(check, ServiceCheck::Sip(_)) || self.sip_port(vps.id).is_some())
     }
 
     /// The port on which a server has answered its host's OPTIONS.

@@ -73,6 +73,9 @@ impl Compute {
             ComputeEvent::JobCharged(charged) => {
                 self.jobs.entry(charged.job).and_modify(|job| job.is_charged = true);
             }
+            ComputeEvent::PhonesCounted(counted) => {
+                self.jobs.entry(counted.job).and_modify(|job| job.phones = Some(counted.count.clone()));
+            }
             ComputeEvent::VolumeMeasured(measured) => {
                 self.terms.volumes.insert(measured.subject.id, measured.bytes);
             }
@@ -504,6 +507,7 @@ impl Compute {
             site: None,
             is_switched_off: false,
             is_charged: false,
+            phones: None,
             end: None,
         };
         let job = Job { repository: self.repository_used_by(&job), site: self.site_used_by(&job), ..job };

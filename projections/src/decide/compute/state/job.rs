@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PoolRef, Problem, Rate, Sealed, Skip, Source,
-    Step, Subject, Transfer, VpsSpec,
+    Actor, Destination, JobKind, JobOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
+    Skip, Source, Step, Subject, Transfer, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, PointId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -67,6 +67,8 @@ pub struct Job {
     pub is_switched_off: bool,
     /// Whether what the job takes counts for the quotas of the customer who has asked for it.
     pub is_charged: bool,
+    /// How many phones came back after the job had interrupted its server.
+    pub phones: Option<PhonesBack>,
     /// When and how the job ended; `None`: it is still running.
     pub end: Option<(Timestamp, JobOutcome)>,
 }

@@ -1,6 +1,7 @@
 //! The rows about what only one host can see: its pools, its tasks, its servers and their phones.
 
 use engine_protocol::{Connection, PoolFault};
+use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, OfficesGone, Outcome};
 use projections::alerts::{FailingTask, ServerCondition};
 
@@ -37,6 +38,13 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::CarrierFailing, |scene| scene.outcomes().carriers = refusal(), serve),
     (AlertKind::TrunkUnregistered, |scene| scene.outcomes().trunks = refusal(), serve),
     (AlertKind::PhonesGone, |scene| scene.outcomes().offices = OFFICE_GONE, serve),
+    (
+        AlertKind::PhonesNotBack,
+        |scene| {
+            scene.server().phones.back = Outcome::Fails(PhonesBack { phones: 2, ..PhonesBack::default() })
+        },
+        serve,
+    ),
     (AlertKind::PhonesBlocked, |scene| scene.server().phones.passage = Outcome::Fails(()), serve),
     (AlertKind::AlertsRationed, use_up_a_ration, |scene| scene.cluster.world.pass(3_600)),
 ];

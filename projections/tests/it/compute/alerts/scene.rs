@@ -149,7 +149,7 @@ pub(super) fn serving(id: VpsId) -> ServerFacts {
         condition: Some(ServerCondition::Running),
         is_proven: true,
         gauges: Gauges { connection: Some(Connection::Connected), disk: filled(10), processes: filled(10) },
-        phones: PhoneFacts { outcomes, passage: Outcome::Works },
+        phones: PhoneFacts { outcomes, passage: Outcome::Works, back: Outcome::Works },
         ..ServerFacts::default()
     }
 }

@@ -1,0 +1,90 @@
+//! Whether the phones are back after a task has interrupted their server.
+
+use std::time::Duration;
+
+use log_format::event::{Event, Feature, JobKind, JobOutcome, PhonesBack, PhonesCounted, Step, Topic};
+use log_format::ids::{HostId, JobId};
+use log_format::time::Timestamp;
+
+use crate::decide::compute::rules::Rules;
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+
+/// How long after the end of a task a command waits for its phones.
+const LONGEST_WAIT: Duration = Duration::from_secs(150);
+/// How long after that end a start of its server still belongs to the task.
+const RECENT: Duration = Duration::from_secs(900);
+
+impl Compute {
+    /// The open tasks, and then those that have ended lately, the newest first.
+    pub fn recent_jobs(&self, now: Timestamp) -> impl Iterator<Item = &Job> {
+        self.jobs().take_while(move |job| job.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECENT))
+    }
+
+    /// The task that has last stopped a server or moved it live, if that was lately.
+    pub fn last_interruption(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
+        let interrupts = |job: &Job| job.result_of(Step::Stop).is_some() || job.arrival().is_some();
+        self.recent_jobs(now).find(|job| job.vps() == Some(vps.id) && interrupts(job))
+    }
+
+    /// The task for which a server's host has yet to count the phones.
+    pub fn task_without_count(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
+        let job = self.last_interruption(vps, now).filter(|_| vps.is_on && self.has(Feature::PhonesBack))?;
+        (job.end.is_some() && job.arrival().is_none() && job.phones.is_none()).then_some(job)
+    }
+
+    /// Whether the phones are still worth a wait after this task.
+    pub fn awaits_phones(&self, job: &Job, now: Timestamp) -> bool {
+        let is_fresh = job.end.as_ref().is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
+        let vps =
+            job.vps().filter(|_| is_fresh && job.result_of(Step::Stop).is_some()).and_then(|id| self.vps(id));
+        vps.is_some_and(|vps| {
+            self.is_telephone_system(vps)
+                && self.state_of(vps) != VpsState::Failed
+                && self.task_without_count(vps, now).is_some_and(|last| last.id == job.id)
+        })
+    }
+
+    /// The latest takeover of each server that has lately left this host, unless that has failed.
+    pub fn takeovers_from(&self, host: HostId, now: Timestamp) -> Vec<&Job> {
+        let is_takeover = |job: &&Job| {
+            matches!(
+                (&job.work, &job.end),
+                (JobKind::Takeover { .. }, None | Some((_, JobOutcome::Completed)))
+            ) && job.at.host == host
+        };
+        let is_last = |job: &&Job| {
+            let last = job.vps().and_then(|id| self.last_interruption(self.vps(id)?, now));
+            job.end.is_none() || last.is_some_and(|last| last.id == job.id)
+        };
+        self.recent_jobs(now).filter(is_takeover).filter(is_last).collect()
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_phones_back(
+        &self,
+        id: JobId,
+        mut count: PhonesBack,
+    ) -> Option<Vec<Event>> {
+        let vps = self.server_of_reporter(self.compute.job(id)?.vps()?)?;
+        let job = self.compute.task_without_count(vps, self.now.log).filter(|job| job.id == id)?;
+        count.offices.truncate(PhonesBack::MAX_OFFICES);
+        let mail =
+            self.ends_takeovers(job, &count).then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]));
+        let counted = PhonesCounted { subject: vps.subject(), job: id, count };
+        Some([counted.into()].into_iter().chain(mail.flatten()).collect())
+    }
+
+    /// Whether this is the last count of the servers that were taken over from one host, and any of
+    /// them has phones. They share one mail.
+    fn ends_takeovers(&self, job: &Job, count: &PhonesBack) -> bool {
+        let all = self.compute.takeovers_from(job.at.host, self.now.log);
+        let others = || all.iter().filter(|other| other.id != job.id);
+        let is_awaited =
+            |other: &&Job| other.end.is_none() || self.compute.awaits_phones(other, self.now.log);
+        all.iter().any(|own| own.id == job.id)
+            && !others().any(is_awaited)
+            && others().filter_map(|other| other.phones.as_ref()).chain([count]).any(|count| 0 < count.phones)
+    }
+}

@@ -1,0 +1,46 @@
+//! When the TCP resets of a telephone system are hidden from its phones.
+
+use engine_protocol::{EngineRequest, HiddenResets};
+use log_format::event::JobKind;
+
+use super::servers::{ActionKey, PlannedAction};
+use crate::decide::{Compute, Vps};
+
+/// How much longer than its grace period a stop may take.
+const KILL_SECONDS: u32 = 15;
+
+/// The request that precedes a start, or a stop after which the server runs again. `ports` gives a
+/// server's ports with connections, the busiest first.
+pub fn before(
+    compute: &Compute,
+    (planned, order): (&PlannedAction, &EngineRequest),
+    ports: impl FnOnce(&Vps) -> Vec<u16>,
+) -> Option<EngineRequest> {
+    let job = if let ActionKey::Step(job, ..) = planned.name { compute.job(job) } else { None };
+    let (fence, grace) = if let EngineRequest::Stop(fence, grace) = order {
+        job.filter(|job| job.work != JobKind::Delete).map(|_| (fence, Some(*grace)))?
+    } else if let EngineRequest::Start(fence, _) = order {
+        (planned.is_start || job.is_some()).then_some((fence, None))?
+    } else {
+        return None;
+    };
+    let vps = compute.vps(fence.vps).filter(|vps| vps.is_on && compute.is_telephone_system(vps))?;
+    let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
+    let seconds = grace.map_or(boot, |grace| grace.saturating_add(KILL_SECONDS));
+    Some(request(vps, grace.map(|_| ports(vps)).unwrap_or_default(), seconds))
+}
+
+/// The request that ends this once the server answers.
+pub fn after_answer(vps: &Vps) -> EngineRequest {
+    request(vps, Vec::new(), 0)
+}
+
+fn request(vps: &Vps, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
+    closing_ports.truncate(HiddenResets::MAX);
+    let macs = vps.profile.nics.iter().map(|card| card.mac).take(HiddenResets::MAX).collect();
+    EngineRequest::HideResets(HiddenResets {
+        macs,
+        closing_ports,
+        seconds: seconds.min(HiddenResets::MAX_SECONDS),
+    })
+}

@@ -1,0 +1,132 @@
+//! What precedes the return of a server's phones, and how their count is recorded.
+
+use std::time::Duration;
+
+use engine_protocol::{EngineRequest, HiddenResets};
+use log_format::event::{MissingOffice, PhonesBack};
+use log_format::outcomes::Outcome;
+use projections::alerts::PhoneFacts;
+use projections::decide::Channel;
+use projections::mail_text::{RenderContext, Writer};
+use projections::plan::resets;
+
+use super::*;
+
+fn count(back: u32, missing: &[u32]) -> PhonesBack {
+    let office =
+        |(last, phones): (u8, &u32)| MissingOffice { address: [203, 0, 113, last].into(), phones: *phones };
+    let offices = (7..).zip(missing).map(office).collect();
+    PhonesBack { phones: back + missing.iter().sum::<u32>(), back, unheard: 0, offices }
+}
+
+fn telephone_system() -> Cluster {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+    cluster.observe("pbx", Condition::Running(None));
+    cluster
+}
+
+impl Cluster {
+    fn awaits_phones(&self, job: JobId) -> bool {
+        self.state().awaits_phones(self.state().job(job).unwrap(), self.world.now)
+    }
+
+    /// What a host asks of its engine service before its first start or stop.
+    fn hidden_resets(&self, host: HostId) -> Option<(Vec<u16>, u32)> {
+        self.planned(host, &[]).iter().find_map(|planned| {
+            let (Action::Request(order, _) | Action::StartLeased(order)) = &planned.action else {
+                return None;
+            };
+            let EngineRequest::HideResets(HiddenResets { closing_ports, seconds, .. }) =
+                resets::before(self.state(), (planned, order), |_| vec![5061])?
+            else {
+                panic!("another request")
+            };
+            Some((closing_ports, seconds))
+        })
+    }
+}
+
+#[test]
+fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy() {
+    let mut cluster = telephone_system();
+    cluster.fail_over();
+    assert!(!cluster.state().is_leased(cluster.vps("pbx")), "no other host has a recovery point yet");
+    assert!(matches!(cluster.actions(TWO)[..], [Action::StartLeased(_)]), "{:?}", cluster.actions(TWO));
+    while !cluster.due().is_empty() {}
+    let copy =
+        cluster.planned(TWO, &[]).into_iter().find(|planned| matches!(planned.action, Action::Probed(..)));
+    assert_eq!(copy.unwrap().after, Duration::from_secs(5));
+}
+
+#[test]
+fn resets_are_hidden_during_a_move_and_not_when_a_server_stops_for_good() {
+    let mut cluster = telephone_system();
+    cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    cluster.work_until(Some(Step::Stop));
+    assert_eq!(cluster.hidden_resets(ONE), Some((vec![5061], cluster.vps("pbx").profile.grace_seconds + 15)));
+    cluster.work_until(Some(Step::Start));
+    assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
+    cluster.work_until(None);
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    assert_eq!(cluster.hidden_resets(TWO), None);
+}
+
+#[test]
+fn only_the_server_s_host_counts_its_phones_and_only_once() {
+    let mut cluster = telephone_system();
+    cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
+    let job = cluster.job().id;
+    assert!(cluster.awaits_phones(job));
+    assert_eq!(cluster.report(ONE, Report::PhonesBack(job, count(420, &[]))), []);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(412, &[8]))).len(), 1);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(job, count(420, &[]))), []);
+    assert_eq!((cluster.awaits_phones(job), cluster.job().phones), (false, Some(count(412, &[8]))));
+}
+
+#[test]
+fn nobody_waits_for_phones_for_more_than_150_seconds() {
+    let mut cluster = telephone_system();
+    cluster.complete(ComputeCommand::Restart(cluster.pbx));
+    let job = cluster.job().id;
+    cluster.world.pass(149);
+    assert!(cluster.awaits_phones(job));
+    cluster.world.pass(1);
+    assert!(!cluster.awaits_phones(job));
+}
+
+#[test]
+fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
+    let mut cluster = telephone_system();
+    let second = cluster.create(NewVps { host: Some(ONE), ..new("second") });
+    cluster.report(ONE, Report::SipAnswered(second, 5060));
+    cluster.run("geo");
+    cluster.mail_to_noc();
+    cluster.fail_over();
+    let first = cluster.job().id;
+    cluster.report(THREE, Report::FailOver(second));
+    let last = cluster.job().id;
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(first, count(400, &[]))).len(), 1);
+    cluster.work_until(Some(Step::Stop));
+    cluster.report(THREE, Report::Lapsed(last));
+    cluster.work_until(None);
+    assert_eq!(cluster.report(TWO, Report::PhonesBack(last, count(12, &[5, 3]))).len(), 2);
+    let (views, entry) = (&cluster.world.views, cluster.world.log.last().map(|(_, entry)| entry.clone()));
+    let message = views.mail.outbox.queue(Channel::Mail).waiting().next_back().unwrap();
+    let context = RenderContext { entry, ..RenderContext::default() };
+    let text = Writer::new(views, "https://h").render(message, &context).unwrap().text();
+    for words in ["412 of 420 phones are back after the takeover", "5 at 203.0.113.7, 3 at 203.0.113.8"] {
+        assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{text}");
+    }
+}
+
+#[test]
+fn a_missing_office_is_a_fault_once_the_wait_is_over_and_a_single_laptop_is_none() {
+    let judge =
+        |count: PhonesBack, run| PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(run)));
+    assert_eq!(judge(count(9, &[2]), 100), Outcome::Unknown);
+    assert_eq!(judge(count(9, &[2]), 145), Outcome::Fails(count(9, &[2])));
+    assert_eq!(judge(count(0, &[1]), 145), Outcome::Fails(count(0, &[1])));
+    assert_eq!(judge(count(9, &[1, 1]), 145), Outcome::Works);
+    assert_eq!(PhoneFacts::judge_return(None, None), Outcome::Unknown);
+}

@@ -1,0 +1,97 @@
+//! The TCP connections of one system, with the numbers that wake their peers after a restart.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Connection;
+use super::activity::{Ends, Sent};
+
+/// The most connections of one address.
+const MAX_CONNECTIONS: usize = 16_384;
+/// So many fit however many the other systems have, and two more for each phone.
+const OWN_PLACES: usize = 256;
+/// A connection on which the system has sent no data for so long has ended unseen.
+const SILENT_FOR: Duration = Duration::from_secs(25 * 3_600);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Numbers {
+    /// Of the next byte that the system would send, and that it expects.
+    sequence: u32,
+    acknowledged: u32,
+    /// When the system last sent data.
+    used_at: Timestamp,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Connections(BTreeMap<Ends, Numbers>);
+
+impl Connections {
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// How many fit for a system with so many phones. `is_roomy`: the host has places to spare.
+    pub(super) fn places(phones: usize, is_roomy: bool) -> usize {
+        if is_roomy { MAX_CONNECTIONS } else { MAX_CONNECTIONS.min(OWN_PLACES + 2 * phones) }
+    }
+
+    /// Follows what the system has sent. Only data adds a connection, since that proves it open.
+    pub(super) fn hear(&mut self, ends: Ends, sent: Sent, places: usize, now: Timestamp) {
+        match sent {
+            Sent::Data { sequence, acknowledged } if self.len() < places || self.0.contains_key(&ends) => {
+                self.0.insert(ends, Numbers { sequence, acknowledged, used_at: now });
+            }
+            Sent::Data { .. } => {}
+            Sent::Ack { acknowledged } => {
+                self.0.entry(ends).and_modify(|known| known.acknowledged = acknowledged);
+            }
+            Sent::Close => _ = self.0.remove(&ends),
+        }
+    }
+
+    /// The system's port of each.
+    pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
+        self.0.keys().map(|(port, _)| *port)
+    }
+
+    /// Those that the system at this address has not used since its run began.
+    pub(super) fn dead(&self, system: IpAddr, began: Timestamp) -> impl Iterator<Item = Connection> {
+        let dead = self.0.iter().filter(move |(_, known)| known.used_at < began);
+        dead.map(move |((port, peer), Numbers { sequence, acknowledged, .. })| Connection {
+            own: SocketAddr::new(system, *port),
+            peer: *peer,
+            sequence: *sequence,
+            acknowledged: *acknowledged,
+        })
+    }
+
+    /// Takes over those of a former host. Its clock may be ahead, so none counts as used after
+    /// `until`.
+    pub(super) fn merge(&mut self, former: Self, places: usize, until: Timestamp) {
+        for (ends, known) in former.0.into_iter().take(places.saturating_sub(self.len())) {
+            self.0.entry(ends).or_insert(Numbers { used_at: known.used_at.min(until), ..known });
+        }
+    }
+
+    /// Forgets those that were last used before this time, or a day ago. If the places are nearly
+    /// taken, the older half of those without a phone goes too.
+    pub(super) fn sweep(
+        &mut self,
+        (before, now): (Timestamp, Timestamp),
+        places: usize,
+        is_phone: impl Fn(SocketAddr) -> bool,
+    ) {
+        self.0.retain(|_, known| before <= known.used_at && now.since(known.used_at) < SILENT_FOR);
+        if places / 8 * 7 < self.len() {
+            let others = self.0.iter().filter(|((_, peer), _)| !is_phone(*peer));
+            let mut others = Vec::from_iter(others.map(|(ends, known)| (known.used_at, *ends)));
+            others.sort_unstable();
+            others.truncate(others.len() / 2);
+            others.into_iter().for_each(|(_, ends)| _ = self.0.remove(&ends));
+        }
+    }
+}

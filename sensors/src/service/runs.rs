@@ -1,0 +1,97 @@
+//! What the end of a server's run and the beginning of the next mean for its phones.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::PhonesBack;
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Connection;
+use super::connections::Connections;
+use super::system::System;
+
+/// Two measurements of the start of one run differ by less than this.
+const SAME_RUN: Duration = Duration::from_secs(5);
+/// How long after a start the connections of earlier runs are kept. A machine may boot for five
+/// minutes.
+const DEAD_CONNECTIONS_LAST: Duration = Duration::from_secs(600);
+/// How long the phones of earlier runs are awaited. By then nearly all registrations have run out.
+const RETURN_LASTS: Duration = Duration::from_secs(2 * 3_600);
+
+/// How far a system is from one run to the next. Each state has the phones of the earlier one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) enum Run {
+    /// It has run for long, or is no server.
+    #[default]
+    Steady,
+    Ended {
+        phones: u32,
+    },
+    Began {
+        at: Timestamp,
+        phones: u32,
+    },
+}
+
+impl System {
+    /// Awaits the phones that it had at this time. Those that have registered since `next`, the
+    /// beginning of the next run, are back.
+    pub(super) fn end_run(&mut self, at: Timestamp, next: Timestamp) -> u32 {
+        let phones = match self.run {
+            Run::Ended { phones } => phones,
+            Run::Steady | Run::Began { .. } => self.phones.await_all(at, next),
+        };
+        self.run = Run::Ended { phones };
+        phones
+    }
+
+    /// Its present run began at this time. Returns whether that is news.
+    pub(super) fn begin_run(&mut self, began: Timestamp) -> bool {
+        if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN) {
+            return false;
+        }
+        // Nobody has seen the end of a run that a power cut has ended.
+        let phones = self.end_run(self.unwatched_from.map_or(began, |from| from.min(began)), began);
+        self.run = Run::Began { at: began, phones };
+        self.sight.started(began);
+        true
+    }
+
+    /// The connections of earlier runs whose peers have not noticed that yet.
+    pub(super) fn dead_connections(&self, address: IpAddr) -> impl Iterator<Item = Connection> {
+        let began = if let Run::Began { at, .. } = self.run { at } else { Timestamp::ZERO };
+        self.connections.dead(address, began)
+    }
+
+    /// Adds its phones to a count, and the missing ones to their offices.
+    pub(super) fn count_back(
+        &self,
+        count: &mut PhonesBack,
+        offices: &mut BTreeMap<IpAddr, u32>,
+        now: Timestamp,
+    ) {
+        let Run::Began { at, phones } = self.run else { return };
+        let mut away = 0;
+        for (address, is_due) in self.phones.awaited(now.max(at.after(PhonesBack::WAIT))) {
+            *(if is_due { offices.entry(address).or_default() } else { &mut count.unheard }) += 1;
+            away += 1;
+        }
+        count.phones += phones.max(away);
+        count.back += phones.saturating_sub(away);
+    }
+
+    pub(super) fn sweep_runs(&mut self, is_roomy: bool, now: Timestamp) {
+        let mut used_before = Timestamp::ZERO;
+        if let Run::Began { at, .. } = self.run {
+            used_before = if DEAD_CONNECTIONS_LAST <= now.since(at) { at } else { used_before };
+            if RETURN_LASTS <= now.since(at) {
+                self.run = Run::Steady;
+                self.phones.await_none();
+            }
+        }
+        let places = Connections::places(self.phones.len(), is_roomy);
+        self.connections.sweep((used_before, now), places, |peer| self.phones.has_port(peer));
+    }
+}

@@ -1,0 +1,36 @@
+//! The request `Wake`: tells the peers of a server's earlier run that their connections are dead.
+
+use engine_protocol::{DeadConnection, RunConfig};
+use log_format::event::{EngineKind, Problem};
+use log_format::ids::VpsId;
+
+use super::{Service, guest};
+use crate::network::{ports, wake};
+use crate::problem::missing;
+
+impl Service {
+    pub(super) fn wake(
+        &self,
+        vps: VpsId,
+        definition: &RunConfig,
+        connections: &[DeadConnection],
+    ) -> Result<(), Problem> {
+        let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
+        if run.engine == EngineKind::Lxc {
+            return wake::from_container(&run.pidfd, connections);
+        }
+        let place = self.places.of(vps);
+        // A machine gets a new MAC address only at its next start.
+        let first_mac = guest(&place).and_then(|guest| guest.state().mac);
+        for own in definition.addresses().filter(|own| own.bridge.is_some()) {
+            let its =
+                Vec::from_iter(connections.iter().filter(|it| it.own.ip() == own.address.addr()).copied());
+            let card = definition.cards().position(|card| card.number == own.number).unwrap_or(0);
+            if !its.is_empty() {
+                let mac = first_mac.filter(|_| card == 0).unwrap_or(own.mac);
+                wake::from_machine(&ports::tap_name(&place.name, card), (own, mac), &its)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,78 @@
+//! Wakes the phones that hold TCP connections of a server's earlier run. Without that they would
+//! notice only at their next registration.
+
+use std::time::Duration;
+
+use engine_protocol::{DeadConnection, EngineRequest};
+use engines::Client;
+use projections::decide::{Compute, Vps};
+use projections::plan::resets;
+use projections::plan::servers::run_config;
+use sensors::service::Connection;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+/// The pauses between the rounds of one run, in seconds. A connection that the server has reset gets
+/// no further ACK.
+const PAUSES: [u64; 5] = [1, 3, 6, 15, 45];
+/// How far behind the connection the ACKs of even and odd rounds are. A peer answers only an ACK
+/// that is behind, and the server's last bytes may not have reached it.
+const BYTES_BEHIND: [u32; 2] = [1, 2_000];
+/// How long the engine service may take for one request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The rounds of one run of a server.
+#[derive(Default)]
+pub(super) struct Waking {
+    rounds: usize,
+    /// When the next one is due, by the monotonic clock.
+    next: Duration,
+    sending: Option<JoinHandle<()>>,
+}
+
+impl Waking {
+    pub(super) fn is_due(&self, now: Duration) -> bool {
+        self.rounds <= PAUSES.len()
+            && self.next <= now
+            && self.sending.as_ref().is_none_or(JoinHandle::is_finished)
+    }
+
+    /// The requests of the next round. The first one lets the server's resets pass again.
+    pub(super) fn requests(&self, compute: &Compute, vps: &Vps, dead: &[Connection]) -> Vec<EngineRequest> {
+        let behind = BYTES_BEHIND.get(self.rounds % BYTES_BEHIND.len()).copied().unwrap_or(1);
+        let ack = |&Connection { own, peer, sequence, acknowledged }: &Connection| DeadConnection {
+            own,
+            peer,
+            sequence: sequence.wrapping_sub(behind),
+            acknowledged,
+        };
+        let wake = |some: &[Connection]| {
+            EngineRequest::Wake(
+                vps.id,
+                run_config(compute, &vps.profile, &vps.place.pool),
+                some.iter().map(ack).collect(),
+            )
+        };
+        let first = (self.rounds == 0 && compute.is_telephone_system(vps)).then(|| resets::after_answer(vps));
+        first.into_iter().chain(dead.chunks(DeadConnection::MAX).map(wake)).collect()
+    }
+
+    /// Begins a round.
+    pub(super) fn send(
+        &mut self,
+        engines: Client,
+        name: String,
+        requests: Vec<EngineRequest>,
+        now: Duration,
+    ) {
+        self.next = now + Duration::from_secs(PAUSES.get(self.rounds).copied().unwrap_or(0));
+        self.rounds += 1;
+        self.sending = Some(tokio::spawn(async move {
+            for request in requests {
+                if let Ok(Err(problem)) = timeout(REQUEST_TIMEOUT, engines.order(request)).await {
+                    tracing::warn!(server = %name, "cannot wake its phones: {problem}");
+                }
+            }
+        }));
+    }
+}
