@@ -9,7 +9,7 @@ use crate::decide::{Compute, Vps};
 /// How much longer than its grace period a stop may take.
 const KILL_SECONDS: u32 = 15;
 
-/// The request that precedes a start, or a stop after which the server runs again. `ports` gives a
+/// The request that precedes a start, or a stop after which the server may run again. `ports` gives a
 /// server's ports with connections, the busiest first.
 pub fn before(
     compute: &Compute,
@@ -18,13 +18,15 @@ pub fn before(
 ) -> Option<EngineRequest> {
     let job = if let ActionKey::Step(job, ..) = planned.name { compute.job(job) } else { None };
     let (fence, grace) = if let EngineRequest::Stop(fence, grace) = order {
-        job.filter(|job| job.work != JobKind::Delete).map(|_| (fence, Some(*grace)))?
+        job.is_none_or(|job| job.work != JobKind::Delete).then_some((fence, Some(*grace)))?
     } else if let EngineRequest::Start(fence, _) = order {
         (planned.is_start || job.is_some()).then_some((fence, None))?
     } else {
         return None;
     };
-    let vps = compute.vps(fence.vps).filter(|vps| vps.is_on && compute.is_telephone_system(vps))?;
+    // The phones of a server that a site runs should notice at once, since nothing wakes them there.
+    let is_hidden = |vps: &&Vps| compute.is_telephone_system(vps) && compute.taken_over_by(vps.id).is_none();
+    let vps = compute.vps(fence.vps).filter(is_hidden)?;
     let boot = u32::try_from(vps.boot_limit().as_secs()).unwrap_or(u32::MAX);
     let seconds = grace.map_or(boot, |grace| grace.saturating_add(KILL_SECONDS));
     Some(request(vps, grace.map(|_| ports(vps)).unwrap_or_default(), seconds))

@@ -60,7 +60,7 @@ fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy
 }
 
 #[test]
-fn resets_are_hidden_during_a_move_and_not_when_a_server_stops_for_good() {
+fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
     let mut cluster = telephone_system();
     cluster.grant(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.work_until(Some(Step::Stop));
@@ -68,7 +68,9 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_stops_for_good() {
     cluster.work_until(Some(Step::Start));
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
     cluster.work_until(None);
-    cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
+    cluster.grant(ComputeCommand::Stop(cluster.pbx, Some(5)));
+    assert_eq!(cluster.hidden_resets(TWO), Some((vec![5061], 20)));
+    cluster.grant(ComputeCommand::Delete(cluster.pbx));
     assert_eq!(cluster.hidden_resets(TWO), None);
 }
 
