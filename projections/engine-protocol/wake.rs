@@ -24,8 +24,8 @@ impl DeadConnection {
     pub const MAX: usize = 2_048;
 }
 
-/// For a while the host drops the TCP resets of a server that stops or boots. A phone that is refused
-/// waits for a minute or more, and one that gets no answer tries again within seconds.
+/// For a while the host drops the TCP resets of a server that stops or boots. A phone that is
+/// refused waits for a minute or more, and one that gets no answer tries again within seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HiddenResets {

@@ -322,7 +322,9 @@ fn action_after_renewal(
             planned.report(Err(problem)).map(Action::Report)
         }
         (Action::StartLeased(start @ EngineRequest::Start(fence, _)), renewal) => {
-            let needs_no_lease = at.compute.vps(fence.vps).is_some_and(|vps| !at.compute.has_lease(vps));
+            let needs_no_lease = at.compute.vps(fence.vps).is_some_and(|vps| {
+                !at.compute.has_lease(vps) || (planned.is_start && !at.compute.is_leased(vps))
+            });
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
             (may_run && may_start(at.compute, start)).then(|| planned.action.clone())
         }

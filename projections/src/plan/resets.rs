@@ -9,8 +9,8 @@ use crate::decide::{Compute, Vps};
 /// How much longer than its grace period a stop may take.
 const KILL_SECONDS: u32 = 15;
 
-/// The request that precedes a start, or a stop after which the server may run again. `ports` gives a
-/// server's ports with connections, the busiest first.
+/// The request that precedes a start, or a stop after which the server may run again. `ports`
+/// gives a server's ports with connections, the busiest first.
 pub fn before(
     compute: &Compute,
     (planned, order): (&PlannedAction, &EngineRequest),

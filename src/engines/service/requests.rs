@@ -32,16 +32,14 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         checks::request(&request)?;
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
-        let started = EngineResponse::Started;
+        let (started, tried) = (EngineResponse::Started, |answers_sip| EngineResponse::Tried { answers_sip });
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Survey => Ok(survey(())),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
-            EngineRequest::Wake(vps, definition, connections) => {
-                self.wake(vps, &definition, &connections).map(done)
-            }
+            EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
@@ -57,9 +55,7 @@ impl Service {
                 self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
             }
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
-            EngineRequest::Probe(vps, card) => {
-                Ok(EngineResponse::Tried { answers_sip: self.probe(vps, card.as_ref()) })
-            }
+            EngineRequest::Probe(vps, card) => Ok(tried(self.probe(vps, card.as_ref()))),
             EngineRequest::MakePool { name, kind, site } => {
                 self.pools.make(&name, kind, &site, context).map(survey)
             }

@@ -149,6 +149,7 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
     let file = lab.file("pbx", "etc/asterisk/pjsip.conf");
     let tcp = "\n[tcp]\ntype = transport\nprotocol = tcp\nbind = 0.0.0.0:5060\n";
     fs::write(&file, fs::read_to_string(&file).unwrap() + tcp).unwrap();
+    lab.run("vps set pbx --check sip");
     lab.run("vps restart pbx");
     lab.with_phone_at(ADDRESS, || {
         for (line, kind) in [("cluster drain host1", "move"), ("vps restart pbx --when-idle", "restart")] {

@@ -93,9 +93,7 @@ impl<'a> ComputeView<'a> {
             phones_back: self.phones_back(job),
             done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(job)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
-            sync: sent.map(
-                |(is_incremental, _)| if is_incremental { SyncKind::Incremental } else { SyncKind::Full },
-            ),
+            sync: sent.map(|(has_base, _)| if has_base { SyncKind::Incremental } else { SyncKind::Full }),
             rate: sent.map(|(_, rate)| transfer_rate(rate)),
             fallback: fallback_reason.as_deref().and_then(FallbackSentence::recognise).map(cause),
             fallback_reason,

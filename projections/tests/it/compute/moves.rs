@@ -72,7 +72,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         !cluster.state().leftovers().any(|(left, _)| is_reused(left)),
         "the target's data needs a new snapshot"
     );
-    assert!(matches!(cluster.actions(ONE)[0], Action::Request(EngineRequest::Start(..), _)));
+    assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
 }
 
 #[test]

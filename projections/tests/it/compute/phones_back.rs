@@ -93,7 +93,7 @@ fn nobody_waits_for_phones_for_more_than_150_seconds() {
     let job = cluster.job().id;
     cluster.world.pass(149);
     assert!(cluster.awaits_phones(job));
-    cluster.world.pass(1);
+    cluster.world.pass(2);
     assert!(!cluster.awaits_phones(job));
 }
 

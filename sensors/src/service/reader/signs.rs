@@ -22,8 +22,8 @@ const MAX_STRANGERS: usize = 16;
 const MAX_STRANGERS_IN_ALL: usize = 4_096;
 /// The most senders of unanswered requests at one address.
 pub(in crate::service) const MAX_ASKERS: usize = 16;
-/// The most connections in a report: of one system, and of all. Segments without data, which anybody
-/// can provoke, get only half of the places.
+/// The most connections in a report: of one system, and of all. Segments without data, which
+/// anybody can provoke, get only half of the places.
 pub(in crate::service) const MAX_SEGMENTS: usize = 4_096;
 const MAX_SEGMENTS_IN_ALL: usize = 16_384;
 /// A user with so many digits is a telephone number, and no extension.

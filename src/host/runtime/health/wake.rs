@@ -12,8 +12,8 @@ use sensors::service::Connection;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// The pauses between the rounds of one run, in seconds. A connection that the server has reset gets
-/// no further ACK.
+/// The pauses between the rounds of one run, in seconds. A connection that the server has reset
+/// gets no further ACK.
 const PAUSES: [u64; 5] = [1, 3, 6, 15, 45];
 /// How far behind the connection the ACKs of even and odd rounds are. A peer answers only an ACK
 /// that is behind, and the server's last bytes may not have reached it.
