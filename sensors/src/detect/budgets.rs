@@ -10,6 +10,8 @@
 //!
 //! Unproven strikes never drop a source with standing, because anybody can forge them.
 
+use std::num::NonZeroU16;
+
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
 use super::office::Port;
@@ -22,6 +24,8 @@ use crate::policy::Policy;
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// So many first failures of different accounts may be those of phones that start together.
 const CROWD: usize = 5;
+/// Past the shared budget, so many accounts may begin to fail at the port of a working phone.
+const FEW_NEW_LINES: usize = 4;
 /// Such phones may wait for a success with this many times the limit.
 pub(super) const TOGETHER: u32 = 3;
 /// The strikes of every port and line.
@@ -158,7 +162,11 @@ impl Weighing<'_> {
         let of_port = striker.sum((Some(strike.port), counted), span, strike.at);
         let budget = if facts.is_only_caller { limit } else { limit.saturating_mul(limits.factor) };
         let pace = striker.pace(strike.account);
-        let is_guess = pace == Pace::Guessing || (pace != Pace::Steady && is_idle);
+        let new_lines = striker.lines(Span::Minute, strike.at).filter(|line| line.pace != Pace::Steady);
+        let is_crowded =
+            || FEW_NEW_LINES < new_lines.filter(|line| line.port == NonZeroU16::new(strike.port)).count();
+        let is_guess =
+            pace == Pace::Guessing || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_used_up = is_guess && budget <= all.proven();
         let is_port_due = limit <= of_port.proven();
         let proven = |sum: Sum, scope, most| Triggered {

@@ -160,6 +160,18 @@ fn past_the_budget_one_account_buys_no_guess_for_each_of_its_ports() {
 }
 
 #[test]
+fn past_the_budget_a_phones_port_buys_no_guess_for_each_of_many_accounts() {
+    let mut wire = line();
+    ask("REGISTER", 3_000, "trial").attempt(&mut wire, 200);
+    guess(&mut wire, PBX, 50);
+    for account in 31..36 {
+        assert!(!dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block)), "{account}");
+        ask("REGISTER", 3_000, account).attempt(&mut wire, 401);
+    }
+    assert!(dropped(&wire).contains(&(Scope::PortAtSystem(3_000), Sanction::Block)));
+}
+
+#[test]
 fn slow_guesses_from_new_ports_end_with_the_budget_of_an_hour() {
     let mut wire = office(1);
     repeat(&mut wire, (170, 10), |wire, turn| ask("REGISTER", 10_000 + turn, 31).attempt(wire, 401));
